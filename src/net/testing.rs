@@ -134,6 +134,22 @@ pub(crate) fn ok(body: &str) -> Answer {
     (200, Vec::new(), body.to_owned())
 }
 
+/// An address of loopback at which nobody listens, and nobody will while this lives: an address that is merely free may be
+/// another test's a moment later.
+pub(crate) struct Nobody(tokio::net::TcpSocket);
+
+impl Nobody {
+    pub(crate) fn new() -> Self {
+        let socket = tokio::net::TcpSocket::new_v4().unwrap();
+        socket.bind(SocketAddr::from(([127, 0, 0, 1], 0))).unwrap();
+        Self(socket)
+    }
+
+    pub(crate) fn url(&self) -> String {
+        format!("http://{}", self.0.local_addr().unwrap())
+    }
+}
+
 pub(crate) async fn listener(address: &str) -> Listener {
     let address: ListenAddress = address.parse().unwrap();
     Listener::bind(&address, &SocketOptions::default(), &ConnectionLimit::new(64)).await.unwrap()

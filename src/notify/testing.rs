@@ -18,7 +18,7 @@ use crate::model::{
     Alert, DeliveryId, FailureReason, IntegrationId, LabelSet, MatcherMode, Notification, NotificationReason,
     Timestamp,
 };
-use crate::net::testing::{Answer, Seen, Server, ok};
+use crate::net::testing::{Answer, Nobody, Seen, Server, ok};
 use crate::template::{TemplateSet, Zone};
 
 /// 2026-11-21T14:00:10Z: the clock of all tests.
@@ -237,10 +237,8 @@ pub(crate) async fn verdicts(yaml: &str, retried: &[u16], has_reason: bool) {
 
 /// An attempt at a service where nobody listens.
 async fn refused(yaml: &str) -> Failure {
-    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let url = format!("http://{}", listener.local_addr().unwrap());
-    drop(listener);
-    attempt(&integration(&yaml.replace("$URL", &url)), firing()).await.expect_err("nobody listens")
+    let nobody = Nobody::new();
+    attempt(&integration(&yaml.replace("$URL", &nobody.url())), firing()).await.expect_err("nobody listens")
 }
 
 /// Checks that no secret is part of an error, even if the service repeats all that it was sent, or of what the
