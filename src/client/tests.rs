@@ -179,10 +179,8 @@ async fn tries_again_while_the_receiver_cannot_answer() {
 
 #[tokio::test]
 async fn what_did_not_arrive_stays_due() {
-    let gone = {
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        Endpoint::parse(&format!("http://{}", listener.local_addr().unwrap())).unwrap()
-    };
+    let nobody = crate::net::testing::Nobody::new();
+    let gone = Endpoint::parse(&nobody.url()).unwrap();
     let options = PushOptions { give_up_after: Duration::from_millis(200), ..PushOptions::default() };
     let mut alerts = [firing("a", 10)];
     let error = client(&gone, options).send_alerts(at(10), MINUTE, "", &mut alerts).await.unwrap_err();

@@ -10,7 +10,7 @@ use crate::config::{
     self, Authentication, Authorization, BasicAuth, HttpClientConfig, HttpHeader, Position, Secret, Source,
 };
 use crate::model::Timestamp;
-use crate::net::testing::{Server, ok};
+use crate::net::testing::{Nobody, Server, ok};
 
 mod oauth2;
 mod opening;
@@ -207,11 +207,11 @@ async fn failures_have_kinds() {
     let client = client(&HttpClientConfig::default());
     let silent = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = Url::parse(&format!("http://{}/", silent.local_addr().unwrap())).unwrap();
-    let request = Request::new(Method::GET, url.clone(), Duration::from_millis(100));
+    let request = Request::new(Method::GET, url, Duration::from_millis(100));
     let error = client.send(request).await.unwrap_err();
     assert_eq!(error.to_string(), "no answer within 100ms");
-    drop(silent);
-    let error = get(&client, &url).await.unwrap_err();
+    let nobody = Nobody::new();
+    let error = get(&client, &Url::parse(&nobody.url()).unwrap()).await.unwrap_err();
     assert!(matches!(error, SendError::Refused), "{error:?}");
     assert!(error.to_string().starts_with("connection refused"), "{error}");
     let error = get(&client, &Url::parse("http://no-such-host.invalid/").unwrap()).await.unwrap_err();
