@@ -72,9 +72,9 @@ impl Journal {
         }
     }
 
-    /// Waits, as [`Journal::durable`], for all that was appended before.
+    /// Waits, as [`Journal::durable`], for all that was appended before. None of it waits for company any longer.
     pub fn all_durable(&self) -> impl Future<Output = Durability> + Send + use<> {
-        self.durable(Position(self.shared().last()))
+        self.durable(Position(self.shared().hurry()))
     }
 
     /// Waits until a snapshot is wanted: the log has grown, the disk works again after a failure, or recovery

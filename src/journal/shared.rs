@@ -91,9 +91,13 @@ impl Shared {
         position
     }
 
-    /// The position of the last record.
-    pub(super) fn last(&self) -> u64 {
-        self.lock().last
+    /// Has what waits written at once. Gives the position of the last record.
+    pub(super) fn hurry(&self) -> u64 {
+        let mut state = self.lock();
+        if !state.queue.is_empty() && !mem::replace(&mut state.urgent, true) {
+            self.work.notify_one();
+        }
+        state.last
     }
 
     pub(super) fn request_snapshot(&self, write: WriteSnapshot, close: bool) -> u64 {

@@ -102,6 +102,13 @@ async fn a_record_nobody_waits_for_is_written_on_its_own_in_the_end() {
 }
 
 #[tokio::test]
+async fn who_waits_for_all_records_does_not_wait_for_their_company() {
+    let (journal, ..) = open(SimulatedDisk::new(), options());
+    journal.append_later(b"outcome".to_vec());
+    assert_eq!(soon(journal.all_durable()).await, Durability::Synced);
+}
+
+#[tokio::test]
 async fn dropping_the_journal_writes_what_waits() {
     let disk = SimulatedDisk::new();
     let (journal, ..) = open(disk.clone(), options());
