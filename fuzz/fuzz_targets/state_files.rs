@@ -8,7 +8,7 @@ use bytes::Bytes;
 use libfuzzer_sys::fuzz_target;
 use tocsin::engine::{DeliveryEvent, Engine, Event, StoreLimits};
 use tocsin::model::statepb::{decode_log_entry, decode_silence, encode_log_entry, encode_silence, entries};
-use tocsin::model::{Silence, Timestamp};
+use tocsin::model::{NotifiedBy, Silence, Timestamp};
 
 fuzz_target!(|data: &[u8]| {
     let data = Bytes::copy_from_slice(data);
@@ -42,9 +42,9 @@ fn events(bytes: &Bytes) -> Vec<DeliveryEvent> {
         }
         events.push(DeliveryEvent::PeerSilence { silence: Box::new(silence), expires_at });
     }
-    if let Ok((key, entry)) = decode_log_entry(bytes, true) {
+    if let Ok((key, entry)) = decode_log_entry(bytes, NotifiedBy::Peer) {
         let encoded = encode_log_entry(&key, &entry);
-        let (again_key, again) = decode_log_entry(&encoded, true).expect("our own entry");
+        let (again_key, again) = decode_log_entry(&encoded, NotifiedBy::Peer).expect("our own entry");
         // In bytes: a number that is none differs from itself.
         assert_eq!(encode_log_entry(&again_key, &again), encoded);
         events.push(DeliveryEvent::PeerEntry { key, entry });

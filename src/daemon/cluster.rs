@@ -21,9 +21,9 @@ use super::{Options, clock};
 use crate::config::ClusterTls;
 use crate::engine::{self, DeliveryEvent, Event};
 use crate::gossip::{
-    Channel, ClusterCollector, ClusterView, Context, Entry, Metrics, Peer, StateKey, Status,
+    self, Channel, ClusterCollector, ClusterView, Context, Entry, Metrics, Peer, StateKey, Status,
 };
-use crate::model::{LogEntry, LogKey, Silence, Timestamp, statepb};
+use crate::model::{LogEntry, LogKey, NotifiedBy, Silence, Timestamp, statepb};
 use crate::net::PeerTls;
 
 /// How long it may take to announce that we leave.
@@ -169,8 +169,10 @@ fn tls(path: &Path) -> anyhow::Result<PeerTls> {
 }
 
 fn standing_of(view: &ClusterView) -> engine::Cluster {
+    let notifiers = view.members.iter().take(view.position).filter(|(name, _)| !gossip::comes_last(name));
     engine::Cluster {
         position: u32::try_from(view.position).unwrap_or(u32::MAX),
+        notifiers: u32::try_from(notifiers.count()).unwrap_or(u32::MAX),
         settled: view.status == Status::Ready,
     }
 }
@@ -214,7 +216,7 @@ fn silence_event(bytes: &Bytes) -> Result<DeliveryEvent, statepb::StateError> {
 }
 
 fn log_event(bytes: &Bytes) -> Result<DeliveryEvent, statepb::StateError> {
-    let (key, entry) = statepb::decode_log_entry(bytes, true)?;
+    let (key, entry) = statepb::decode_log_entry(bytes, NotifiedBy::Peer)?;
     Ok(DeliveryEvent::PeerEntry { key, entry })
 }
 

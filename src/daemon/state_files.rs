@@ -17,7 +17,7 @@ use tokio::time::Instant;
 
 use crate::engine::{DeliveryEvent, LocalDelivery};
 use crate::model::statepb::{self, StateError};
-use crate::model::{LogEntry, LogKey, Silence, Timestamp};
+use crate::model::{LogEntry, LogKey, NotifiedBy, Silence, Timestamp};
 
 const SILENCES: &str = "silences";
 const LOG: &str = "nflog";
@@ -43,7 +43,7 @@ impl SharedState {
     /// copied.
     pub(super) fn of(delivery: &LocalDelivery) -> Self {
         let silences = delivery.silences().iter();
-        let log = delivery.nflog().sorted().into_iter().filter(|(_, entry)| !entry.withheld);
+        let log = delivery.nflog().sorted().into_iter().filter(|(_, entry)| entry.by != NotifiedBy::Nobody);
         Self {
             silences: silences.map(|(silence, expires_at)| (Arc::clone(silence), expires_at)).collect(),
             log: log.map(|(key, entry)| (key, entry.clone())).collect(),
@@ -55,7 +55,7 @@ impl SharedState {
         let silences = read(&storage.join(SILENCES), |entry| {
             statepb::decode_silence(entry).map(|(silence, expires_at)| (Arc::new(silence), expires_at))
         });
-        let log = read(&storage.join(LOG), |entry| statepb::decode_log_entry(entry, false));
+        let log = read(&storage.join(LOG), |entry| statepb::decode_log_entry(entry, NotifiedBy::Us));
         Self { silences, log }
     }
 
@@ -187,8 +187,7 @@ mod tests {
             firing: Arc::from([7]),
             resolved: Arc::from([]),
             receiver_data: None,
-            from_peer: false,
-            withheld: false,
+            by: NotifiedBy::Us,
         };
         let silences = vec![(Arc::new(silence("one")), at(100)), (Arc::new(silence("two")), at(200))];
         SharedState { silences, log: vec![(key, entry)] }

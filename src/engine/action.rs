@@ -92,6 +92,8 @@ pub enum Notice {
 pub struct Cluster {
     /// Our place among the peers, sorted by name: how many are to notify before us.
     pub position: u32,
+    /// How many of these always notify, as Alertmanagers do, and not only in place of others.
+    pub notifiers: u32,
     /// Whether the cluster has settled; until then nobody is notified.
     pub settled: bool,
 }
@@ -99,7 +101,7 @@ pub struct Cluster {
 impl Default for Cluster {
     /// No cluster: the first place, settled.
     fn default() -> Self {
-        Self { position: 0, settled: true }
+        Self { position: 0, notifiers: 0, settled: true }
     }
 }
 

@@ -162,7 +162,7 @@ fn push_group(writer: &mut Writer, group: &AggregationGroup) {
         group.serial,
         group.route.ok_or(retired),
         group.admitted,
-        group.awaits_change,
+        (group.has_flushed, group.awaits_change),
         group.next_flush,
         (group.failing, group.unconfirmed_at),
         &group.marker,
@@ -187,8 +187,9 @@ fn take_group(
     alerts: &Alerts,
 ) -> Result<AggregationGroup, DecodeError> {
     let labels = reader.labels("group labels")?;
-    let (serial, route, admitted, awaits_change, next_flush, (failing, unconfirmed_at), marker) =
-        reader.value::<(u64, Result<usize, Retired>, bool, bool, _, _, _)>("group")?;
+    let (serial, route, admitted, flags, next_flush, (failing, unconfirmed_at), marker) =
+        reader.value::<(u64, Result<usize, Retired>, bool, (bool, bool), _, _, _)>("group")?;
+    let (has_flushed, awaits_change) = flags;
     let (route, (route_key, route_id, options)) = match route {
         Err(retired) => (None, retired),
         Ok(place) => {
@@ -225,6 +226,7 @@ fn take_group(
         unconfirmed_at,
         marker,
         admitted,
+        has_flushed,
         awaits_change,
         next_flush,
         flush: flush.map(Box::new),

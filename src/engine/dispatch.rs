@@ -100,6 +100,7 @@ impl Dispatcher {
             unconfirmed_at: Timestamp::ZERO,
             marker: GroupMarker::default(),
             admitted: limit == 0 || self.admitted < limit,
+            has_flushed: false,
             awaits_change: false,
             next_flush: None,
             flush: None,

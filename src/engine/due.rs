@@ -39,6 +39,10 @@ impl LocalDelivery {
     /// Fires what is due first, if it is due at `now`, at its own time. Whether there was anything.
     pub fn fire(&mut self, now: Timestamp) -> bool {
         let Some(due) = self.first_due(now) else { return false };
+        if let Due::Timer(timer) = &due {
+            // Whatever comes of it: what stays due would be done for ever.
+            self.dispatcher.timers.remove(timer);
+        }
         match due {
             Due::Gate(at) => self.open_gate(at),
             Due::Maintenance(at) => self.maintain(at),

@@ -17,7 +17,7 @@ use super::group::{AggregationGroup, Member, record_outcome};
 use super::inhibit::Inhibitor;
 use super::marker::{AlertState, GroupMarker};
 use super::memory::{LastNotified, Memory, View};
-use super::nflog::Nflog;
+use super::nflog::{Nflog, NotifiedAlerts};
 use super::outbox::Outbox;
 use super::pipeline::{self, any_left};
 use super::plan::{Plan, PlannedReceiver};
@@ -26,7 +26,8 @@ use super::route::RouteOptions;
 use super::run::{Run, RunState};
 use super::silence::Silences;
 use crate::model::{
-    Alert, AlertId, Balance, DeliveryOutcome, IntegrationId, Outcome, Suppression, Timestamp,
+    Alert, AlertId, Balance, DeliveryOutcome, IntegrationId, NotifiedBy, Outcome, ReceiverData, Suppression,
+    Timestamp,
 };
 
 /// A flush has at least this long.
@@ -233,6 +234,23 @@ impl Content {
         self.alerts.iter().filter(|alert| alert.muted.is_none())
     }
 
+    /// What the integration of `mask` has been notified of.
+    pub(crate) fn notified(
+        &self,
+        mask: u64,
+        by: NotifiedBy,
+        receiver_data: Option<Arc<ReceiverData>>,
+    ) -> NotifiedAlerts {
+        let (firing, resolved) = self.hashes(mask);
+        NotifiedAlerts { firing: firing.into(), resolved: resolved.into(), receiver_data, by }
+    }
+
+    /// An integration that the receiver has got since the flush began is to know of what fires.
+    pub(crate) fn join(&mut self, mask: u64) {
+        let firing = self.alerts.iter_mut().filter(|alert| !alert.remembered && !alert.resolved);
+        firing.for_each(|alert| alert.firing |= mask);
+    }
+
     /// The hashes of the firing and of the resolved alerts for the integration of `mask`.
     pub(crate) fn hashes(&self, mask: u64) -> (Vec<u64>, Vec<u64>) {
         let firing = self.kept().filter(|alert| alert.firing & mask != 0).map(|alert| alert.hash).collect();
@@ -349,6 +367,41 @@ impl Flush {
         }
     }
 
+    /// Whether there is an integration for which nothing has been decided yet.
+    pub(crate) fn has_new(&self) -> bool {
+        self.runs.iter().any(|run| run.state == RunState::New)
+    }
+
+    /// An integration that a reload has added to the receiver does not wait for the others.
+    fn start_new(&mut self, context: &mut Context<'_>) {
+        let is_idle = context.gate.is_idle(context.plan);
+        for (place, run) in (0..).zip(&mut self.runs).filter(|(_, run)| run.state == RunState::New) {
+            if is_idle {
+                run.leave(&mut self.content, context);
+                continue;
+            }
+            run.dedup(&mut self.content, context);
+            if !run.is_done() {
+                run.start(place, &mut self.content, context);
+            }
+        }
+    }
+
+    /// The integrations that the receiver has got since the flush began take part in it.
+    pub(crate) fn join(&mut self, receiver: &PlannedReceiver) {
+        if self.runs.is_empty() || self.phase == Phase::Cancelled {
+            return;
+        }
+        for (bit, (integration, send_resolved)) in (0..).zip(&receiver.integrations) {
+            let is_new = self.runs.iter().all(|run| run.integration != *integration);
+            if is_new && self.runs.len() < usize::from(u8::MAX) {
+                let run = Run::new(integration, *send_resolved, bit);
+                self.content.join(run.mask());
+                self.runs.push(run);
+            }
+        }
+    }
+
     /// If it waits for the peers before us, our turn comes at another time.
     pub(crate) fn wait_until(&mut self, turn: Timestamp) {
         if let Phase::Waiting(until) = &mut self.phase {
@@ -393,6 +446,7 @@ impl Flush {
                 .filter(|run| matches!(run.state, RunState::BackOff(_)))
                 .for_each(Run::cancel);
             self.is_stale = true;
+            self.start_new(context);
             return;
         }
         self.content.alerts.retain(|alert| {

@@ -18,6 +18,9 @@
 //! | a receiver was notified from here that no Alertmanager has | it hears from here that the alert is resolved |
 //! | none takes an alert, though they do take others that were sent `--delivery.fallback-after` later | the same |
 //!
+//! As a member of the Alertmanagers' cluster we hear what they have notified, and suppose nothing: the notification log
+//! says who knows what.
+//!
 //! An Alertmanager that dies within that time may have notified or not. What it had then is notified from here: twice
 //! is better than not at all.
 
@@ -28,7 +31,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::plan::Plan;
-use crate::model::{AlertId, LogEntry, Timestamp};
+use crate::model::{AlertId, LogEntry, NotifiedBy, Timestamp};
 
 /// How long the Alertmanagers have at least after a start or a gap.
 const GRACE: Duration = Duration::from_secs(10);
@@ -55,7 +58,6 @@ pub(crate) struct Gate {
     /// When an Alertmanager answered last, be it to a question.
     answered_at: Timestamp,
     /// From when until when no Alertmanager answered the last time that the gate was open.
-    #[serde(default)]
     silence: [Timestamp; 2],
     /// Since when the alerts are to be sent of which no Alertmanager has the newest state.
     awaited: BTreeMap<AlertId, Timestamp>,
@@ -74,14 +76,13 @@ pub(crate) struct Gate {
     /// Alerts that were last notified from here, as resolved, by the hash of the notification log; and when.
     resolved_here: BTreeMap<u64, Timestamp>,
     /// Of these, since when an Alertmanager had had that when the alert left the store.
-    #[serde(default)]
     resolves_taken: BTreeMap<u64, Timestamp>,
     /// Alerts that relabelling drops for every Alertmanager.
-    #[serde(default)]
     dropped: BTreeSet<AlertId>,
     /// The receivers that the Alertmanagers have; empty if none has said so.
-    #[serde(default)]
     receivers: BTreeSet<Arc<str>>,
+    /// Whether we are a member of the Alertmanagers' cluster, or were when one answered last.
+    is_member: bool,
 }
 
 /// What an Alertmanager has had of an alert.
@@ -101,6 +102,21 @@ impl Gate {
     /// Whether the Alertmanagers notify, and nobody is notified from here until they fall silent.
     pub(super) fn is_idle(&self, plan: &Plan) -> bool {
         plan.options().fallback_after.is_some() && !self.open
+    }
+
+    /// Whether people are notified from here in place of the Alertmanagers.
+    pub(super) fn is_open(&self) -> bool {
+        self.open
+    }
+
+    /// Whether the Alertmanagers are, or were until they fell silent, members of our cluster. Whether that is new.
+    pub(super) fn set_member(&mut self, is_member: bool) -> bool {
+        std::mem::replace(&mut self.is_member, is_member) != is_member
+    }
+
+    /// Whether the notification log has what the Alertmanagers notify.
+    pub(super) fn is_member(&self) -> bool {
+        self.is_member
     }
 
     /// Whether no Alertmanager answered at that time, so that people were notified in their place.
@@ -243,7 +259,8 @@ impl Gate {
         if self.silence[1] < self.answered_at {
             self.silence[0] = self.answered_at;
         }
-        let had = std::mem::take(&mut self.had).into_iter();
+        // Nobody is unsure of what the log would say.
+        let had = std::mem::take(&mut self.had).into_iter().filter(|_| !self.is_member);
         had.map(|(id, had)| (id, had.since.unwrap_or(self.answered_at))).collect()
     }
 
@@ -284,7 +301,7 @@ impl Gate {
 
     /// A peer has notified this: in place of the Alertmanagers, if none answered then.
     pub(super) fn heard_of(&mut self, entry: &LogEntry) {
-        if entry.from_peer && self.was_open_at(entry.timestamp) {
+        if entry.by == NotifiedBy::Peer && self.was_open_at(entry.timestamp) {
             entry.firing.iter().for_each(|hash| self.notified(*hash, false, entry.timestamp));
             entry.resolved.iter().for_each(|hash| self.notified(*hash, true, entry.timestamp));
         }

@@ -88,6 +88,8 @@ pub struct AggregationGroup {
     pub(crate) marker: GroupMarker,
     /// Whether it counts among the groups; otherwise it waits until there is room.
     pub(crate) admitted: bool,
+    /// Whether it has flushed: the next alert waits for its tick, not for a `group_wait`.
+    pub(crate) has_flushed: bool,
     /// Its tick came while we were away, and nothing is owed: it flushes as soon as one of its alerts is heard of.
     pub(crate) awaits_change: bool,
     /// The time of its tick; `None` while it waits for room, or for its flush to end.
@@ -99,6 +101,19 @@ impl AggregationGroup {
     /// Whether it waits for its next flush because a notification failed.
     pub(crate) fn has_failed(&self) -> bool {
         self.failing != 0 && self.admitted && self.flush.is_none()
+    }
+
+    /// Whether an alert fires of which an integration was not notified, although the group has flushed: a reload may have
+    /// brought either of them here.
+    pub(crate) fn has_unknown(&self, memory: Memory, now: Timestamp) -> bool {
+        let all = self.all_bits();
+        let is_unknown = |member: &Member| {
+            !member.orphaned
+                && member.notified & all != all
+                && !memory.remembers(&member.alert, now)
+                && memory.is_firing(&member.alert, now)
+        };
+        self.has_flushed && self.members.iter().any(is_unknown)
     }
 
     /// The labels that its alerts share.
@@ -346,6 +361,7 @@ impl AggregationGroup {
                     }
                 }
             }
+            flush.join(receiver);
         }
         record_outcomes(balance, Outcome::Expired(crate::model::Expiry::DestinationGone), lost);
     }

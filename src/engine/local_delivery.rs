@@ -12,7 +12,7 @@ use smol_str::SmolStr;
 
 use super::action::{Action, Cluster, DeliveryEvent, Notice, PipelineCounts};
 use super::dispatch::{Dispatcher, GroupSlot};
-use super::flush::bit_of;
+use super::flush::{FlushEvent, bit_of};
 use super::gate::Gate;
 use super::group::AggregationGroup;
 use super::inhibit::Inhibitor;
@@ -25,8 +25,8 @@ use super::plan::{Options, Plan, PlannedReceiver};
 use super::report::Report;
 use super::silence::{SilenceChange, SilenceError, Silences};
 use crate::model::{
-    Alert, AlertId, Balance, Change, Fingerprint, IntegrationId, LabelSet, LogEntry, LogKey, Silence,
-    Timestamp,
+    Alert, AlertId, Balance, Change, Fingerprint, IntegrationId, LabelSet, LogEntry, LogKey, NotifiedBy,
+    Silence, Timestamp,
 };
 
 /// Everything behind the store of alerts.
@@ -308,7 +308,9 @@ impl LocalDelivery {
             }
             DeliveryEvent::PeerEntry { key, entry } => self.merge_entry(key, entry, now),
             DeliveryEvent::ClusterChanged(cluster) => self.set_cluster(now, cluster),
-            DeliveryEvent::AlertmanagerAnswers => self.gate.heard(now),
+            DeliveryEvent::AlertmanagerAnswers => {
+                self.gate.set_member(self.cluster.notifiers > 0) | self.gate.heard(now)
+            }
             // It has said so itself.
             DeliveryEvent::AlertmanagerRestarted(_) => self.gate.forgotten(now) | self.gate.heard(now),
             DeliveryEvent::AlertmanagerReceivers(receivers) => self.gate.set_receivers(receivers),
@@ -331,11 +333,12 @@ impl LocalDelivery {
     pub(super) fn open_gate(&mut self, now: Timestamp) {
         let had = self.gate.open();
         // The gates of the peers may have opened before.
-        let mut log: Vec<&LogEntry> = self.nflog.entries().filter(|entry| entry.from_peer).collect();
+        let mut log: Vec<&LogEntry> =
+            self.nflog.entries().filter(|entry| entry.by == NotifiedBy::Peer).collect();
         log.sort_by_key(|entry| entry.timestamp);
         log.into_iter().for_each(|entry| self.gate.heard_of(entry));
         self.outbox.push(Action::Notice(Notice::FallbackBegins));
-        let turn = now + wait(self.cluster, self.options().peer_timeout);
+        let turn = now + wait(self.place(), self.options().peer_timeout);
         for slot in self.dispatcher.slots() {
             let Some(group) = self.dispatcher.group_mut(slot) else { continue };
             let is_theirs = !self.gate.is_only_here(&group.receiver.name);
@@ -372,14 +375,24 @@ impl LocalDelivery {
         }
     }
 
-    /// Flushes a group now if it has something to say, unless it has yet to flush for the first time.
+    /// Flushes a group as soon as it can be if it has something to say, unless it has yet to flush for the first time.
     fn flush_if_owed(&mut self, slot: GroupSlot, now: Timestamp) {
         let Some(group) = self.dispatcher.group(slot) else { return };
-        let is_new = group.members.iter().all(|member| member.state == AlertState::Unprocessed);
         let owes = group.members.iter().any(|member| (member.pending | member.unconfirmed) != 0);
-        if owes && !is_new && group.admitted && group.flush.is_none() {
-            self.dispatcher.schedule(slot, Some(now));
+        if !group.has_flushed || !group.admitted {
+            return;
         }
+        if group.flush.is_none() && (owes || group.has_unknown(self.memory, now)) {
+            self.dispatcher.schedule(slot, Some(now));
+        } else if owes {
+            self.on_flush(slot, FlushEvent::Outdated, now);
+        }
+    }
+
+    /// Our place among those who notify: nobody waits for Alertmanagers that do not answer.
+    pub(super) fn place(&self) -> Cluster {
+        let absent = if self.gate.is_open() { self.cluster.notifiers } else { 0 };
+        Cluster { position: self.cluster.position.saturating_sub(absent), ..self.cluster }
     }
 
     /// What is to be done outside next.
@@ -427,6 +440,10 @@ impl LocalDelivery {
     }
 
     fn merge_entry(&mut self, key: LogKey, entry: LogEntry, now: Timestamp) -> bool {
+        // Who notifies himself does not rely on what an Alertmanager must have notified.
+        if entry.by == NotifiedBy::Alertmanager && self.options().fallback_after.is_none() {
+            return false;
+        }
         let changed = self.nflog.merge(key.clone(), entry.clone(), now);
         if changed {
             self.gate.heard_of(&entry);
@@ -461,6 +478,9 @@ impl LocalDelivery {
             return false;
         }
         self.cluster = cluster;
+        if cluster.notifiers > 0 {
+            self.gate.set_member(true);
+        }
         if cluster.settled {
             self.dispatcher.settled(now);
         }

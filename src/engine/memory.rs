@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::model::{Alert, LogEntry, Timestamp};
+use crate::model::{Alert, LogEntry, NotifiedBy, Timestamp};
 
 /// How long after a start what is remembered counts.
 const TRUST: Duration = Duration::from_mins(15);
@@ -109,7 +109,7 @@ impl LastNotified {
     pub(super) fn of(entry: Option<&LogEntry>) -> Self {
         Self {
             firing: entry.into_iter().flat_map(|entry| entry.firing.iter().copied()).collect(),
-            by_peer: entry.filter(|entry| entry.from_peer).map(|entry| entry.timestamp),
+            by_peer: entry.filter(|entry| entry.by == NotifiedBy::Peer).map(|entry| entry.timestamp),
         }
     }
 

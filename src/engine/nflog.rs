@@ -8,7 +8,7 @@ use std::time::Duration;
 use xxhash_rust::xxh64::xxh64;
 
 use super::stopwatch::Stopwatch;
-use crate::model::{IntegrationId, LabelSet, LogEntry, LogKey, ReceiverData, Timestamp};
+use crate::model::{IntegrationId, LabelSet, LogEntry, LogKey, NotifiedBy, ReceiverData, Timestamp};
 
 /// The number by which the log knows an alert: XXH64 with seed 0 over its sorted labels, names and values each
 /// followed by the byte 0xff.
@@ -32,10 +32,7 @@ pub struct NotifiedAlerts {
     pub resolved: Arc<[u64]>,
     /// What the integration keeps.
     pub receiver_data: Option<Arc<ReceiverData>>,
-    /// Twice the route's repeat interval; the entry is kept that long, but no longer than the retention.
-    pub expiry: Duration,
-    /// Whether nobody was notified.
-    pub withheld: bool,
+    pub by: NotifiedBy,
 }
 
 /// The log. What a shadow would have sent stands beside what was notified, and counts until that is forgotten.
@@ -70,14 +67,14 @@ impl Nflog {
         entry
     }
 
-    /// Writes what was notified at `now`. An entry that claims to be later, from before the clock was set back or
-    /// from a peer whose clock is ahead, must not hide it: the new one is dated just after it.
+    /// Writes what was notified at `now`, for as long as `expiry`. An entry that claims to be later, from before the clock was
+    /// set back or from a peer whose clock is ahead, must not hide it: the new one is dated just after it.
     pub fn log(
         &mut self,
         key: LogKey,
         notified: NotifiedAlerts,
+        expiry: Duration,
         now: Timestamp,
-        retention: Duration,
     ) -> LogEntry {
         let timestamp = match self.get(&key.group_key, &key.integration) {
             Some(old) if old.timestamp >= now => old.timestamp + Duration::from_nanos(1),
@@ -85,12 +82,11 @@ impl Nflog {
         };
         let entry = LogEntry {
             timestamp,
-            expires_at: now + notified.expiry.min(retention),
+            expires_at: now + expiry,
             firing: notified.firing,
             resolved: notified.resolved,
             receiver_data: notified.receiver_data,
-            from_peer: false,
-            withheld: notified.withheld,
+            by: notified.by,
         };
         self.put(key, entry.clone());
         entry
@@ -98,16 +94,9 @@ impl Nflog {
 
     /// Keeps an entry for longer. When the integration was notified stays as it is, but for the nanosecond by which the
     /// peers see that it is newer.
-    pub fn renew(
-        &mut self,
-        key: &LogKey,
-        expiry: Duration,
-        now: Timestamp,
-        retention: Duration,
-    ) -> Option<LogEntry> {
+    pub fn renew(&mut self, key: &LogKey, expiry: Duration, now: Timestamp) -> Option<LogEntry> {
         let mut entry = self.get(&key.group_key, &key.integration)?.clone();
-        (entry.timestamp, entry.expires_at) =
-            (entry.timestamp + Duration::from_nanos(1), now + expiry.min(retention));
+        (entry.timestamp, entry.expires_at) = (entry.timestamp + Duration::from_nanos(1), now + expiry);
         self.put(key.clone(), entry.clone());
         Some(entry)
     }
@@ -130,7 +119,7 @@ impl Nflog {
 
     /// Forgets what a shadow would have sent: whoever notifies from now on has notified nobody of it.
     pub(super) fn forget_withheld(&mut self) {
-        self.retain(|entry| !entry.withheld);
+        self.retain(|entry| entry.by != NotifiedBy::Nobody);
     }
 
     fn retain(&mut self, is_kept: impl Fn(&LogEntry) -> bool) -> usize {
@@ -183,7 +172,7 @@ impl Nflog {
     fn put(&mut self, key: LogKey, entry: LogEntry) {
         let entries = self.entries.entry(key.group_key).or_insert_with(|| Vec::with_capacity(1));
         let before = entries.len();
-        let is_kept = |old: &LogEntry| entry.withheld && !old.withheld;
+        let is_kept = |old: &LogEntry| entry.by == NotifiedBy::Nobody && old.by != NotifiedBy::Nobody;
         entries.retain(|(integration, old)| *integration != key.integration || is_kept(old));
         entries.push((key.integration, entry));
         self.count = self.count + entries.len() - before;

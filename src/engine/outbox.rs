@@ -5,7 +5,7 @@ use std::collections::{HashMap, VecDeque};
 use super::action::Action;
 use super::dispatch::GroupSlot;
 use super::report::Reports;
-use crate::model::{DeliveryId, IntegrationId, LogEntry, LogKey, Notification};
+use crate::model::{DeliveryId, IntegrationId, LogEntry, LogKey, Notification, NotifiedBy};
 
 /// Actions that wait to be done, and the requests that are under way.
 #[derive(Debug, Default)]
@@ -44,7 +44,7 @@ impl Outbox {
     /// Gives the peers what was notified. They would not notify what they take for notified, so a shadow's entries stay
     /// here.
     pub(crate) fn share(&mut self, key: LogKey, entry: LogEntry) {
-        if !entry.withheld {
+        if entry.by != NotifiedBy::Nobody {
             self.push(Action::GossipEntry(key, entry));
         }
     }

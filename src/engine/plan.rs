@@ -12,6 +12,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
 
+use super::flush::bit_of;
 use super::inhibit::InhibitRule;
 use super::route::RouteTree;
 use super::time_interval::{TimeIntervals, ZoneError};
@@ -344,6 +345,11 @@ impl Plan {
     #[must_use]
     pub fn receiver(&self, name: &str) -> Option<&Arc<PlannedReceiver>> {
         self.receivers.get(name)
+    }
+
+    /// Whether there is such an integration.
+    pub(super) fn has(&self, integration: &IntegrationId) -> bool {
+        self.receiver(&integration.receiver).is_some_and(|receiver| bit_of(receiver, integration).is_some())
     }
 
     /// The names of the receivers that an alert with `labels` goes to, in the order of the routes.

@@ -38,8 +38,8 @@ use super::gate::Answer;
 use super::ledger::RecordedOutcome;
 use crate::model::{Alert, AlertId, Change, Destination, Expiry, Outcome, Timestamp};
 
-/// The newest version of records and snapshots; older ones are still read.
-pub(super) const VERSION: u8 = 1;
+/// The version of records and snapshots. A journal of another one is set aside.
+pub(super) const VERSION: u8 = 2;
 
 const ALERTS: u8 = 1;
 const DESTINATIONS: u8 = 2;

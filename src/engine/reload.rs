@@ -33,6 +33,7 @@ impl LocalDelivery {
             self.nflog.forget_withheld();
         }
         let old = self.plan.replace(Arc::clone(&plan));
+        let is_new = old.as_ref().is_none_or(|old| old.definition() != plan.definition());
         if self.maintenance_at.is_none() {
             self.maintenance_at = Some(now + plan.options().maintenance_interval);
         }
@@ -47,15 +48,27 @@ impl LocalDelivery {
         if let Some(old) = old {
             self.carry_over(&old, &plan);
         }
+        for (id, counts) in &mut self.counts.integrations {
+            // Nobody tries them any longer.
+            if !plan.has(id) {
+                counts.trouble = None;
+            }
+        }
         let slots = self.dispatcher.slots();
         slots.iter().for_each(|slot| self.note_peers(*slot));
         let places = self.route_again(&plan, alerts, now);
         for slot in slots {
-            if self.leave(slot, &places, now) {
+            let is_led_elsewhere = self.leave(slot, &places, now);
+            let has_unknown = |group: &AggregationGroup| is_new && group.has_unknown(self.memory, now);
+            let has_unknown = self.dispatcher.group(slot).is_some_and(has_unknown);
+            if is_led_elsewhere || has_unknown {
                 self.on_flush(slot, FlushEvent::Outdated, now);
             }
-            // Who corrects a receiver does not wait for the next flush.
-            if self.dispatcher.group(slot).is_some_and(AggregationGroup::has_failed) {
+            // Who corrects a receiver, or leads an alert to it, does not wait for the next flush.
+            let is_due = |group: &AggregationGroup| {
+                group.has_failed() || (has_unknown && group.admitted && group.flush.is_none())
+            };
+            if self.dispatcher.group(slot).is_some_and(is_due) {
                 self.dispatcher.schedule(slot, Some(now));
             }
             self.sweep_group(slot, now);
@@ -99,7 +112,9 @@ impl LocalDelivery {
         let nobody = Arc::new(PlannedReceiver { name: Arc::from(""), integrations: Vec::new() });
         self.dispatcher.clear_lookup();
         for slot in self.dispatcher.slots() {
+            let flush = self.dispatcher.take_flush(slot);
             let Some(group) = self.dispatcher.group_mut(slot) else { continue };
+            group.flush = flush;
             let place = match group.route {
                 Some(place) => old_names.get(&place).and_then(|name| new_places.get(name)).copied(),
                 // It had lost its route; perhaps it is back.
@@ -112,6 +127,7 @@ impl LocalDelivery {
             if group.receiver != *receiver {
                 group.change_receiver(receiver, &mut self.balance, &mut self.outbox);
             }
+            let flush = group.flush.take();
             if let Some((place, route)) = place.and_then(|place| Some((place, plan.routes.get(place)?))) {
                 group.options = Arc::clone(&route.options);
                 group.route_id = Arc::clone(&route.id);
@@ -119,6 +135,10 @@ impl LocalDelivery {
                 if self.dispatcher.find(place, &labels).is_none() {
                     self.dispatcher.set_route(slot, place);
                 }
+            }
+            // With the timers of those that are left.
+            if let Some(flush) = flush {
+                self.dispatcher.put_flush(slot, flush);
             }
         }
     }
@@ -168,7 +188,7 @@ impl LocalDelivery {
     /// fire, or is just being notified: those are orphaned. Whether there were any.
     fn leave(&mut self, slot: GroupSlot, places: &HashMap<AlertId, Vec<GroupSlot>>, now: Timestamp) -> bool {
         let Some(group) = self.dispatcher.group_mut(slot) else { return false };
-        let mut changed = group.flush.as_ref().is_some_and(|flush| flush.is_done());
+        let mut changed = group.flush.as_ref().is_some_and(|flush| flush.is_done() || flush.has_new());
         for member in &mut group.members {
             let belongs = places.get(&member.id).is_some_and(|slots| slots.contains(&slot));
             changed |= belongs == member.orphaned;

@@ -16,7 +16,7 @@ use super::pipeline::set_notifies::{lifetime, set_notifies};
 use super::report::{NotifyAnswer, NotifyRequest, Report};
 use crate::model::{
     Alert, DeliveryId, DeliveryOutcome, FailureReason, IntegrationId, LogEntry, LogKey, Notification,
-    NotificationReason, Outcome, ReceiverData, Suppression, Timestamp,
+    NotificationReason, NotifiedBy, Outcome, ReceiverData, Suppression, Timestamp,
 };
 
 /// For how long it is repeated that an alert is resolved to a receiver that takes it and never answers in time.
@@ -42,7 +42,6 @@ pub(crate) struct Run {
     /// Whether an attempt that failed, or was given up, may have arrived all the same.
     pub(crate) unconfirmed: bool,
     /// When the entry of the notification log was written by which it was decided what there is to say.
-    #[serde(default)]
     pub(crate) decided_by: Timestamp,
 }
 
@@ -107,6 +106,7 @@ impl Run {
         let last = LastNotified::of(entry.as_ref());
         self.decided_by = entry.as_ref().map(|entry| entry.timestamp).unwrap_or_default();
         content.look(self.mask(), &last, context);
+        let entry = entry.map(|entry| self.with_acknowledged(entry, &last, content, context));
         self.reason = if is_left_to_peer(&last, context) {
             NotificationReason::None
         } else {
@@ -127,6 +127,29 @@ impl Run {
         };
     }
 
+    /// What an integration was notified of, the log forgets while that is muted. Somebody works on it: the end of a silence
+    /// is no reason to notify again.
+    fn with_acknowledged(
+        &self,
+        entry: LogEntry,
+        last: &LastNotified,
+        content: &Content,
+        context: &Context<'_>,
+    ) -> LogEntry {
+        let mask = self.mask();
+        let is_forgotten = |alert: &&FlushAlert| {
+            alert.firing & mask != 0
+                && !last.has_firing(alert.hash)
+                && context.group.member(alert.id).is_some_and(|member| member.notified & mask != 0)
+                && context.silences.is_acknowledged(alert.id, alert.alert.starts_at, context.now)
+        };
+        let mut forgotten = content.kept().filter(is_forgotten).map(|alert| alert.hash).peekable();
+        if forgotten.peek().is_none() {
+            return entry;
+        }
+        LogEntry { firing: entry.firing.iter().copied().chain(forgotten).collect(), ..entry }
+    }
+
     /// Whether somebody works on all that fires.
     fn is_acknowledged(&self, content: &Content, context: &Context<'_>) -> bool {
         let mut firing = content.kept().filter(|alert| alert.firing & self.mask() != 0).peekable();
@@ -138,7 +161,10 @@ impl Run {
     /// Of what a peer has notified in place of the Alertmanagers they know as little as of what we have: it is on us all to
     /// notify how that ends.
     pub(crate) fn note_peer(&self, content: &Content, context: &mut Context<'_>) {
-        let entry = context.nflog.get(&context.group.key, &self.integration).filter(|entry| entry.from_peer);
+        let entry = context
+            .nflog
+            .get(&context.group.key, &self.integration)
+            .filter(|entry| entry.by == NotifiedBy::Peer);
         let Some(entry) = entry.filter(|entry| context.gate.was_open_at(entry.timestamp)) else { return };
         let [firing, resolved] =
             [&entry.firing, &entry.resolved].map(|hashes| hashes.iter().copied().collect::<HashSet<u64>>());
@@ -169,6 +195,7 @@ impl Run {
         };
         let is_back = |alert: &FlushAlert| {
             alert.firing & mask != 0
+                && !gate.is_member()
                 && gate.was_resolved_here(
                     alert.hash,
                     alert.alert.starts_at,
@@ -201,8 +228,13 @@ impl Run {
         let is_only_here = context.gate.is_only_here(&context.group.receiver.name);
         for alert in content.alerts.iter_mut().filter(|alert| alert.muted.is_none()) {
             let is_ours = context.group.member(alert.id).is_some_and(|member| member.ours & mask != 0);
-            let is_settled =
-                if is_only_here { alert.resolved && !is_ours } else { context.gate.has_had(alert.id, time) };
+            let is_settled = if is_only_here {
+                alert.resolved && !is_ours
+            } else if context.gate.is_member() {
+                last.has_firing(alert.hash) != alert.resolved && (alert.resolved || last.is_by_peer())
+            } else {
+                context.gate.has_had(alert.id, time)
+            };
             if !is_settled {
                 alert.over &= !mask;
                 alert.firing = alert.firing & !mask | if last.has_firing(alert.hash) { mask } else { 0 };
@@ -217,8 +249,10 @@ impl Run {
             record_outcome(context.balance, outcome, alert.pending & mask);
             alert.pending &= !mask;
         }
-        if self.reason(content, entry.as_ref(), &last, context) != NotificationReason::None {
-            self.log(entry.and_then(|entry| entry.receiver_data), content, context);
+        let is_supposed = !context.gate.is_member();
+        if is_supposed && self.reason(content, entry.as_ref(), &last, context) != NotificationReason::None {
+            let data = entry.and_then(|entry| entry.receiver_data);
+            self.log(NotifiedBy::Alertmanager, data, content, context);
         }
     }
 
@@ -352,7 +386,7 @@ impl Run {
             self.report(NotifyAnswer::Withheld, content, context);
         }
         self.done(false, Outcome::Suppressed(Suppression::Shadow), content, context);
-        self.log(None, content, context);
+        self.log(NotifiedBy::Nobody, None, content, context);
     }
 
     /// Retry: asks for an attempt. While too many others are under way it waits, and the flush has its time anew: waiting
@@ -482,25 +516,31 @@ impl Run {
         context: &mut Context<'_>,
     ) {
         self.done(false, Outcome::Delivered, content, context);
-        self.log(data, content, context);
+        self.log(NotifiedBy::Us, data, content, context);
     }
 
     fn log_key(&self, context: &Context<'_>) -> LogKey {
         LogKey { group_key: Arc::clone(&context.group.key), integration: self.integration.clone() }
     }
 
-    fn log(&self, data: Option<Arc<ReceiverData>>, content: &Content, context: &mut Context<'_>) {
-        let key = self.log_key(context);
-        let (now, options) = (context.now, context.plan.options());
-        let entry = set_notifies(context.nflog, key.clone(), self.mask(), content, data, now, options);
+    fn log(
+        &self,
+        by: NotifiedBy,
+        data: Option<Arc<ReceiverData>>,
+        content: &Content,
+        context: &mut Context<'_>,
+    ) {
+        let (key, notified) = (self.log_key(context), content.notified(self.mask(), by, data));
+        let (now, retention) = (context.now, context.plan.options().retention);
+        let entry = set_notifies(context.nflog, key.clone(), notified, &content.options, now, retention);
         context.outbox.share(key, entry);
     }
 
     /// What is not repeated would drop out of the log while it fires, and be notified as new.
     fn stay_in_log(&self, content: &Content, context: &mut Context<'_>) {
         let key = self.log_key(context);
-        let (now, retention) = (context.now, context.plan.options().retention);
-        if let Some(entry) = context.nflog.renew(&key, lifetime(&content.options), now, retention) {
+        let expiry = lifetime(&content.options, context.plan.options().retention);
+        if let Some(entry) = context.nflog.renew(&key, expiry, context.now) {
             context.outbox.share(key, entry);
         }
     }
@@ -509,7 +549,7 @@ impl Run {
     /// have may be older by now; or an Alertmanager answers again.
     pub(crate) fn is_overtaken(&self, content: &Content, context: &Context<'_>) -> bool {
         let entry = context.nflog.get(&context.group.key, &self.integration);
-        entry.is_some_and(|entry| entry.from_peer && entry.timestamp > self.decided_by)
+        entry.is_some_and(|entry| entry.by == NotifiedBy::Peer && entry.timestamp > self.decided_by)
             || (context.gate.is_idle(context.plan) && !self.is_on_us(content, context))
     }
 

@@ -11,7 +11,7 @@ use super::memory::Memory;
 use super::plan::PlannedReceiver;
 use super::route::RouteOptions;
 use super::run::{Run, RunState};
-use crate::model::{AlertId, IntegrationId, LabelSet, LogEntry, Timestamp};
+use crate::model::{AlertId, IntegrationId, LabelSet, LogEntry, NotifiedBy, Timestamp};
 
 /// An aggregation group, and what the integrations of its receiver know.
 #[derive(Debug, Clone)]
@@ -110,7 +110,7 @@ impl LocalDelivery {
                 }
                 None => LiveIntegration {
                     notified_at,
-                    is_withheld: entry.is_some_and(|entry| entry.withheld),
+                    is_withheld: entry.is_some_and(|entry| entry.by == NotifiedBy::Nobody),
                     is_failing: group.failing & (1 << bit) != 0,
                     error: run.and_then(error_of).or_else(|| failed_before(bit, id)),
                     attempts: run.map_or(0, |run| run.attempts),

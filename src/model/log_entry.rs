@@ -50,6 +50,18 @@ impl fmt::Display for LogKey {
     }
 }
 
+/// Who notified what an entry of the log says.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum NotifiedBy {
+    Us,
+    /// Another member of the cluster, which has said so.
+    Peer,
+    /// An Alertmanager outside the cluster. Nobody has said so: it has had the alerts for long enough.
+    Alertmanager,
+    /// Nobody: a shadow notes what it would have sent. That is nobody else's business.
+    Nobody,
+}
+
 /// The last notification of a group to an integration.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct LogEntry {
@@ -62,11 +74,7 @@ pub struct LogEntry {
     pub resolved: Arc<[u64]>,
     /// What the integration keeps.
     pub receiver_data: Option<Arc<ReceiverData>>,
-    /// Whether a peer sent the notification, not we.
-    pub from_peer: bool,
-    /// Whether nobody was notified: a shadow notes what it would have sent. That is nobody else's business.
-    #[serde(default)]
-    pub withheld: bool,
+    pub by: NotifiedBy,
 }
 
 impl LogEntry {

@@ -45,7 +45,7 @@ pub use json::{
     push_alert, push_alerts, push_json, write_json,
 };
 pub use labels::{LabelSet, LabelSetBuilder, is_legacy_label_name, to_legacy_label_name};
-pub use log_entry::{IntegrationId, LogEntry, LogKey, ReceiverData, ReceiverValue};
+pub use log_entry::{IntegrationId, LogEntry, LogKey, NotifiedBy, ReceiverData, ReceiverValue};
 pub use matcher::{MatchType, Matcher, MatcherMode, MatcherNotice, Matchers};
 pub use matcher_sets::{MatcherSets, SilenceMatcher};
 pub use notification::{

@@ -411,7 +411,7 @@ fn what_a_peer_has_notified_in_place_of_the_alertmanagers_is_resolved_from_here(
     // One may be back before our own group is flushed.
     for minutes in [0, 3] {
         let mut pair = Pair::new();
-        let cluster = Cluster { position: 1, settled: true };
+        let cluster = Cluster { position: 1, ..Cluster::default() };
         pair.sim.handle(Event::Delivery(DeliveryEvent::ClusterChanged(cluster)));
         pair.alertmanager_answers = false;
         pair.minutes(2, &["a"]);
@@ -430,7 +430,7 @@ fn what_a_peer_has_notified_in_place_of_the_alertmanagers_is_resolved_from_here(
 #[test]
 fn what_a_peer_has_notified_as_resolved_and_an_alertmanager_knows_is_not_notified_from_here_again() {
     let mut pair = Pair::new();
-    let cluster = Cluster { position: 1, settled: true };
+    let cluster = Cluster { position: 1, ..Cluster::default() };
     pair.sim.handle(Event::Delivery(DeliveryEvent::ClusterChanged(cluster)));
     pair.minutes(12, &["a"]);
     pair.alertmanager_answers = false;
@@ -449,7 +449,7 @@ fn what_a_peer_has_notified_as_resolved_and_an_alertmanager_knows_is_not_notifie
 fn members_of_a_cluster_take_turns_from_the_moment_when_no_alertmanager_answers() {
     let mut pair = Pair::new();
     let place = |position| {
-        let cluster = Cluster { position, settled: true };
+        let cluster = Cluster { position, ..Cluster::default() };
         Event::Delivery(DeliveryEvent::ClusterChanged(cluster))
     };
     pair.sim.handle(place(3));
@@ -536,4 +536,21 @@ fn what_was_resolved_just_before_a_stop_is_said_after_it() {
     pair.minutes(30, &[]);
     let sent = pair.sim.take_sent();
     assert!(sent.len() == 1 && sent[0].1 == ["-a"], "{sent:?}");
+}
+
+#[test]
+fn a_member_of_the_alertmanagers_cluster_goes_by_their_log_and_does_not_wait_for_the_dead() {
+    for has_notified in [true, false] {
+        let mut pair = Pair::new();
+        let cluster = Cluster { position: 2, notifiers: 2, settled: true };
+        pair.sim.handle(Event::Delivery(DeliveryEvent::ClusterChanged(cluster)));
+        pair.minutes(1, &["a"]);
+        if has_notified {
+            a_peer_notified(&mut pair.sim, &["a"], &[]);
+        }
+        pair.minutes(11, &["a"]);
+        pair.alertmanager_answers = false;
+        pair.minutes(8, &["a"]);
+        assert_eq!(pair.sim.take_sent(), (!has_notified).then(|| sent(840, &["a"])).as_slice());
+    }
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::sim::{START as NOW, labels, secs};
 use crate::engine::{Nflog, alert_hash};
-use crate::model::{IntegrationId, LogEntry, LogKey, Timestamp};
+use crate::model::{IntegrationId, LogEntry, LogKey, NotifiedBy, Timestamp};
 
 fn key(group: &str, index: u32) -> LogKey {
     let integration = IntegrationId { receiver: Arc::from("team"), kind: Arc::from("webhook"), index };
@@ -18,8 +18,7 @@ fn entry(timestamp: Timestamp, expires_at: Timestamp) -> LogEntry {
         firing: Arc::from([1]),
         resolved: Arc::from([]),
         receiver_data: None,
-        from_peer: true,
-        withheld: false,
+        by: NotifiedBy::Peer,
     }
 }
 

@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use super::sim::{Answer, Sent, Sim, labels, plan, root, secs, sent};
 use crate::engine::{Action, Cluster, DeliveryEvent, Event, alert_hash};
-use crate::model::{IntegrationId, LogEntry, LogKey, Outcome, Suppression};
+use crate::model::{IntegrationId, LogEntry, LogKey, NotifiedBy, Outcome, Suppression};
 
 /// The second of two, whose group has all alerts: it waits from 30 s to 45 s.
 fn second() -> Sim {
     let mut sim = Sim::new(plan(vec![root(&[])]));
-    let cluster = Cluster { position: 1, settled: true };
+    let cluster = Cluster { position: 1, ..Cluster::default() };
     sim.handle(Event::Delivery(DeliveryEvent::ClusterChanged(cluster)));
     sim
 }
@@ -27,8 +27,7 @@ pub(super) fn a_peer_notified(sim: &mut Sim, firing: &[&str], resolved: &[&str])
         firing: hashes(firing),
         resolved: hashes(resolved),
         receiver_data: None,
-        from_peer: true,
-        withheld: false,
+        by: NotifiedBy::Peer,
     };
     let integration = IntegrationId { receiver: Arc::from("team"), kind: Arc::from("webhook"), index: 0 };
     let key = LogKey { group_key: Arc::from("{}:{}"), integration };

@@ -238,7 +238,7 @@ impl Life {
             Step::Latency { seconds } => sim.latency = secs(*seconds),
             Step::Reload { variant } => sim.apply(definition(*variant, self.muting)),
             Step::Cluster { settled } => {
-                let cluster = Cluster { position: 0, settled: *settled };
+                let cluster = Cluster { settled: *settled, ..Cluster::default() };
                 sim.handle(Event::Delivery(DeliveryEvent::ClusterChanged(cluster)));
             }
             Step::Clock { back } => {
@@ -278,7 +278,7 @@ impl Life {
     fn finish(&mut self) -> Result<(), TestCaseError> {
         self.sim.answers.clear();
         self.sim.latency = Duration::ZERO;
-        let cluster = Cluster { position: 0, settled: true };
+        let cluster = Cluster::default();
         self.sim.handle(Event::Delivery(DeliveryEvent::ClusterChanged(cluster)));
         // After a clock that was set back, what ends now must be newer than what was.
         self.sim.advance(self.stepped + secs(4000));

@@ -48,12 +48,10 @@ fn a_request_in_flight_finishes() {
         .integrations
         .insert(0, crate::engine::Integration { kind: Arc::from("email"), index: 0, send_resolved: true });
     sim.apply(changed);
-    sim.advance(secs(10));
-    assert_eq!(sim.take_sent(), [sent(30, &["a"])]);
-    sim.advance(secs(330));
+    sim.advance(secs(340));
     let notified: Vec<String> =
         sim.sent.iter().map(|sent| sent.notification.integration.to_string()).collect();
-    assert_eq!(notified, ["db/email/0"], "the new one is notified at the next tick, the old one knows");
+    assert_eq!(notified, ["db/webhook/0", "db/email/0"], "each is notified once");
 }
 
 #[test]
@@ -348,4 +346,50 @@ fn who_gets_a_group_does_not_hear_of_what_was_over_before() {
     }
     let messages = take_messages(&mut sim);
     assert!(messages.len() == 1 && messages[0].2 == ["b"], "{messages:?}");
+}
+
+fn with_integrations(count: usize) -> PlanDefinition {
+    PlanDefinition { receivers: vec![receiver("team", &vec![true; count])], ..plan(vec![root(&[])]) }
+}
+
+#[test]
+fn a_new_integration_hears_at_once_what_fires_however_the_old_one_answers() {
+    for answer in [Answer::Ok, Answer::Never] {
+        let mut sim = Sim::new(with_integrations(1));
+        sim.answers.insert("team".to_owned(), answer);
+        sim.fire(&[("name", "a")]);
+        sim.advance(secs(60));
+        assert_eq!(sim.take_sent(), [sent(30, &["a"])]);
+        sim.answers.clear();
+        sim.apply(with_integrations(2));
+        sim.advance(secs(200));
+        assert_eq!(sim.take_sent(), [sent(60, &["a"])], "{answer:?}");
+    }
+}
+
+#[test]
+fn a_new_integration_with_nothing_to_hear_holds_up_no_flush() {
+    let mut sim = Sim::new(with_integrations(1));
+    sim.latency = secs(10);
+    sim.fire(&[("name", "a")]);
+    sim.advance(secs(60));
+    sim.resolve(&[("name", "a")]);
+    sim.advance(secs(275));
+    assert_eq!(sim.in_flight(), 1);
+    sim.apply(with_integrations(2));
+    sim.advance(secs(10));
+    assert!(sim.engine.delivery().dispatcher().is_empty());
+}
+
+#[test]
+fn an_integration_that_is_removed_between_two_attempts_is_not_tried_again() {
+    let mut sim = Sim::new(with_integrations(1));
+    sim.answers.insert("team".to_owned(), Answer::Retry);
+    sim.fire(&[("name", "a")]);
+    sim.advance(secs(60));
+    sim.apply(with_integrations(0));
+    let attempts = sim.attempts;
+    sim.advance(secs(600));
+    assert_eq!(sim.attempts, attempts);
+    assert!(sim.engine.delivery().counts().integrations.values().all(|counts| counts.trouble.is_none()));
 }

@@ -8,8 +8,8 @@ use crate::engine::{
     Action, AlertState, Cluster, DeliveryEvent, Event, InhibitRuleDefinition, Notice, RouteDefinition,
 };
 use crate::model::{
-    ACKNOWLEDGEMENT, FailureReason, IntegrationId, LogEntry, LogKey, NamedTimeInterval, Outcome, Range,
-    Silence, Suppression, TimeInterval, TimeRange,
+    ACKNOWLEDGEMENT, FailureReason, IntegrationId, LogEntry, LogKey, NamedTimeInterval, NotifiedBy, Outcome,
+    Range, Silence, Suppression, TimeInterval, TimeRange,
 };
 
 pub(super) fn silence(matchers: &[&str], seconds: u64) -> Silence {
@@ -173,7 +173,8 @@ fn time_intervals_mute_and_mark_the_group() {
 #[test]
 fn an_unsettled_cluster_holds_everything_back_until_it_settles() {
     let mut sim = Sim::new(plan(vec![root(&[])]));
-    let cluster = |settled| Event::Delivery(DeliveryEvent::ClusterChanged(Cluster { position: 0, settled }));
+    let cluster =
+        |settled| Event::Delivery(DeliveryEvent::ClusterChanged(Cluster { settled, ..Cluster::default() }));
     sim.handle(cluster(false));
     sim.fire(&[("name", "a")]);
     sim.advance(secs(100));
@@ -185,7 +186,7 @@ fn an_unsettled_cluster_holds_everything_back_until_it_settles() {
 #[test]
 fn an_unsettled_cluster_fails_the_flush_at_its_deadline() {
     let mut sim = Sim::new(plan(vec![root(&[])]));
-    let cluster = Cluster { position: 0, settled: false };
+    let cluster = Cluster { settled: false, ..Cluster::default() };
     sim.handle(Event::Delivery(DeliveryEvent::ClusterChanged(cluster)));
     sim.fire(&[("name", "a")]);
     sim.advance(secs(331));
@@ -202,8 +203,7 @@ fn notified_by_a_peer(sim: &Sim, group_key: &str, index: u32, firing: &[&str]) -
         firing: firing.iter().map(|name| crate::engine::alert_hash(&labels(&[("name", *name)]))).collect(),
         resolved: Arc::from([]),
         receiver_data: None,
-        from_peer: true,
-        withheld: false,
+        by: NotifiedBy::Peer,
     };
     (LogKey { group_key: Arc::from(group_key), integration }, entry)
 }
@@ -213,7 +213,7 @@ fn notified_by_a_peer(sim: &Sim, group_key: &str, index: u32, firing: &[&str]) -
 #[test]
 fn a_resolve_during_the_wait_for_peers_is_theirs_to_notify_first() {
     let mut sim = Sim::new(plan(vec![root(&[])]));
-    let cluster = Cluster { position: 1, settled: true };
+    let cluster = Cluster { position: 1, ..Cluster::default() };
     sim.handle(Event::Delivery(DeliveryEvent::ClusterChanged(cluster)));
     sim.fire(&[("name", "a")]);
     sim.advance(secs(31));
@@ -236,7 +236,7 @@ fn a_resolve_during_the_wait_for_peers_reaches_each_integration_once() {
     let mut definition = plan(vec![root(&[])]);
     definition.receivers = vec![receiver("team", &[true, true])];
     let mut sim = Sim::new(definition);
-    let cluster = Cluster { position: 1, settled: true };
+    let cluster = Cluster { position: 1, ..Cluster::default() };
     sim.handle(Event::Delivery(DeliveryEvent::ClusterChanged(cluster)));
     sim.fire(&[("name", "a")]);
     sim.fire(&[("name", "b")]);
@@ -260,7 +260,7 @@ fn a_resolve_during_the_wait_for_peers_reaches_each_integration_once() {
 #[test]
 fn the_second_peer_waits_and_notifies_only_what_the_first_did_not() {
     let mut sim = Sim::new(plan(vec![root(&["name"])]));
-    let cluster = Cluster { position: 1, settled: true };
+    let cluster = Cluster { position: 1, ..Cluster::default() };
     sim.handle(Event::Delivery(DeliveryEvent::ClusterChanged(cluster)));
     sim.fire(&[("name", "a")]);
     sim.fire(&[("name", "b")]);
@@ -438,4 +438,18 @@ fn an_acknowledged_alert_is_not_repeated_and_all_else_is_notified() {
     sim.fire(&[("name", "a")]);
     sim.advance(secs(5 * HOUR));
     assert_eq!(names(&mut sim), [["a"], ["a"]], "it fires anew");
+}
+
+#[test]
+fn the_end_of_a_silence_is_no_reason_to_notify_what_is_acknowledged() {
+    let mut sim = Sim::new(plan(vec![root(&[])]));
+    sim.fire(&[("name", "a")]);
+    sim.advance(secs(60));
+    let mut acknowledgement = silence(&["name=a"], 7200);
+    acknowledgement.annotations.insert(ACKNOWLEDGEMENT.to_owned(), "true".to_owned());
+    sim.handle(Event::SilenceSet { silence: Box::new(acknowledgement), new_id: "one".into() });
+    sim.handle(Event::SilenceSet { silence: Box::new(silence(&["name=a"], 600)), new_id: "two".into() });
+    sim.fire(&[("name", "b")]);
+    sim.advance(secs(3600));
+    assert_eq!(sim.take_sent(), [sent(30, &["a"]), sent(330, &["b"])]);
 }

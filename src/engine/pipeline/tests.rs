@@ -11,7 +11,8 @@ use crate::engine::{
 };
 use crate::model::{
     Alert, AlertId, DeliveryId, IntegrationId, LabelSet, LogEntry, LogKey, MatchType, NamedTimeInterval,
-    NotificationReason, ReceiverValue, Silence, SilenceMatcher, TimeInterval, TimeRange, Timestamp,
+    NotificationReason, NotifiedBy, ReceiverValue, Silence, SilenceMatcher, TimeInterval, TimeRange,
+    Timestamp,
 };
 
 const NOW: Timestamp = Timestamp::from_unix(1_767_700_800, 0);
@@ -23,8 +24,7 @@ fn entry(firing: &[u64], resolved: &[u64], minutes_ago: u64) -> LogEntry {
         firing: firing.into(),
         resolved: resolved.into(),
         receiver_data: None,
-        from_peer: false,
-        withheld: false,
+        by: NotifiedBy::Us,
     }
 }
 
@@ -84,10 +84,10 @@ fn attempts_are_made_ever_more_slowly_and_never_at_the_same_time() {
 
 #[test]
 fn each_peer_waits_for_those_before_it() {
-    let at = |position| wait::wait(Cluster { position, settled: true }, Duration::from_secs(15));
+    let at = |position| wait::wait(Cluster { position, ..Cluster::default() }, Duration::from_secs(15));
     assert_eq!([at(0), at(1), at(2)].map(|wait| wait.as_secs()), [0, 15, 30]);
     assert!(settle::settle(Cluster::default()));
-    assert!(!settle::settle(Cluster { position: 0, settled: false }));
+    assert!(!settle::settle(Cluster { settled: false, ..Cluster::default() }));
 }
 
 #[test]
@@ -100,9 +100,10 @@ fn the_log_entry_lives_for_two_repeats_but_no_longer_than_the_retention() {
     let key = LogKey { group_key, integration };
     let content = content(&plan, &["a", "-b"]);
     for (retention_hours, kept_hours) in [(120, 8), (1, 1)] {
-        let options = Options { retention: Duration::from_hours(retention_hours), ..Options::default() };
-        let data = Some(Arc::clone(&data));
-        let entry = set_notifies::set_notifies(&mut nflog, key.clone(), 1, &content, data, NOW, &options);
+        let notified = content.notified(1, NotifiedBy::Us, Some(Arc::clone(&data)));
+        let retention = Duration::from_hours(retention_hours);
+        let entry =
+            set_notifies::set_notifies(&mut nflog, key.clone(), notified, &content.options, NOW, retention);
         assert_eq!(entry.expires_at, NOW + Duration::from_hours(kept_hours));
         assert_eq!(entry.firing[..], [alert_hash(&labels("a"))]);
         assert_eq!(entry.resolved[..], [alert_hash(&labels("b"))]);
@@ -136,7 +137,7 @@ fn a_notification_on_its_way_through_all_stages() {
     tell(&mut story, "time mute", alerts);
     silence::silence(alerts, &mut silences, NOW);
     tell(&mut story, "silence", alerts);
-    let second = Cluster { position: 1, settled: true };
+    let second = Cluster { position: 1, ..Cluster::default() };
     writeln!(story, "wait: {:?}", wait::wait(second, Duration::from_secs(15))).unwrap();
     let (firing, resolved) = content.hashes(1);
     let candidate = Candidate {

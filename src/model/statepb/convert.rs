@@ -11,8 +11,8 @@ use super::nflogpb::{DataValue, Entry, MeshEntry, Receiver, ReceiverDataValue};
 use super::silencepb::{self, MatcherSet, MatcherType, MeshSilence};
 use super::{EntriesError, WireTime, time_or_epoch};
 use crate::model::{
-    IntegrationId, LogEntry, LogKey, MatchType, ReceiverData, ReceiverValue, Silence, SilenceMatcher,
-    Timestamp,
+    IntegrationId, LogEntry, LogKey, MatchType, NotifiedBy, ReceiverData, ReceiverValue, Silence,
+    SilenceMatcher, Timestamp,
 };
 
 /// Why an entry says nothing that we can use.
@@ -117,20 +117,22 @@ fn mesh_of(silence: &Silence, expires_at: Timestamp) -> MeshSilence {
     MeshSilence { silence: Some(pb), expires_at: Some(WireTime::from(expires_at)) }
 }
 
-/// Reads a `MeshEntry` of the notification log. `from_peer`: a peer sent the notification, not we.
-pub fn decode_log_entry(bytes: &Bytes, from_peer: bool) -> Result<(LogKey, LogEntry), StateError> {
+/// Marks the kind of the integration in an entry that says what an Alertmanager must have notified. Alertmanagers know no
+/// such kind: they keep the entry for the others, and do not take anybody for notified.
+const SUPPOSED: &str = "~";
+
+/// Reads a `MeshEntry` of the notification log, of what was notified `by` somebody.
+pub fn decode_log_entry(bytes: &Bytes, by: NotifiedBy) -> Result<(LogKey, LogEntry), StateError> {
     let mesh = MeshEntry::decode(bytes.clone()).map_err(|error| StateError::Protobuf(error.to_string()))?;
     let pb = mesh.entry.ok_or(StateError::Missing("entry"))?;
     let receiver = pb.receiver.ok_or(StateError::Missing("receiver"))?;
     let group_key = String::from_utf8(pb.group_key).map_err(|_bytes| StateError::GroupKey)?;
-    let key = LogKey {
-        group_key: group_key.into(),
-        integration: IntegrationId {
-            receiver: receiver.group_name.into(),
-            kind: receiver.integration.into(),
-            index: receiver.idx,
-        },
+    let (kind, by) = match receiver.integration.strip_prefix(SUPPOSED) {
+        Some(kind) => (kind.into(), NotifiedBy::Alertmanager),
+        None => (receiver.integration.into(), by),
     };
+    let integration = IntegrationId { receiver: receiver.group_name.into(), kind, index: receiver.idx };
+    let key = LogKey { group_key: group_key.into(), integration };
     let data: ReceiverData =
         pb.receiver_data.into_iter().filter_map(|(name, value)| Some((name, value_of(value)?))).collect();
     let entry = LogEntry {
@@ -139,8 +141,7 @@ pub fn decode_log_entry(bytes: &Bytes, from_peer: bool) -> Result<(LogKey, LogEn
         firing: pb.firing_alerts.into(),
         resolved: pb.resolved_alerts.into(),
         receiver_data: (!data.is_empty()).then(|| Arc::new(data)),
-        from_peer,
-        withheld: false,
+        by,
     };
     Ok((key, entry))
 }
@@ -159,11 +160,12 @@ pub fn encode_log_entry(key: &LogKey, entry: &LogEntry) -> Bytes {
             (name.clone(), ReceiverDataValue { value: Some(value) })
         })
         .collect();
+    let mark = if entry.by == NotifiedBy::Alertmanager { SUPPOSED } else { "" };
     let pb = Entry {
         group_key: key.group_key.as_bytes().to_vec(),
         receiver: Some(Receiver {
             group_name: key.integration.receiver.to_string(),
-            integration: key.integration.kind.to_string(),
+            integration: format!("{mark}{}", key.integration.kind),
             idx: key.integration.index,
         }),
         timestamp: Some(entry.timestamp.into()),
@@ -268,11 +270,16 @@ mod tests {
             firing: Arc::from([1, u64::MAX]),
             resolved: Arc::from([]),
             receiver_data: Some(Arc::new(data)),
-            from_peer: false,
-            withheld: false,
+            by: NotifiedBy::Peer,
         };
         let bytes = encode_log_entry(&key, &entry);
-        assert_eq!(decode_log_entry(&bytes, false).unwrap(), (key, entry));
-        assert_eq!(decode_log_entry(&Bytes::new(), false), Err(StateError::Missing("entry")));
+        assert_eq!(decode_log_entry(&bytes, NotifiedBy::Peer).unwrap(), (key.clone(), entry.clone()));
+        assert_eq!(decode_log_entry(&Bytes::new(), NotifiedBy::Peer), Err(StateError::Missing("entry")));
+        // What an Alertmanager must have notified is under another key for those who would believe that it was.
+        let supposed = LogEntry { by: NotifiedBy::Alertmanager, ..entry };
+        let bytes = encode_log_entry(&key, &supposed);
+        let receiver = MeshEntry::decode(bytes.clone()).unwrap().entry.unwrap().receiver.unwrap();
+        assert_eq!(receiver.integration, "~slack");
+        assert_eq!(decode_log_entry(&bytes, NotifiedBy::Peer).unwrap(), (key, supposed));
     }
 }

@@ -9,7 +9,9 @@ use super::notifier::{Absence, Message, Notifier, name};
 use crate::engine::nflog::NotifiedAlerts;
 use crate::engine::pipeline::dedup::{Candidate, dedup};
 use crate::engine::{Nflog, Plan, PlanDefinition, alert_hash};
-use crate::model::{Alert, IntegrationId, LogEntry, LogKey, NotificationReason, Timestamp, format_label_set};
+use crate::model::{
+    Alert, IntegrationId, LogEntry, LogKey, NotificationReason, NotifiedBy, Timestamp, format_label_set,
+};
 
 type GroupName = (usize, String);
 
@@ -191,11 +193,10 @@ impl Alertmanager {
                     firing: hashes(&firing).into(),
                     resolved: hashes(&resolved).into(),
                     receiver_data: None,
-                    expiry: Duration::from_hours(200),
-                    withheld: false,
+                    by: NotifiedBy::Us,
                 };
                 let key = LogKey { group_key: Arc::clone(key), integration: run.integration.clone() };
-                let entry = self.log.log(key.clone(), notified, self.now, Duration::from_hours(120));
+                let entry = self.log.log(key.clone(), notified, Duration::from_hours(120), self.now);
                 self.gossip.push((key, entry));
             }
         }

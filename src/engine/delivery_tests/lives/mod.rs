@@ -39,10 +39,18 @@ struct Setting {
     beside: bool,
     /// The tocsin notifies people itself while the Alertmanager does not answer.
     fallback: bool,
+    /// The tocsins are members of the Alertmanager's cluster.
+    member: bool,
 }
 
-const ALONE: Setting =
-    Setting { rule_engines: 1, notifiers: 1, before_alertmanager: false, beside: false, fallback: false };
+const ALONE: Setting = Setting {
+    rule_engines: 1,
+    notifiers: 1,
+    before_alertmanager: false,
+    beside: false,
+    fallback: false,
+    member: false,
+};
 const SIDECAR: Setting = Setting { before_alertmanager: true, beside: true, ..ALONE };
 
 /// One thing that happens.
@@ -239,6 +247,12 @@ fn a_pair_before_an_alertmanager() {
 #[test]
 fn as_a_fallback() {
     the_last_word_is_true(Setting { fallback: true, ..SIDECAR });
+}
+
+#[test]
+fn as_fallbacks_in_the_alertmanagers_cluster() {
+    let setting = Setting { rule_engines: 2, notifiers: 2, fallback: true, member: true, ..SIDECAR };
+    the_last_word_is_true(setting);
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use super::super::sim::{Answer, Sent, Sim};
 use crate::engine::{Action, Cluster, DeliveryEvent, Event, PlanDefinition};
-use crate::model::{Alert, LogEntry, LogKey, Timestamp};
+use crate::model::{Alert, LogEntry, LogKey, NotifiedBy, Timestamp};
 
 /// How somebody is away.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -47,6 +47,8 @@ pub(super) trait Notifier {
     // In a cluster: it has heard what its peers know; its notification log; what a peer says of its own; what the peers
     // are to hear.
     fn settles(&mut self) {}
+    /// So many Alertmanagers are members of its cluster now.
+    fn meets(&mut self, _alertmanagers: u32) {}
     fn log(&self) -> Vec<(LogKey, LogEntry)> {
         Vec::new()
     }
@@ -102,6 +104,12 @@ impl Notifier for Sim {
         self.handle(Event::Delivery(DeliveryEvent::ClusterChanged(cluster)));
     }
 
+    fn meets(&mut self, alertmanagers: u32) {
+        let position = self.cluster.position - self.cluster.notifiers + alertmanagers;
+        self.cluster = Cluster { position, notifiers: alertmanagers, ..self.cluster };
+        Notifier::settles(self);
+    }
+
     fn log(&self) -> Vec<(LogKey, LogEntry)> {
         let log = self.engine.delivery().nflog().sorted();
         log.into_iter().map(|(key, entry)| (key, entry.clone())).collect()
@@ -113,7 +121,7 @@ impl Notifier for Sim {
 
     fn gossip(&mut self) -> Vec<(LogKey, LogEntry)> {
         let entry = |action| match action {
-            Action::GossipEntry(key, entry) if !entry.from_peer => Some((key, entry)),
+            Action::GossipEntry(key, entry) if entry.by != NotifiedBy::Peer => Some((key, entry)),
             _ => None,
         };
         self.gossip.drain(..).filter_map(entry).collect()

@@ -396,6 +396,10 @@ impl Notifier for Sidecar {
         Notifier::settles(&mut *self.sim());
     }
 
+    fn meets(&mut self, alertmanagers: u32) {
+        self.sim().meets(alertmanagers);
+    }
+
     fn log(&self) -> Vec<(LogKey, LogEntry)> {
         Notifier::log(&*self.sim())
     }

@@ -10,7 +10,7 @@ use super::rule_engine::{RuleEngine, alert};
 use super::sidecar::{Behind, Sidecar, Time};
 use super::{ALERTS, Setting, Step, definition};
 use crate::engine::{Cluster, Plan, group_key};
-use crate::model::{LogEntry, Timestamp};
+use crate::model::{LogEntry, LogKey, NotifiedBy, Timestamp};
 
 /// Somebody who notifies, and where he is.
 struct Seat {
@@ -49,7 +49,7 @@ impl World {
             .before_alertmanager
             .then(|| (Arc::new(Mutex::new(Behind::new(alertmanager(0)))), Arc::new(Time::new())));
         let notifier = |position: u32| -> Option<Box<dyn Notifier>> {
-            let cluster = Cluster { position, settled: setting.notifiers == 1 };
+            let cluster = Cluster { position, settled: setting.notifiers == 1, ..Cluster::default() };
             match &behind {
                 Some((behind, time)) => {
                     tocsin.then(|| Box::new(Sidecar::new(time, behind, cluster, setting.fallback)) as _)
@@ -65,7 +65,7 @@ impl World {
         };
         let seat = |notifier| Seat { notifier, away: None, woke_at: None };
         let notifiers = (0..setting.notifiers).filter_map(notifier).map(seat).collect();
-        Self {
+        let mut world = Self {
             now: START,
             fires: [false; ALERTS],
             history: vec![(START, [false; ALERTS])],
@@ -78,6 +78,23 @@ impl World {
             absences: Vec::new(),
             messages: Vec::new(),
             diary: Vec::new(),
+        };
+        world.meet_alertmanager();
+        world
+    }
+
+    /// Those that are members of the Alertmanager's cluster see whether it is there, and share their logs with it.
+    fn meet_alertmanager(&mut self) {
+        let Some((behind, _)) = self.behind.clone().filter(|_| self.setting.member) else { return };
+        let mut behind = behind.lock().unwrap();
+        let is_there = behind.away.is_none();
+        for seat in self.notifiers.iter_mut().filter(|seat| seat.away.is_none()) {
+            if is_there {
+                let log = seat.notifier.log().into_iter().filter(|(_, entry)| is_known(entry));
+                hear(&mut behind.alertmanager, log);
+                hear(&mut *seat.notifier, behind.alertmanager.log());
+            }
+            seat.notifier.meets(u32::from(is_there));
         }
     }
 
@@ -162,6 +179,11 @@ impl World {
                 if behind.away.is_none() {
                     behind.alertmanager.advance(at);
                     self.messages.extend(behind.alertmanager.messages());
+                    let said = behind.alertmanager.gossip();
+                    let hearers = self.notifiers.iter_mut().filter(|seat| seat.away.is_none());
+                    hearers
+                        .filter(|_| self.setting.member)
+                        .for_each(|seat| hear(&mut *seat.notifier, said.iter().cloned()));
                 }
             }
             for place in 0..self.notifiers.len() {
@@ -181,12 +203,15 @@ impl World {
 
     fn gossip(&mut self) {
         for place in 0..self.notifiers.len() {
-            for (key, entry) in self.notifiers[place].notifier.gossip() {
-                for (other, peer) in self.notifiers.iter_mut().enumerate() {
-                    if other != place && peer.away.is_none() {
-                        peer.notifier.hears(key.clone(), LogEntry { from_peer: true, ..entry.clone() });
-                    }
+            let said = self.notifiers[place].notifier.gossip();
+            for (other, peer) in self.notifiers.iter_mut().enumerate() {
+                if other != place && peer.away.is_none() {
+                    hear(&mut *peer.notifier, said.iter().cloned());
                 }
+            }
+            let behind = self.behind().filter(|behind| self.setting.member && behind.away.is_none());
+            if let Some(mut behind) = behind {
+                hear(&mut behind.alertmanager, said.into_iter().filter(|(_, entry)| is_known(entry)));
             }
         }
     }
@@ -195,6 +220,7 @@ impl World {
         let is_back = self.behind().is_some_and(|mut behind| behind.returns(self.now));
         if is_back && self.setting.fallback {
             self.heal_receivers();
+            self.meet_alertmanager();
         }
         for place in 0..self.notifiers.len() {
             let seat = &mut self.notifiers[place];
@@ -204,15 +230,15 @@ impl World {
             for other in (0..self.notifiers.len()).filter(|other| *other != place) {
                 if self.notifiers[other].away.is_none() {
                     for (from, to) in [(other, place), (place, other)] {
-                        for (key, entry) in self.notifiers[from].notifier.log() {
-                            self.notifiers[to].notifier.hears(key, LogEntry { from_peer: true, ..entry });
-                        }
+                        let log = self.notifiers[from].notifier.log();
+                        hear(&mut *self.notifiers[to].notifier, log);
                     }
                 }
             }
             let notifier = &mut self.notifiers[place].notifier;
             notifier.apply(definition(self.variant));
             notifier.settles();
+            self.meet_alertmanager();
         }
     }
 
@@ -251,6 +277,7 @@ impl World {
                 if let Some(mut behind) = self.behind() {
                     behind.leaves(*how, self.now + secs(*seconds));
                 }
+                self.meet_alertmanager();
             }
             Step::Takes(answer) => {
                 if let Some(mut behind) = self.behind() {
@@ -336,5 +363,18 @@ impl World {
 
     pub(super) fn fires(&self) -> &[bool; ALERTS] {
         &self.fires
+    }
+}
+
+/// Whether an Alertmanager understands an entry: it says what was notified, not what must have been.
+fn is_known(entry: &LogEntry) -> bool {
+    entry.by != NotifiedBy::Alertmanager
+}
+
+/// What a member of the cluster says of its log, as another one takes it.
+fn hear(notifier: &mut dyn Notifier, said: impl IntoIterator<Item = (LogKey, LogEntry)>) {
+    for (key, entry) in said {
+        let by = if is_known(&entry) { NotifiedBy::Peer } else { entry.by };
+        notifier.hears(key, LogEntry { by, ..entry });
     }
 }
