@@ -18,6 +18,14 @@ const firing = (labels, summary = 'A test') => ({
   startsAt: new Date(),
 });
 
+/** Such requests get no answer; `held` is the first of them. */
+async function hold(page, pattern) {
+  let take;
+  const held = new Promise(done => (take = done));
+  await page.route(pattern, take);
+  return { held };
+}
+
 /** For the next hour. */
 const aSilence = (alertname, comment) => ({
   matchers: [{ name: 'alertname', value: alertname, isRegex: false, isEqual: true }],
@@ -90,6 +98,105 @@ const stories = {
     await checkout.locator('.notified', { hasText: 'pagerduty-sre' }).waitFor();
     await toast(page).getByRole('button', { name: 'Undo' }).click();
     await checkout.getByText('Acknowledged by').waitFor({ state: 'detached' });
+  },
+
+  'acknowledge an alert where it is open': async ({ page, url }) => {
+    await page.goto(url);
+    await page.getByRole('link', { name: 'PostgresReplicationLag', exact: true }).click();
+    await page.locator('.panel').getByRole('button', { name: 'Acknowledge' }).click();
+    await page.locator('.timeline').getByText('Acknowledged by').waitFor();
+    await toast(page).getByRole('button', { name: 'Undo' }).click();
+    await toast(page).getByText('No longer acknowledged').waitFor();
+    await toast(page).getByRole('button', { name: 'Dismiss' }).click();
+    await toast(page).locator('p').waitFor({ state: 'detached' });
+  },
+
+  'quotes that are curled, or not closed': async ({ page, url }) => {
+    for (const typed of ['alertname=“KafkaConsumerLag”', 'alertname="KafkaConsumerLag']) {
+      await page.goto(`${url}#/alerts`);
+      await page.getByLabel('Search').fill(typed);
+      await page.keyboard.press('Enter');
+      await page.getByLabel('Remove alertname="KafkaConsumerLag"').waitFor();
+      await hasRows(page, 1);
+    }
+  },
+
+  'a form does not bring back what has expired, nor forget a label': async ({ page, url, tocsin }) => {
+    const { silenceID } = await tocsin.silence(aSilence('Outdated', 'Replacing a fan'));
+    await page.goto(`${url}#/silences/${silenceID}/edit`);
+    await page.getByLabel('Add a label').fill('rack=12');
+    await page.getByRole('button', { name: 'Save' }).click();
+    await page.getByRole('button', { name: 'rack="12"' }).waitFor();
+    await fetch(`${url}api/v2/silence/${silenceID}`, { method: 'DELETE' });
+    await page.getByRole('button', { name: 'Save' }).click();
+    await toast(page).getByText('has expired meanwhile').waitFor();
+    await page.getByRole('heading', { name: 'New silence' }).waitFor();
+  },
+
+  'see all alerts of a group': async ({ page, url }) => {
+    await page.goto(url);
+    await page.getByRole('button', { name: 'DiskWillFillIn4Hours', exact: true }).click();
+    await page.locator('.members > li').nth(5).getByRole('link').first().click();
+    await page.locator('.panel').getByRole('heading', { name: 'DiskWillFillIn4Hours' }).waitFor();
+  },
+
+  'a row keeps the focus while others come and go': async ({ page, url }) => {
+    await page.goto(url);
+    await row(page, 'KafkaConsumerLag').focus();
+    await page.evaluate(() => (location.hash = '#/alerts?state=firing,silenced,inhibited,muted'));
+    await row(page, 'NodeDown').waitFor();
+    assert.match(await page.evaluate(() => document.activeElement.dataset.key), /KafkaConsumerLag/);
+  },
+
+  'no row moves under the pointer': async ({ page, url, tocsin }) => {
+    await page.goto(url);
+    await row(page, 'KafkaConsumerLag').hover();
+    const alert = firing({ alertname: 'Intruder' });
+    await tocsin.push([alert]);
+    const offer = page.getByRole('button', { name: 'Show 1 new group' });
+    await offer.waitFor();
+    await hasRows(page, ROWS);
+    await offer.press('Enter');
+    await row(page, 'Intruder').waitFor();
+    await tocsin.push([{ ...alert, endsAt: new Date() }]);
+  },
+
+  'old answers are marked as old': async ({ page, url }) => {
+    await page.goto(url);
+    await hasRows(page, ROWS);
+    await page.context().setOffline(true);
+    await page.getByText('tocsin does not answer').waitFor();
+    await hasRows(page, ROWS);
+    await page.context().setOffline(false);
+    await page.getByRole('button', { name: 'Try again' }).click();
+    await page.getByText('tocsin does not answer').waitFor({ state: 'detached' });
+  },
+
+  'a slow server, then none': async ({ page, url }) => {
+    const { held } = await hold(page, '**/api/v1/groups*');
+    await page.goto(url);
+    await page.getByLabel('Loading').waitFor();
+    await (await held).abort();
+    await page.getByRole('heading', { name: 'tocsin does not answer' }).waitFor();
+  },
+
+  'an old answer never replaces a newer one': async ({ page, url }) => {
+    const { held } = await hold(page, '**/api/v1/groups*text=postgres*');
+    await page.goto(url);
+    await page.getByRole('searchbox').fill('postgres');
+    await held;
+    const givenUp = page.waitForEvent('requestfailed', request => request.url().includes('postgres'));
+    await page.getByRole('searchbox').fill('kafka');
+    await givenUp;
+    await hasRows(page, 1);
+    await row(page, 'KafkaConsumerLag').waitFor();
+  },
+
+  'dark stays dark at the next visit': async ({ page, url }) => {
+    await page.goto(url);
+    await page.getByLabel('Light or dark').click();
+    await page.reload();
+    await page.locator('html[data-theme=dark]').waitFor();
   },
 
   'an alert that nobody remembers': async ({ page, url }) => {
@@ -340,6 +447,24 @@ const stories = {
 
 /** Stories with a tocsin of their own. */
 const settings = {
+  'the first visit to 50,000 alerts transfers less than 80 KB': async ({ browser, receivers }) => {
+    const yaml = toOps(receivers).replace('group_by:', 'group_wait: 1h, group_by:');
+    const tocsin = await startTocsin({ files: { 'alertmanager.yml': yaml } });
+    const alert = (_, n) => firing({ alertname: `Rule${n % 200}`, instance: `node-${n}:9100` }, `node-${n} is full`);
+    await tocsin.push(Array.from({ length: 50_000 }, alert));
+    const { page, context } = await newPage(browser);
+    const sizes = [];
+    page.on('requestfinished', request => sizes.push(request.sizes()));
+    await page.goto(tocsin.url);
+    await hasRows(page, 50);
+    const took = Math.round(await page.evaluate(() => performance.now()));
+    const bytes = (await Promise.all(sizes)).reduce((sum, one) => sum + one.responseHeadersSize + one.responseBodySize, 0);
+    console.log(`50,000 alerts: the first list after ${took} ms and ${bytes} bytes`);
+    assert.ok(bytes < 80_000);
+    await context.close();
+    await tocsin.remove();
+  },
+
   'a read-only page changes nothing': async ({ browser, startNight }) => {
     const tocsin = await startNight({ flags: ['--web.page=read-only'] });
     const { page, context, errors } = await newPage(browser);
@@ -358,16 +483,16 @@ const settings = {
 
   'what a filter hides is not acknowledged': async ({ browser, receivers }) => {
     const tocsin = await startTocsin({ files: { 'alertmanager.yml': toOps(receivers) } });
-    await tocsin.push(['a', 'b'].map(instance => firing({ alertname: 'NodeDown', instance })));
+    await tocsin.push([...'abcdefgh'].map(instance => firing({ alertname: 'NodeDown', instance })));
     const { page, context, errors } = await newPage(browser);
-    await page.goto(`${tocsin.url}#/alerts?filter=instance%3D%22a%22`);
+    await page.goto(`${tocsin.url}#/alerts?filter=instance!%3D%22a%22`);
     await row(page, 'NodeDown').hover();
     await row(page, 'NodeDown').getByRole('button', { name: 'Acknowledge' }).click();
     await page.getByText('Acknowledged by somebody').waitFor();
     const { counts } = await (await fetch(`${tocsin.url}api/v1/groups`)).json();
-    assert.deepEqual([counts.firing, counts.acknowledged], [1, 1]);
+    assert.deepEqual([counts.firing, counts.acknowledged], [1, 7]);
     await page.goto(`${tocsin.url}#/alerts?state=silenced`);
-    await page.getByRole('link', { name: 'Show 1 firing, 1 acknowledged' }).click();
+    await page.getByRole('link', { name: 'Show 1 firing, 7 acknowledged' }).click();
     await hasRows(page, 1);
     assert.deepEqual(errors, []);
     await context.close();

@@ -10,14 +10,15 @@ import { now } from './time.js';
 /** Whoever has forgotten an alert is notified again after this time. */
 const LONGEST = 8 * 3_600_000;
 
-/** Says who works on the alerts: they are not notified again until they resolve. */
-export function acknowledge(labelSets, feed) {
+/** Says who works on the alerts, as far as they pass a filter: they are not notified again until they resolve. */
+export function acknowledge(labelSets, feed, filter = []) {
   const { notifies } = feed.get('groups').data ?? {};
   if (notifies === 'shadow') return showToast('Nobody is notified from here. Acknowledge it where people are.');
   if (notifies === 'fallback')
     return showToast('The Alertmanagers notify, and know no acknowledgements. Silence it there.');
   // One for each: one for all would also match alerts that were not chosen.
-  const chosen = labelSets.map(labels => toApi(matchersFor([labels]))).filter(matchers => matchers.length);
+  const narrowed = labels => [...matchersFor([labels]), ...filter.filter(({ name }) => !(name in labels))];
+  const chosen = labelSets.map(labels => toApi(narrowed(labels))).filter(matchers => matchers.length);
   if (!chosen.length) return;
   const names = new Set(labelSets.map(labels => labels.alertname ?? Object.values(labels).join(' ')));
   const what = names.size === 1 ? [...names][0] : plural(names.size, 'alert');

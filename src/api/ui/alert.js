@@ -1,7 +1,7 @@
 // One alert, beside the list: was anybody notified, and why (not)? First the answer, then what happened, newest first.
 
 import { html } from './html.js';
-import { copyLink } from './actions.js';
+import { acknowledge, copyLink } from './actions.js';
 import { linkTo } from './address.js';
 import { icon } from './icons.js';
 import { matchersFor, printMatchers } from './matchers.js';
@@ -25,15 +25,16 @@ export function alertPanel(feed, { view, params }) {
         </button>
         <a class="button quiet" aria-label="Close" title="Close (Esc)" href=${closed}>${icon('close')}</a>
       </div>
-      ${answer.data ? content(answer.data) : waitingFor(answer)}
+      ${answer.data ? content(answer.data, feed) : waitingFor(answer)}
     </aside>
   `;
 }
 
-function content({ alert, verdict, events, next, receivers, route, firings }) {
+function content({ alert, verdict, events, next, receivers, route, firings }, feed) {
   const { labels, annotations, generatorURL } = alert;
   const filter = encodeURIComponent(printMatchers(matchersFor([labels])));
   const silenceLink = html`<a class="button main" href="#/silences/new?filter=${filter}&expected=1">Silence…</a>`;
+  const acknowledgeButton = html`<button @click=${() => acknowledge([labels], feed)}>Acknowledge</button>`;
   const others = Object.entries(annotations).filter(([name]) => !KNOWN.includes(name));
   const links = others.filter(([, value]) => /^https?:\/\//.test(value));
   const texts = others.filter(entry => !links.includes(entry));
@@ -43,7 +44,7 @@ function content({ alert, verdict, events, next, receivers, route, firings }) {
     <p class="summary" dir="auto">${summary}</p>
     ${verdictBox(verdict, alert.state)}
     <div class="buttons">
-      ${canSilence && alert.state === 'firing' && silenceLink}
+      ${canSilence && alert.state === 'firing' && html`${silenceLink}${acknowledgeButton}`}
       ${links.map(([name, value]) => safeLink(value, linkName(name)))}${safeLink(generatorURL, 'Graph')}
     </div>
     ${description && html`<p dir="auto">${description}</p>`}

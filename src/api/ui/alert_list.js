@@ -167,18 +167,14 @@ function chosenGroups(key, feed) {
 
 function acknowledgeGroups(groups, feed) {
   selected.clear();
-  acknowledge(groups.flatMap(chosenLabels), feed);
+  acknowledge(groups.flatMap(chosenLabels), feed, parseMatchers(readAddress().params.get('filter') ?? ''));
 }
 
-/** What the alerts have that are chosen with a group. A filtered list may have only some of the group's. */
+/** What the alerts have that are chosen with a group. No matcher says what words have found: those that are listed count. */
 function chosenLabels(group) {
   const { params } = readAddress();
-  const isNarrowed = ['filter', 'text', 'receiver'].some(name => params.get(name));
-  if (!isNarrowed) return [group.labels];
-  const matchers = parseMatchers(params.get('filter') ?? '').filter(matcher => matcher.operator === '=');
-  const wanted = Object.fromEntries(matchers.map(({ name, value }) => [name, value]));
-  const alerts = group.alerts.length === group.count ? group.alerts : [{}];
-  return alerts.map(({ labels }) => ({ ...wanted, ...group.labels, ...labels }));
+  const isEach = params.get('text') || (params.get('receiver') && group.alerts.length === group.count);
+  return isEach ? group.alerts.map(({ labels }) => ({ ...group.labels, ...labels })) : [group.labels];
 }
 
 function silenceGroups(groups) {

@@ -95,7 +95,12 @@ function page() {
 }
 
 function toastText() {
-  return html`<p>${toast.text} ${toast.undo && html`<button @click=${undo}>Undo</button>`}</p>`;
+  return html`
+    <p>
+      ${toast.text} ${toast.undo && html`<button @click=${undo}>Undo</button>`}
+      <button aria-label="Dismiss" @click=${() => showToast()}>${icon('close')}</button>
+    </p>
+  `;
 }
 
 function shortcutItem([keys, what]) {

@@ -4,7 +4,7 @@ import { html } from './html.js';
 import { askAgain, openLink, replaceLink } from './address.js';
 import { send } from './feed.js';
 import { icon } from './icons.js';
-import { fromApi, parseMatchers, printMatcher, printMatchers, toApi } from './matchers.js';
+import { asMeant, fromApi, parseMatchers, printMatcher, printMatchers, toApi } from './matchers.js';
 import { plural, safeLink, waitingFor } from './parts.js';
 import { attempt, showToast } from './screen.js';
 import { previewOf, previewRequests } from './silence_preview.js';
@@ -27,6 +27,8 @@ export const silenceForm = {
   enter: ({ view, params }, before) => {
     const [id, filter] = [params.get('id') ?? undefined, params.get('filter') ?? ''];
     if (before.view === view && draft.id === id && (id || draft.filter === filter)) return;
+    // On a phone the last message would lie on the form's buttons.
+    if (!before.view.startsWith('silences/')) showToast();
     if (id) return edit(id);
     draft = { ...EMPTY, filter, matchers: switchedOn(parseMatchers(filter)), comment: params.get('comment') ?? '' };
   },
@@ -59,14 +61,22 @@ async function edit(id) {
   draft = { ...EMPTY, id };
   let changes;
   try {
-    const silence = await send('GET', `api/v2/silence/${encodeURIComponent(id)}`);
-    if (silence.status.state === 'expired') return replaceLink(linkToRenew(silence));
+    const silence = await silenceOf(id);
+    if (isExpired(silence)) return replaceLink(linkToRenew(silence));
     const { comment, endsAt, matchers } = silence;
     changes = { silence, comment, endsAt: toMs(endsAt), matchers: switchedOn(fromApi(matchers)) };
   } catch (error) {
     changes = { error: error.message };
   }
   if (draft.id === id) change(changes);
+}
+
+function silenceOf(id) {
+  return send('GET', `api/v2/silence/${encodeURIComponent(id)}`);
+}
+
+function isExpired(silence) {
+  return silence.status.state === 'expired';
 }
 
 function switchedOn(matchers) {
@@ -193,14 +203,16 @@ function chooseEnd(event) {
 
 function addMatchers(event) {
   event.preventDefault();
-  const field = event.target.form.elements.matcher;
-  const added = parseMatchers(field.value).map(matcher => ({ ...matcher, isOn: true }));
-  if (!added.length) return;
+  const field = event.target.closest('form').elements.matcher;
+  const added = switchedOn(parseMatchers(asMeant(field.value)));
+  if (!added.length) return showToast('Write a label like this: cluster="eu-west-1"');
   field.value = '';
   change({ matchers: [...draft.matchers, ...added] });
 }
 
 function save(event, feed) {
+  // Without a label that is typed and not added yet, more would be silenced than was meant.
+  if (event.target.elements.matcher.value.trim()) return addMatchers(event);
   event.preventDefault();
   const alerts = feed.get('preview').data?.alerts ?? 0;
   const { silence: old, comment } = draft;
@@ -214,6 +226,10 @@ function save(event, feed) {
     endsAt: new Date(endsAt()),
   };
   attempt(async () => {
+    if (old && isExpired(await silenceOf(old.id))) {
+      replaceLink(linkToRenew(silence));
+      return showToast('This silence has expired meanwhile. You can make a new one.');
+    }
     const { silenceID } = await send('POST', 'api/v2/silences', silence);
     openLink(old ? '#/silences' : '#/alerts');
     if (old) return sayChanged('Silence changed.', { ...old, id: silenceID }, feed);
