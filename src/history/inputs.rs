@@ -24,6 +24,8 @@ pub enum Input {
 const PLAN: u8 = 0;
 const STARTED: u8 = 1;
 const SILENCE: u8 = 2;
+/// Which tocsin decides from now on: for people.
+const VERSION: u8 = 3;
 
 impl Tables<'_> {
     pub(super) fn plan(&self, at: Timestamp, plan: &Plan) -> rusqlite::Result<()> {
@@ -45,6 +47,7 @@ impl Tables<'_> {
                 self.plan(at, plan)?;
             }
         }
+        self.input(at, VERSION, env!("CARGO_PKG_VERSION").as_bytes())?;
         self.input(at, STARTED, &nanos(stopped_at).to_le_bytes())
     }
 
@@ -74,6 +77,7 @@ fn input(kind: u8, content: &[u8]) -> Option<Input> {
     Some(match kind {
         PLAN => Input::Plan(Arc::new(Plan::new(Plan::decode(content).ok()?).ok()?)),
         STARTED => Input::Started(from_nanos(i64::from_le_bytes(content.try_into().ok()?))),
-        _ => Input::Silence(serde_json::from_slice(content).ok()?),
+        SILENCE => Input::Silence(serde_json::from_slice(content).ok()?),
+        _ => return None,
     })
 }

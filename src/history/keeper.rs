@@ -106,18 +106,18 @@ impl History {
 
     /// Records what was decided before a kill and is not in the file yet: the journal has it, but not what services said.
     pub fn record_recovered(&self, reports: Vec<(Timestamp, Report)>, rules: &Rules) {
-        let answered: HashSet<DeliveryId> = reports
+        let answered: HashSet<(DeliveryId, u32)> = reports
             .iter()
             .filter_map(|(_, report)| match report {
                 Report::Notify { request, answer } if *answer != NotifyAnswer::Awaited => {
-                    Some(request.delivery)
+                    Some((request.delivery, request.attempts))
                 }
                 _ => None,
             })
             .collect();
         self.record(reports.into_iter().map(|(at, mut report)| {
             if let Report::Notify { request, answer } = &mut report
-                && !answered.contains(&request.delivery)
+                && !answered.contains(&(request.delivery, request.attempts))
             {
                 let error = UNANSWERED.to_owned();
                 *answer = NotifyAnswer::Failed { error, is_retried: false, unconfirmed: true };

@@ -7,13 +7,13 @@ use std::time::Duration;
 
 use rusqlite::{Connection, ErrorCode, OpenFlags};
 
-use super::tables::UNANSWERED;
+use super::tables::unfinished;
 use crate::model::{LabelSet, Timestamp, hash_labels};
 
 /// The name of the file in `--storage.path`.
 pub(super) const FILE: &str = "history.db";
 /// The version of the tables. A file of another version is set aside.
-pub(super) const VERSION: i64 = 6;
+pub(super) const VERSION: i64 = 7;
 /// How many bytes of a value fit into a page of the file with the rest of a short row: that is read at once.
 pub(super) const PAGE: usize = 8 * 1024 - 64;
 /// How long a statement waits for whoever has locked the file.
@@ -143,8 +143,9 @@ fn version(connection: &Connection) -> rusqlite::Result<i64> {
 fn create(connection: &Connection) -> rusqlite::Result<()> {
     connection.execute_batch(&format!(
         "BEGIN IMMEDIATE; {TABLES} \
-         CREATE INDEX unanswered ON notifications (at) WHERE outcome = 'pending' OR reason = '{UNANSWERED}'; \
-         PRAGMA user_version = {VERSION}; COMMIT;"
+         CREATE INDEX unfinished ON notifications (at, alert) WHERE {}; \
+         PRAGMA user_version = {VERSION}; COMMIT;",
+        unfinished()
     ))
 }
 

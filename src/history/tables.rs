@@ -20,6 +20,11 @@ use crate::model::{
 /// What became of a notification that was on its way when we were killed.
 pub(super) const UNANSWERED: &str = "sent; tocsin was stopped before the answer came";
 
+/// The notifications of which the journal may know more after a kill. SQLite finds its index of them by these very words.
+pub(super) fn unfinished() -> String {
+    format!("(outcome = 'pending' OR retried OR reason = '{UNANSWERED}')")
+}
+
 /// The tables within a transaction.
 pub(super) struct Tables<'a> {
     pub(super) transaction: &'a Transaction<'a>,
@@ -128,10 +133,11 @@ impl<'a> Tables<'a> {
 
     /// After a start: requests that were on their way when we stopped have no answer, and never will.
     pub(super) fn close_unanswered(&mut self, now: Timestamp) -> rusqlite::Result<()> {
-        let mut pending = self.transaction.prepare(
-            "UPDATE notifications SET outcome = 'failed', reason = ?, unconfirmed = TRUE WHERE outcome = 'pending' \
-             RETURNING id",
-        )?;
+        let mut pending = self.transaction.prepare(&format!(
+            "UPDATE notifications SET outcome = 'failed', reason = ?1, unconfirmed = TRUE, retried = FALSE \
+             WHERE {} AND answered_at IS NULL AND reason != ?1 RETURNING id",
+            unfinished()
+        ))?;
         let ids =
             pending.query_map([UNANSWERED], |row| row.get(0))?.collect::<rusqlite::Result<Vec<i64>>>()?;
         ids.into_iter().try_for_each(|id| self.note(now, id, ("", "failed"), &[]))?;
@@ -150,9 +156,8 @@ impl<'a> Tables<'a> {
             None if fact.receipt.is_none() => self.unanswered(request)?,
             known => known,
         };
-        if known.is_some() && *answer == NotifyAnswer::Awaited {
-            // Another attempt: what the last one came to is still so.
-            return Ok(());
+        if let Some(id) = known.filter(|_| *answer == NotifyAnswer::Awaited) {
+            return self.another_attempt(id, request);
         }
         let is_firing = |alert: &Arc<Alert>| !alert.is_resolved_at(request.flushed_at);
         let some_fire = request.alerts.iter().any(is_firing);
@@ -209,13 +214,17 @@ impl<'a> Tables<'a> {
         Ok(())
     }
 
+    /// What the last attempt came to is still so, until this one is answered.
+    fn another_attempt(&self, id: i64, request: &NotifyRequest) -> rusqlite::Result<()> {
+        let update = "UPDATE notifications SET attempts = ?, answered_at = NULL WHERE id = ?";
+        self.transaction.prepare_cached(update)?.execute(params![request.attempts, id]).map(drop)
+    }
+
     /// The row of a notification that was on its way when we were killed: the journal knows how it ended.
     fn unanswered(&self, request: &NotifyRequest) -> rusqlite::Result<Option<i64>> {
         let IntegrationId { receiver, kind, index } = &request.integration;
-        // As the index has it, so that SQLite finds that.
         let mut find = self.transaction.prepare_cached(&format!(
-            "SELECT id FROM notifications WHERE at = ? AND reason = '{UNANSWERED}' \
-             AND receiver = ? AND integration = ? AND alert = ?"
+"SELECT id FROM notifications WHERE {} AND at = ? AND receiver = ? AND integration = ? AND alert = ?", unfinished()
         ))?;
         let alert = request.alerts.first().map_or(0, |alert| key(&alert.labels));
         let integration = format!("{kind}[{index}]");

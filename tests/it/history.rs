@@ -7,7 +7,9 @@ use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::process::Command;
 
-use crate::harness::{Peer, Reply, Sink, Tocsin, TocsinBuilder, ago, eventually, free_addr, free_port, ok};
+use crate::harness::{
+    Peer, Reply, Sink, Tocsin, TocsinBuilder, ago, eventually, free_addr, free_port, full, ok,
+};
 
 /// Each route has the situation that its matcher names.
 fn alertmanager_yml(sink: &Sink) -> String {
@@ -150,20 +152,25 @@ async fn explain(tocsin: &Tocsin, name: &str) -> Value {
     tocsin.json(&format!("/api/v1/explain?filter=alertname=%22{name}%22")).await
 }
 
-async fn check(tocsin: &Tocsin, yaml: &str, when: &str) {
+/// `at` is the time that is asked about; empty for now.
+async fn check(tocsin: &Tocsin, yaml: &str, when: &str, at: &str) {
     for (name, word, sentence, line) in SITUATIONS {
         let is_right = |answer: &Value| {
             let verdict = &answer["verdict"];
             let number = verdict["line"].as_u64().and_then(|line| usize::try_from(line).ok()).unwrap_or(0);
             // A list or a block begins in the line after its name.
             let lines: Vec<&str> = yaml.lines().skip(number.saturating_sub(2)).take(2).collect();
-            verdict["answer"] == word
-                && verdict["text"].as_str().is_some_and(|text| text.contains(sentence))
-                && (line.is_empty() || lines.iter().any(|decided| decided.contains(line)))
+            let is_placed = verdict["file"] == "prometheus.yml"
+                && verdict["rule"].is_string()
+                && lines.iter().any(|decided| decided.contains(line));
+            // Of the past other sentences are said.
+            let is_said =
+                !at.is_empty() || verdict["text"].as_str().is_some_and(|text| text.contains(sentence));
+            verdict["answer"] == word && is_said && (line.is_empty() || is_placed)
         };
         let began = tokio::time::Instant::now();
         loop {
-            let answer = explain(tocsin, name).await;
+            let answer = tocsin.json(&format!("/api/v1/explain?filter=alertname={name}&at={at}")).await;
             if is_right(&answer) {
                 break;
             }
@@ -183,7 +190,7 @@ async fn every_situation_is_explained_with_the_line_that_decided() {
     let yaml = alertmanager_yml(&sink);
     let mut tocsin = TocsinBuilder::new(&yaml).flag("--alerts.per-alertname-limit=1").start().await;
     bring_about(&tocsin, &sink).await;
-    check(&tocsin, &yaml, "live").await;
+    check(&tocsin, &yaml, "live", "").await;
 
     let over = eventually("it is over", || async {
         let over = explain(&tocsin, "TimedOut").await;
@@ -256,9 +263,10 @@ async fn every_situation_is_explained_with_the_line_that_decided() {
     assert!(tocsin.printed(&["history", "--until=-1h"]).await.ends_with("nothing.\n"));
 
     follow(&tocsin).await;
+    let then = jiff::Timestamp::now().to_string();
     assert_eq!(tocsin.stop().await, Some(0));
     tocsin.start().await;
-    check(&tocsin, &yaml, "after a restart").await;
+    check(&tocsin, &yaml, "after a restart", "").await;
     let limited = tocsin.printed(&["explain", "Limited", "instance=db2"]).await;
     assert!(limited.starts_with("DROPPED   --alerts.per-alertname-limit=1 dropped"), "{limited}");
 
@@ -280,6 +288,10 @@ async fn every_situation_is_explained_with_the_line_that_decided() {
     let answer = explain(&tocsin, "Acknowledged").await;
     let mut events = answer["events"].as_array().unwrap().iter();
     assert!(events.any(|event| event["text"] == "Acknowledged by ana"), "{answer:#}");
+
+    let expired = tocsin.command(&["alert", "expire", "instance=db1"]).await;
+    assert!(expired.status.success(), "{expired:?}");
+    check(&tocsin, &yaml, "when all is over", &then).await;
 }
 
 /// Who comes first in a cluster notifies; the others wait, and then know.
@@ -547,10 +559,16 @@ async fn a_locked_history_delays_no_notification() {
         tocsin.get("/-/ready?verbose").await.filter(|page| page.contains("history: not written"))
     })
     .await;
+    let more = if full() { 60 } else { 0 };
+    for name in (0..more).map(|number| format!("Locked{number}")) {
+        tokio::time::sleep(std::time::Duration::from_secs(1)).await;
+        tocsin.push(&firing(&name)).await.unwrap();
+        sink.wait_for_body(|body| body["groupLabels"]["alertname"] == name).await;
+    }
     assert_eq!(tocsin.json("/api/v1/history").await["counts"], json!({}));
     other.execute_batch("ROLLBACK").unwrap();
     eventually("the history has caught up", || async {
-        (tocsin.json("/api/v1/history").await["counts"]["notified"] == 1).then_some(())
+        (tocsin.json("/api/v1/history").await["counts"]["notified"] == 1 + more).then_some(())
     })
     .await;
 }

@@ -1,6 +1,7 @@
 //! An `alertmanager.yml` from outside: from a push to a webhook, across kills, restarts and reloads.
 
-use std::collections::BTreeMap;
+mod kills;
+
 use std::path::Path;
 use std::time::Duration;
 
@@ -12,9 +13,7 @@ use tokio::process::Command;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use crate::harness::{
-    Alertmanager, Api, Peer, Reply, Sink, Tocsin, TocsinBuilder, ago, eventually, ok, scaled,
-};
+use crate::harness::{Alertmanager, Api, Peer, Reply, Sink, Tocsin, TocsinBuilder, ago, eventually, ok};
 
 /// One route for everything, to a webhook at the sink.
 fn alertmanager_yml(sink: &Sink, group_wait: &str, group_interval: &str) -> String {
@@ -185,108 +184,6 @@ async fn a_group_keeps_its_timer_when_we_are_killed() {
     wait_notified(&sink, 1).await;
     assert!(pushed.elapsed() >= Duration::from_secs(8), "{:?}", pushed.elapsed());
     assert!(started.elapsed() < Duration::from_secs(8), "it began to wait anew");
-}
-
-/// Alerts that begin and end while the process is killed again and again.
-struct Load {
-    random: fastrand::Rng,
-    /// Those that fire.
-    alive: Vec<String>,
-    /// Those that are resolved: rule engines repeat that for a quarter of an hour.
-    ended: Vec<String>,
-    count: usize,
-}
-
-impl Load {
-    /// Pushes what a rule engine would: everything that fires, with a new alert or without one that fired until now,
-    /// and what has ended. Whether the tocsin took it.
-    async fn push(&mut self, tocsin: &Tocsin) -> bool {
-        if self.alive.len() < 8 && self.random.bool() {
-            self.alive.push(format!("Alert{}", self.count));
-            self.count += 1;
-        } else if self.alive.len() > 2 {
-            let place = self.random.usize(..self.alive.len());
-            self.ended.push(self.alive.swap_remove(place));
-        }
-        let alerts = |names: &[String], ends: bool| -> Vec<Value> {
-            let alert = |name: &String| if ends { ended(name)[0].clone() } else { firing(name)[0].clone() };
-            names.iter().map(alert).collect()
-        };
-        let mut all = alerts(&self.alive, false);
-        all.extend(alerts(&self.ended, true));
-        tocsin.push(&json!(all)).await == Ok(200)
-    }
-}
-
-/// What each receiver was sent of each alert: the status, and how many requests had come before, for every message
-/// that was taken.
-fn stories(sink: &Sink) -> BTreeMap<(String, String), Vec<(String, usize)>> {
-    let mut stories: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    for (place, request) in sink.received().into_iter().enumerate().filter(|(_, request)| request.taken) {
-        let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-        let name = text(&request.body["groupLabels"]["alertname"]);
-        stories.entry((request.path, name)).or_default().push((text(&request.body["status"]), place));
-    }
-    stories
-}
-
-/// After every kill nothing is lost, and for each kill at most one message of each group and receiver comes twice.
-#[tokio::test]
-async fn killed_again_and_again_nobody_is_left_with_a_stale_incident() {
-    let sink = Sink::start().await;
-    let yaml = alertmanager_yml(&sink, "0s", "1s").replace(
-        "webhook_configs: [",
-        &format!("webhook_configs: [{{url: 'http://{}/other'}}, ", sink.address()),
-    );
-    let mut tocsin = notifying(&yaml).await;
-    let random = fastrand::Rng::with_seed(7);
-    let mut load = Load { random, alive: Vec::new(), ended: Vec::new(), count: 0 };
-    let mut kills = Vec::new();
-    for _ in 0..scaled(200) {
-        let until = Instant::now() + Duration::from_millis(load.random.u64(20..400));
-        while Instant::now() < until {
-            for path in ["/hook", "/other"] {
-                let fails = load.random.u8(..4) == 0;
-                sink.set_reply_at(path, if fails { Reply::Status(503) } else { Reply::Ok });
-            }
-            load.push(&tocsin).await;
-            tokio::time::sleep(Duration::from_millis(load.random.u64(..30))).await;
-        }
-        tocsin.kill().await;
-        kills.push(sink.received().len());
-        tocsin.start().await;
-    }
-    sink.set_reply_at("/hook", Reply::Ok);
-    sink.set_reply_at("/other", Reply::Ok);
-    assert!(load.push(&tocsin).await);
-    eventually("everybody is notified of what fires", || async {
-        let stories = stories(&sink);
-        let received = |name: &String| {
-            ["/hook", "/other"].iter().all(|&path| stories.contains_key(&(path.to_owned(), name.clone())))
-        };
-        load.alive.iter().all(received).then_some(())
-    })
-    .await;
-    for name in load.alive.iter().chain(&load.ended) {
-        assert_eq!(tocsin.push(&ended(name)).await, Ok(200));
-    }
-    eventually("every change is notified", || async {
-        (tocsin.metric("tocsin_changes_pending", &[]).await? == 0.0).then_some(())
-    })
-    .await;
-    let stories = stories(&sink);
-    for (of, story) in &stories {
-        assert_eq!(story.last().map(|(status, _)| status.as_str()), Some("resolved"), "{of:?}: {story:?}");
-        for pair in story.windows(2) {
-            let [(before, from), (after, to)] = pair else { continue };
-            assert!(before != "resolved" || after == "resolved", "an older state later: {of:?}: {story:?}");
-            let killed = kills.iter().any(|kill| (from + 1..=*to).contains(kill));
-            assert!(before != after || killed, "twice without a kill: {of:?}: {story:?}, kills at {kills:?}");
-        }
-    }
-    // An alert that fired and was resolved between two flushes that both failed need not have been notified at all.
-    assert!(stories.len() > load.count, "{} stories of {} alerts", stories.len(), load.count);
-    tocsin.assert_balance().await;
 }
 
 #[tokio::test]

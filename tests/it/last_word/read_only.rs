@@ -1,4 +1,4 @@
-//! The disk has become read-only, and we are started on it.
+//! The disk has become read-only or full, and we are started on it.
 
 use super::{Server, a_while, alertmanager_yml, fires, heard, notifying, push, resolved};
 
@@ -6,11 +6,37 @@ use super::{Server, a_while, alertmanager_yml, fires, heard, notifying, push, re
 const ON_THE_DISK: &str =
     "if [ -e read-only ]; then mount --bind data data && mount -o remount,ro,bind data; fi; exec \"$@\"";
 
+fn may_mount() -> bool {
+    let status = std::process::Command::new("unshare").args(["--mount", "true"]).status();
+    let may = status.is_ok_and(|status| status.success());
+    if !may {
+        eprintln!("left out: this needs the right to mount");
+    }
+    may
+}
+
+#[tokio::test]
+async fn a_full_disk_stops_journal_and_history_and_no_notification() {
+    const FULL: &str =
+        r#"mkdir data; mount -t tmpfs -o size=64k none data && cat /dev/zero >data/fill; exec "$@""#;
+    if !may_mount() {
+        return;
+    }
+    let hook = Server::start().await;
+    let tocsin = notifying(&alertmanager_yml(&hook))
+        .launched_by(&["unshare", "--mount", "sh", "-c", FULL, "sh"])
+        .start()
+        .await;
+    push(&tocsin, &[fires("a", "Down", 3600.0)]).await;
+    assert_eq!(heard(&hook, 1).await, ["Down firing"]);
+    tocsin.wait_for_log(&["The history cannot be written"]).await;
+    let ready = tocsin.get("/-/ready?verbose").await.expect("an answer");
+    assert!(ready.contains("not durable") && ready.contains("history: not written"), "{ready}");
+}
+
 #[tokio::test]
 async fn a_read_only_disk_does_not_prevent_a_start() {
-    let may_mount = std::process::Command::new("unshare").args(["--mount", "true"]).status();
-    if !may_mount.is_ok_and(|status| status.success()) {
-        eprintln!("left out: this needs the right to mount");
+    if !may_mount() {
         return;
     }
     let hook = Server::start().await;
