@@ -48,10 +48,18 @@ pub use serve::serve_until;
 use crate::daemon::{self, Options};
 use crate::model::printable;
 
+const EXAMPLES: &str = "\
+Examples:
+  tocsin demo                                    see it at work
+  tocsin --config.file=prometheus.yml            forward to the Alertmanagers of this file
+  tocsin --config.file=alertmanager.yml          notify people, instead of Alertmanager
+  tocsin explain alertname=DiskFull --at 03:12   why was somebody (not) notified?";
+
 /// A Prometheus-side notifier sidecar: takes alerts from rule engines, keeps them on disk, and delivers them to
 /// every Alertmanager.
 #[derive(Debug, Parser)]
 #[command(name = "tocsin", version, args_conflicts_with_subcommands = true, disable_help_subcommand = true)]
+#[command(after_help = EXAMPLES)]
 pub struct CommandLine {
     #[command(flatten)]
     options: Options,

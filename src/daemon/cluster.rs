@@ -96,6 +96,12 @@ impl ClusterMember {
             address = %peer.listening(),
             "Listening for the cluster"
         );
+        if options.cluster.tls_config.is_none() && !peer.listening().ip().is_loopback() {
+            tracing::info!(
+                component = "cluster",
+                "Whoever reaches this port can silence alerts: --cluster.tls-config guards it, --cluster.listen-address= closes it"
+            );
+        }
         registry.register(Box::new(ClusterCollector::new(peer.clone())?))?;
         let announcer =
             Announcer { silences: peer.add_state(StateKey::Silences), log: peer.add_state(StateKey::Log) };

@@ -2,6 +2,7 @@
 //! take effect together.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use tokio::sync::watch;
 
@@ -101,6 +102,9 @@ fn prepare(
     })
 }
 
+/// An Alertmanager that fails is tried this often.
+const SHORTEST_FALLBACK: Duration = Duration::from_secs(5);
+
 /// People may be notified twice, or not at all: the operator should know.
 fn say_who_notifies(options: &engine::Options, forwards: bool) {
     match options.fallback_after {
@@ -113,6 +117,12 @@ fn say_who_notifies(options: &engine::Options, forwards: bool) {
             component = "delivery",
             "Alerts are forwarded and notified from here as well (--delivery.local=always): whoever both the \
              Alertmanagers and this alertmanager.yml notify gets every message twice"
+        ),
+        Some(after) if after < SHORTEST_FALLBACK => tracing::warn!(
+            component = "delivery",
+            ?after,
+            "--delivery.fallback-after is so short that an Alertmanager which is back may not have been tried again: \
+             people may be notified twice. Take {SHORTEST_FALLBACK:?} or more"
         ),
         Some(after) => tracing::info!(
             component = "delivery",

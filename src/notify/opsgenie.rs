@@ -263,6 +263,20 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn jira_service_management_is_sent_what_its_page_says() {
+        let page = include_str!("../../docs/presets/jira_service_management.md");
+        let yaml = page.split("```").nth(1).unwrap().trim_start_matches("yaml\n");
+        let yaml = yaml.replace("https://api.atlassian.com", "$URL");
+        for (notification, path) in
+            [(firing(), String::new()), (resolved(), format!("/{HASH}/close?identifierType=alias"))]
+        {
+            let sent = testing::send(&yaml, notification).await;
+            sent.post(&format!("/jsm/ops/integration/v2/alerts{path}"), "application/json");
+            assert_eq!(sent.seen[0].header("authorization"), Some("GenieKey KEY"));
+        }
+    }
+
+    #[tokio::test]
     async fn closes() {
         let sent = testing::send(PLAIN, resolved()).await;
         sent.post(&format!("/og/v2/alerts/{HASH}/close?identifierType=alias"), "application/json");

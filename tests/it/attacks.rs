@@ -41,6 +41,13 @@ receivers:
     victorops_configs: [{{api_key: k, routing_key: r, api_url: 'http://{other}/', custom_fields: {{x: {summary}}}}}]
     discord_configs: [{{webhook_url: 'http://{other}/discord', message: {summary}}}]
     msteams_configs: [{{webhook_url: 'http://{other}/msteams', text: {summary}}}]
+    msteamsv2_configs: [{{webhook_url: 'http://{other}/msteamsv2', text: {summary}}}]
+    telegram_configs: [{{bot_token: k, chat_id: 1, api_url: 'http://{other}', message: {summary}}}]
+    mattermost_configs: [{{webhook_url: 'http://{other}/mattermost', text: {summary}}}]
+    rocketchat_configs: [{{token: k, token_id: i, api_url: 'http://{other}', text: {summary}}}]
+    incidentio_configs: [{{alert_source_token: k, url: 'http://{other}/incidentio'}}]
+    webex_configs:
+      - {{room_id: r, api_url: 'http://{other}/webex', message: {summary}, http_config: {{bearer_token: k}}}}
 "
     )
 }
@@ -131,7 +138,7 @@ fn memory(id: u32) -> Option<(usize, usize)> {
 async fn all_at_once_hold_up_nobody() {
     let asked = std::env::var("TOCSIN_ATTACK_SECONDS").ok().and_then(|seconds| seconds.parse().ok());
     let length = Duration::from_secs(asked.unwrap_or_else(|| if full() { 60 } else { 10 }));
-    let (good, other) = (Sink::start().await, Sink::start().await);
+    let (good, other) = (Sink::start().await, Sink::forgetful().await);
     let tocsin = TocsinBuilder::new(&alertmanager_yml(&good, &other))
         .environment("MALLOC_ARENA_MAX", "1")
         .launched_by(&["sh", "-c", r#"ulimit -v 1048576; exec "$@""#, "sh"])

@@ -262,7 +262,7 @@ async fn pages_of_other_sites_change_nothing_unless_they_are_allowed() {
 }
 
 fn notifying() -> TocsinBuilder {
-    TocsinBuilder::new("route: {receiver: nobody}\nreceivers: [{name: nobody}]\n")
+    bounded("route: {receiver: nobody}\nreceivers: [{name: nobody}]\n")
 }
 
 #[tokio::test]
@@ -272,7 +272,7 @@ async fn who_is_taken_out_of_the_web_file_is_refused_at_once() {
         let users: Vec<String> = names.iter().map(|name| format!("{name}: '{hash}'")).collect();
         format!("basic_auth_users: {{ {} }}\n", users.join(", "))
     };
-    let mut tocsin = TocsinBuilder::new(FORWARDING_NOWHERE)
+    let mut tocsin = bounded(FORWARDING_NOWHERE)
         .file("web.yml", users(&["one", "two"]))
         .flag("--web.config.file=web.yml")
         .build();

@@ -5,7 +5,7 @@ use std::process::Stdio;
 
 use tokio::process::Command;
 
-use crate::harness::{Api, eventually, free_port};
+use crate::harness::{Api, Sink, eventually, free_port};
 
 /// The texts between fences of a language.
 fn blocks<'a>(page: &'a str, language: &str) -> Vec<&'a str> {
@@ -13,35 +13,51 @@ fn blocks<'a>(page: &'a str, language: &str) -> Vec<&'a str> {
     page.split(&fence).skip(1).map(|rest| rest.split("```").next().expect("a text")).collect()
 }
 
-/// Each layout: its files, named by their first lines, and its command, on ports of its own.
+/// A command of the README.
+fn tocsin(line: &str) -> Command {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_tocsin"));
+    command.args(line.strip_prefix("tocsin ").expect("a command").split_whitespace()).kill_on_drop(true);
+    command
+}
+
+/// Each layout: its files, named by their first lines, its command, and those that show whether it works. Only the
+/// addresses and the root of the paths are others.
 #[tokio::test]
-async fn every_layout_starts() {
+async fn every_layout_works() {
     let page = std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("README.md")).expect("it");
-    let root = tempfile::tempdir().expect("a directory");
-    let moved = |path: &str| format!("{}{path}", root.path().display());
-    for file in blocks(&page, "yaml") {
-        let (name, _) = file.split_once('\n').expect("lines");
-        let path = moved(name.strip_prefix("# ").expect("a path"));
-        std::fs::create_dir_all(Path::new(&path).parent().expect("a directory")).expect("a directory");
-        std::fs::write(path, file).expect("a file");
-    }
-    let commands = blocks(&page, "bash");
-    assert_eq!(commands.len(), 2);
-    for command in commands {
-        let mut words = command.split_whitespace();
-        assert_eq!(words.next(), Some("tocsin"));
-        let flags = words.map(|flag| flag.replacen("=/", &format!("={}/", root.path().display()), 1));
-        let port = free_port();
-        let _running = Command::new(env!("CARGO_BIN_EXE_tocsin"))
-            .args(flags)
-            .arg(format!("--web.listen-address=127.0.0.1:{port}"))
-            .arg("--cluster.listen-address=")
-            .stderr(Stdio::null())
-            .kill_on_drop(true)
-            .spawn()
-            .expect("the binary");
+    let layouts: Vec<&str> = page.split("\n## ").filter(|section| section.contains("```bash")).collect();
+    assert_eq!(layouts.len(), 2);
+    for layout in layouts {
+        let (root, port) = (tempfile::tempdir().expect("a directory"), free_port());
+        let sinks = [Sink::start().await, Sink::start().await];
+        let layout = layout
+            .replace("/etc/", &format!("{}/etc/", root.path().display()))
+            .replace("/var/", &format!("{}/var/", root.path().display()))
+            .replace("alertmanager-0:9093", &sinks[0].address().to_string())
+            .replace("alertmanager-1:9093", &sinks[1].address().to_string())
+            .replace("https://chat.example.org", &format!("http://{}", sinks[0].address()))
+            .replace("tocsin queues", "tocsin queues --tocsin.url=http://localhost:9095")
+            .replace("localhost:9095", &format!("localhost:{port}"));
+        for file in blocks(&layout, "yaml") {
+            let path =
+                Path::new(file.lines().next().and_then(|line| line.strip_prefix("# ")).expect("a path"));
+            std::fs::create_dir_all(path.parent().expect("a directory")).expect("a directory");
+            std::fs::write(path, file).expect("a file");
+        }
+        let own = format!("--web.listen-address=127.0.0.1:{port} --cluster.listen-address=");
+        let command = format!("{} {own}", blocks(&layout, "bash")[0]);
+        let _running = tocsin(&command).stderr(Stdio::null()).spawn().expect("the binary");
         let api = Api::new(port);
-        eventually(command, || async { api.get("/-/ready").await }).await;
+        let greeting = eventually(&command, || api.get("/")).await;
+        assert!(greeting.starts_with("tocsin: point Prometheus"), "{greeting}");
+        let checks = layout.lines().find(|line| line.starts_with("*Does it work?*")).expect("a check");
+        for check in checks.split('`').skip(1).step_by(2) {
+            let output = tocsin(check).output().await.expect("the binary");
+            assert!(output.status.success(), "{check}: {output:?}");
+        }
+        for sink in sinks.iter().filter(|sink| layout.contains(&sink.address().to_string())) {
+            sink.wait_for_body(|body| body.to_string().contains("alertname")).await;
+        }
     }
 }
 
@@ -56,9 +72,8 @@ async fn the_tests_of_a_configuration_end_as_their_page_says() {
         std::fs::write(directory.path().join(name), file).expect("a file");
     }
     let (command, printed) = blocks(&page, "console")[0].split_once('\n').expect("lines");
-    let words = command.strip_prefix("$ tocsin ").expect("a command").split(' ');
-    let mut tocsin = Command::new(env!("CARGO_BIN_EXE_tocsin"));
-    let output = tocsin.args(words).current_dir(&directory).output().await.expect("the binary");
+    let output =
+        tocsin(command.trim_start_matches("$ ")).current_dir(&directory).output().await.expect("the binary");
     assert_eq!(String::from_utf8_lossy(&output.stdout), printed);
     assert_eq!(output.status.code(), Some(1));
 }

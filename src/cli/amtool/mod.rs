@@ -53,7 +53,7 @@ pub(super) struct Amtool {
         default_value_t = false, action = clap::ArgAction::Set, value_name = "BOOL")]
     verbose: bool,
     /// Where the tocsin or the Alertmanager is: http://HOST:PORT, also with USER:PASSWORD@ before the host, or unix:PATH.
-    #[arg(long = "alertmanager.url", value_name = "URL")]
+    #[arg(long = "alertmanager.url", alias = "tocsin.url", value_name = "URL")]
     pub(super) url: Option<String>,
     /// What is printed.
     #[arg(short, long, value_enum, default_value = "simple")]

@@ -267,3 +267,11 @@ fn content(plan: &Plan, names: &[&str]) -> Content {
         alerts: alerts.collect(),
     }
 }
+
+#[test]
+fn a_receiver_may_ask_for_a_pause_of_seconds_only() {
+    let integration = IntegrationId { receiver: Arc::from("team"), kind: Arc::from("slack"), index: 0 };
+    let run = crate::engine::run::Run::new(&integration, true, 0);
+    let pause = |asked| retry::next_attempt(&run, NOW, Some(Duration::from_secs(asked))).since(NOW).as_secs();
+    assert_eq!([pause(7), pause(3600)], [7, 30]);
+}

@@ -27,6 +27,8 @@ pub(crate) enum Reply {
     Slow(Duration),
     /// Never answers.
     Never,
+    /// Takes anything, and keeps no trace of it.
+    Forget,
     /// Answers 400 and takes nothing if one of the alerts has this `alertname`.
     Refuse(String),
 }
@@ -74,6 +76,13 @@ impl Sink {
     /// Starts on a port of its own.
     pub(crate) async fn start() -> Self {
         Self::start_at("127.0.0.1:0".parse().expect("an address")).await
+    }
+
+    /// For gigabytes that nobody wants to see.
+    pub(crate) async fn forgetful() -> Self {
+        let sink = Self::start().await;
+        sink.set_reply(Reply::Forget);
+        sink
     }
 
     /// Starts at `address`, where it must come up before the deadline (a port may linger).
@@ -182,12 +191,15 @@ async fn answer(
         Err(_) => Bytes::new(),
     };
     let at = tokio::time::Instant::now();
-    let body: Value = serde_json::from_slice(&body).unwrap_or_default();
-    let alerts = body.as_array().cloned().unwrap_or_default();
     let reply = {
         let state = state.lock().expect("no poison");
         state.replies.get(&path).unwrap_or(&state.reply).clone()
     };
+    if matches!(reply, Reply::Forget) {
+        return Ok(Response::new(Full::new(Bytes::from_static(br#"{"ok":true,"success":true}"#))));
+    }
+    let body: Value = serde_json::from_slice(&body).unwrap_or_default();
+    let alerts = body.as_array().cloned().unwrap_or_default();
     let (status, text) = match &reply {
         // Beside a fallback an Alertmanager is asked for its silences.
         Reply::Ok | Reply::Slow(_) if path.ends_with("/api/v2/silences") => (200, "[]"),
@@ -197,7 +209,7 @@ async fn answer(
         Reply::Refuse(name) if alerts.iter().any(|alert| alert["labels"]["alertname"] == name.as_str()) => {
             (400, "\"start time must be before end time\"")
         }
-        Reply::Refuse(_) => (200, ""),
+        Reply::Refuse(_) | Reply::Forget => (200, ""),
     };
     state.lock().expect("no poison").received.push(Received {
         at,
@@ -210,7 +222,7 @@ async fn answer(
     match reply {
         Reply::Slow(pause) => tokio::time::sleep(pause).await,
         Reply::Never => std::future::pending().await,
-        Reply::Ok | Reply::Status(_) | Reply::Refuse(_) => {}
+        Reply::Ok | Reply::Status(_) | Reply::Refuse(_) | Reply::Forget => {}
     }
     let mut response = Response::new(Full::new(Bytes::from(text)));
     *response.status_mut() = http::StatusCode::from_u16(status).expect("a status");

@@ -64,7 +64,7 @@ async fn a_half_written_file_is_not_read() {
     // The last route is missing first of all.
     for &cut in cuts.iter().rev().skip(1).take(if full() { cuts.len() } else { 2 }) {
         write(&tocsin, &whole[..cut]);
-        sleep(Duration::from_secs(1)).await;
+        sleep(Duration::from_millis(if full() { 1500 } else { 1000 })).await;
         write(&tocsin, &whole);
         sleep(Duration::from_secs(1)).await;
     }

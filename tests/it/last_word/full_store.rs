@@ -5,7 +5,7 @@ use serde_json::Value;
 use super::{Reply, Server, fires, heard, notifying, push, resolved, routes_yml, sent};
 use crate::harness::{TocsinBuilder, eventually, free_addr};
 
-const PLACES: usize = 100;
+const PLACES: usize = 1000;
 
 fn all(change: fn(&str, &str) -> Value, round: usize) -> Vec<Value> {
     (0..PLACES).map(|number| change("shop", &format!("Alert{round}-{number}"))).collect()
