@@ -8,8 +8,8 @@
 #[expect(dead_code, reason = "other benches use the rest")]
 mod support;
 
-use std::io::{Read as _, Write as _};
 use std::path::Path;
+use std::process::Command;
 use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
@@ -42,7 +42,7 @@ fn main() {
     let count = if is_asked("--test") { ALERTS / 100 } else { ALERTS };
     let instances = if is_asked("different") { u64::MAX } else { 600 };
     let configuration = "route: {receiver: nobody}\nreceivers: [{name: nobody}]\n";
-    let server = Server::tocsin("alertmanager.yml", configuration, &["--cluster.listen-address="]);
+    let server = Server::start(Command::new(support::program()), configuration, &[]);
     let data = server.directory.join("data");
     // Its own thread has nothing to write meanwhile.
     let history = record(&data, count, instances);
@@ -77,12 +77,9 @@ fn main() {
 
 /// How long an answer takes.
 fn ask(server: &Server, path: &str, count: u64) -> Duration {
-    let mut stream = server.connect().stream;
     let began = Instant::now();
-    let request = format!("GET /api/v1/{path} HTTP/1.1\r\nHost: bench\r\nConnection: close\r\n\r\n");
-    stream.write_all(request.as_bytes()).expect("a request");
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).expect("an answer");
+    let answer =
+        String::from_utf8(server.ask(&format!("/api/v1/{path}")).expect("an answer")).expect("a text");
     let took = began.elapsed();
     let is_right = match path {
         "history" => answer.contains(&format!(r#""counts":{{"notified":{count},"resolved":{count}}}"#)),

@@ -9,6 +9,7 @@ use std::thread;
 use std::time::Duration;
 
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::time::Instant;
 
 /// How many alerts a request brings.
 pub(crate) const BATCH: usize = 256;
@@ -16,8 +17,10 @@ pub(crate) const BATCH: usize = 256;
 /// A server's process with a directory of its own; ended when dropped.
 pub(crate) struct Server {
     pub(crate) child: Child,
+    program: Command,
     port: u16,
     pub(crate) directory: PathBuf,
+    pub(crate) ready_after: Duration,
 }
 
 impl Drop for Server {
@@ -30,37 +33,25 @@ impl Drop for Server {
 }
 
 impl Server {
-    /// tocsin with one configuration file.
-    pub(crate) fn tocsin(file: &str, configuration: &str, flags: &[&str]) -> Self {
-        Self::start(Command::new(program()), "tocsin", file, configuration, flags)
-    }
-
     /// The real Alertmanager.
     pub(crate) fn alertmanager(program: &Path, configuration: &str) -> Self {
-        let flags = ["--cluster.listen-address=", "--log.level=error"];
-        Self::start(command(program), "alertmanager", "alertmanager.yml", configuration, &flags)
+        Self::start(command(program), configuration, &["--log.level=error"])
     }
 
-    /// A program that takes tocsin's flags, with one configuration file.
-    pub(crate) fn start(
-        mut program: Command,
-        name: &str,
-        file: &str,
-        configuration: &str,
-        flags: &[&str],
-    ) -> Self {
-        let directory =
-            Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("bench-{name}-{}", std::process::id()));
+    /// A program that takes Alertmanager's flags, outside of any cluster.
+    pub(crate) fn start(mut program: Command, configuration: &str, flags: &[&str]) -> Self {
+        let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("bench-{}", std::process::id()));
         drop(std::fs::remove_dir_all(&directory));
         std::fs::create_dir_all(&directory).expect("a directory");
-        std::fs::write(directory.join(file), configuration).expect("a file");
+        std::fs::write(directory.join("configuration.yml"), configuration).expect("a file");
         let port = TcpListener::bind("127.0.0.1:0")
             .and_then(|listener| listener.local_addr())
             .expect("a port")
             .port();
+        let began = Instant::now();
         let child = program
             .current_dir(&directory)
-            .arg(format!("--config.file={file}"))
+            .args(["--config.file=configuration.yml", "--cluster.listen-address="])
             .args(flags)
             .arg("--storage.path=data")
             .arg(format!("--web.listen-address=127.0.0.1:{port}"))
@@ -69,15 +60,52 @@ impl Server {
             .stderr(std::fs::File::create(directory.join("log")).expect("a log"))
             .spawn()
             .expect("the server");
-        let server = Self { child, port, directory };
-        for _attempt in 0..3000 {
-            if TcpStream::connect(("127.0.0.1", port)).is_ok() {
-                server.settle();
-                return server;
-            }
-            thread::sleep(Duration::from_millis(20));
+        let mut server = Self { child, program, port, directory, ready_after: Duration::ZERO };
+        server.wait_until_ready(began);
+        server
+    }
+
+    /// Kills the process, and starts it again with what it has on disk.
+    pub(crate) fn restart(&mut self) {
+        self.child.kill().and_then(|()| self.child.wait()).expect("its end");
+        let began = Instant::now();
+        self.child = self.program.spawn().expect("the server");
+        self.wait_until_ready(began);
+    }
+
+    fn wait_until_ready(&mut self, began: Instant) {
+        while !self.ask("/-/ready").is_ok_and(|answer| answer.starts_with(b"HTTP/1.1 200")) {
+            let log = || std::fs::read_to_string(self.directory.join("log"));
+            assert!(began.elapsed() < Duration::from_secs(60), "it does not get ready: {:?}", log());
+            thread::sleep(Duration::from_micros(500));
         }
-        panic!("{name} does not listen: {:?}", std::fs::read_to_string(server.directory.join("log")));
+        self.ready_after = began.elapsed();
+        self.settle();
+    }
+
+    /// The answer to a GET request, with its head.
+    pub(crate) fn ask(&self, path: &str) -> std::io::Result<Vec<u8>> {
+        let mut stream = TcpStream::connect(("127.0.0.1", self.port))?;
+        stream.write_all(
+            format!("GET {path} HTTP/1.1\r\nHost: bench\r\nConnection: close\r\n\r\n").as_bytes(),
+        )?;
+        let mut answer = Vec::new();
+        stream.read_to_end(&mut answer)?;
+        Ok(answer)
+    }
+
+    /// Asks for something that must be there.
+    pub(crate) fn get(&self, path: &str) {
+        let answer = self.ask(path).expect("an answer");
+        assert!(answer.starts_with(b"HTTP/1.1 200"), "{:?}", String::from_utf8_lossy(&answer));
+    }
+
+    /// The CPU-seconds that the process spends on something, and on what follows from it.
+    pub(crate) fn cost(&self, work: impl FnOnce()) -> f64 {
+        let before = self.cpu_seconds();
+        work();
+        self.settle();
+        self.cpu_seconds() - before
     }
 
     /// A connection of its own.
@@ -91,7 +119,8 @@ impl Server {
     pub(crate) fn settle(&self) {
         let mut last = self.cpu_seconds();
         for _look in 0..1000 {
-            thread::sleep(Duration::from_millis(300));
+            // The history gathers for half a second.
+            thread::sleep(Duration::from_millis(600));
             let now = self.cpu_seconds();
             if now - last < 0.011 {
                 return;
@@ -149,8 +178,7 @@ pub(crate) fn real_alertmanager() -> Option<PathBuf> {
 
 /// A connection that brings one request after the other.
 pub(crate) struct Connection {
-    /// For what is not a POST.
-    pub(crate) stream: TcpStream,
+    stream: TcpStream,
     pending: Vec<u8>,
 }
 

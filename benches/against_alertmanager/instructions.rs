@@ -2,7 +2,7 @@
 //! on what else it does: slower code shows on the day it comes.
 //!
 //!     packaging/build.sh
-//!     TOCSIN_BINARY=$PWD/target/packages/tocsin cargo bench --bench local_delivery -- instructions [LIMIT…]
+//!     TOCSIN_BINARY=$PWD/target/packages/tocsin cargo bench --bench against_alertmanager -- instructions [LIMIT…]
 //!
 //! Prints thousands of instructions for each part of the work, and fails if one is above its limit; the limits stand in
 //! the order of the parts. Needs Valgrind. The history is off: how much it writes at once depends on time.
@@ -14,7 +14,7 @@ use std::thread;
 use std::time::Duration;
 
 use super::support::{PLAIN, Server, Sink, alert, program};
-use super::{FIRING, get, now};
+use super::{FIRING, now};
 
 /// Alerts that stay in one group, and alerts that each have a group of their own and are notified.
 const ALERTS: usize = 5120;
@@ -34,8 +34,7 @@ pub(super) fn count(limits: &[String]) {
     );
     let mut valgrind = Command::new("valgrind");
     valgrind.args(["--tool=callgrind", "--callgrind-out-file=counted"]).arg(program());
-    let flags = ["--cluster.listen-address=", "--history.enabled=false"];
-    let server = Server::start(valgrind, "counted", "alertmanager.yml", &configuration, &flags);
+    let server = Server::start(valgrind, &configuration, &["--history.enabled=false"]);
     instructions(&server);
     let mut limits = limits.iter().filter_map(|limit| limit.parse::<f64>().ok());
     let mut too_many = Vec::new();
@@ -51,7 +50,7 @@ pub(super) fn count(limits: &[String]) {
     connection.post_alerts(ALERTS, |number| alert(number, PLAIN, &begin, "2099-08-21T10:12:12.345Z"));
     part("a repeat", ALERTS);
     for _time in 0..4 {
-        get(&server, "/api/v2/alerts");
+        server.get("/api/v2/alerts");
     }
     part("an alert in a list", ALERTS * 4);
     // One after the other: how many are on their way at a time would make a difference.

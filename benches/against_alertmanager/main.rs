@@ -1,0 +1,199 @@
+//! What the same work costs tocsin and the real Alertmanager, in alternation: medians of five runs.
+//!
+//!     TOCSIN_PEERS=$(tests/peers.sh) cargo bench --bench against_alertmanager [-- WORK… PROGRAM… --runs=N]
+//!
+//! [`WORKS`] has the names of the works. The programs are `tocsin` (`TOCSIN_BINARY` names another build), `no-history` (the
+//! same with `--history.enabled=false`), `before` (the build that `TOCSIN_BEFORE` names) and `alertmanager`. Without names
+//! all are measured that are there. Processor time and resident memory are the kernel's for the server's process; the
+//! journal is in the build directory, and every answer waits for it.
+//!
+//! With `--test` a hundredth of the work is done once, to see that it runs. With `--gate` it is a fifth, and a failure if
+//! tocsin takes more than its share of what Alertmanager takes: that holds on any machine. `instructions` counts
+//! instructions instead of time (`instructions.rs`).
+
+mod instructions;
+mod notifying;
+mod reading;
+mod receiving;
+#[path = "../support/mod.rs"]
+mod support;
+
+use std::path::PathBuf;
+use std::process::Command;
+
+use support::{Server, Sink, real_alertmanager};
+
+/// An end that is far away.
+const FIRING: &str = "2099-08-21T10:11:12.345Z";
+
+/// Does the work with a program and says what it cost; nothing if the program cannot do it.
+type Work = fn(&Program, Size) -> Vec<Figure>;
+
+const WORKS: [(&str, Work); 11] = [
+    ("rest", receiving::rest),
+    ("intake", receiving::intake),
+    ("million", receiving::million),
+    ("forwarding", receiving::forwarding),
+    ("routes", receiving::routes),
+    ("page", notifying::page),
+    ("groups", notifying::groups),
+    ("silences", notifying::silences),
+    ("inhibition", notifying::inhibition),
+    ("list", reading::list),
+    ("refresh", reading::refresh),
+];
+
+fn main() {
+    let arguments: Vec<String> = std::env::args().skip(1).collect();
+    if let Some(limits) = arguments.strip_prefix(&["instructions".to_owned()]) {
+        return instructions::count(limits);
+    }
+    let has = |name: &str| arguments.iter().any(|argument| argument == name);
+    let size = if has("--test") {
+        Size(100)
+    } else if has("--gate") {
+        Size(5)
+    } else {
+        Size(1)
+    };
+    let runs = arguments.iter().find_map(|argument| argument.strip_prefix("--runs=")?.parse().ok());
+    let runs = runs.unwrap_or(if size.0 == 1 { 5 } else { 1 });
+    let programs = chosen(Program::all(), has);
+    for (name, work) in chosen(WORKS.to_vec(), has) {
+        let mut results = vec![Vec::new(); programs.len()];
+        for _run in 0..runs {
+            for ((_, program), results) in programs.iter().zip(&mut results) {
+                results.push(work(program, size));
+            }
+        }
+        let medians: Vec<Vec<Figure>> = results.iter().map(|runs| medians(runs)).collect();
+        print(name, &programs, &medians);
+        if has("--gate") {
+            assert!(
+                matches!(programs[..], [("tocsin", _), .., ("alertmanager", _)]),
+                "a gate compares the two"
+            );
+            gate(&medians[0], &medians[medians.len() - 1]);
+        }
+    }
+}
+
+/// Those that are named, or else all.
+fn chosen<T>(mut all: Vec<(&str, T)>, is_named: impl Fn(&str) -> bool) -> Vec<(&str, T)> {
+    if all.iter().any(|(name, _)| is_named(name)) {
+        all.retain(|(name, _)| is_named(name));
+    }
+    all
+}
+
+fn medians(runs: &[Vec<Figure>]) -> Vec<Figure> {
+    let median = |place: usize| {
+        let mut figures: Vec<Figure> = runs.iter().map(|run| run[place]).collect();
+        figures.sort_by(|left, right| left.value.total_cmp(&right.value));
+        figures[figures.len() / 2]
+    };
+    (0..runs[0].len()).map(median).collect()
+}
+
+fn print(work: &str, programs: &[(&str, Program)], figures: &[Vec<Figure>]) {
+    print!("\n{work:<48}");
+    programs.iter().for_each(|(name, _)| print!("{name:>14}"));
+    for (place, figure) in figures[0].iter().enumerate() {
+        print!("\n  {:<46}", figure.name);
+        for figures in figures {
+            print!(
+                "{:>14}",
+                figures.get(place).map(|figure| format!("{:.3}", figure.value)).unwrap_or_default()
+            );
+        }
+    }
+    println!();
+}
+
+fn gate(ours: &[Figure], theirs: &[Figure]) {
+    for (ours, theirs) in ours.iter().zip(theirs) {
+        let Some(share) = ours.share else { continue };
+        assert!(ours.value <= share * theirs.value, "{}: more than {share} of Alertmanager's", ours.name);
+    }
+}
+
+/// What something cost.
+#[derive(Clone, Copy)]
+struct Figure {
+    name: &'static str,
+    value: f64,
+    /// The part of Alertmanager's figure that it may be, even in a build that is hardly optimised.
+    share: Option<f64>,
+}
+
+impl Figure {
+    fn new(name: &'static str, value: f64) -> Self {
+        Self { name, value, share: None }
+    }
+
+    fn at_most(self, share: f64) -> Self {
+        Self { share: Some(share), ..self }
+    }
+}
+
+/// By how much the work is divided.
+#[derive(Clone, Copy)]
+struct Size(usize);
+
+impl Size {
+    fn of(self, full: usize) -> usize {
+        (full / self.0).max(1)
+    }
+
+    fn seconds(self, full: usize) -> u64 {
+        self.of(full) as u64
+    }
+}
+
+enum Program {
+    /// A build, and its flags.
+    Tocsin(String, &'static [&'static str]),
+    Alertmanager(PathBuf),
+}
+
+impl Program {
+    fn all() -> Vec<(&'static str, Self)> {
+        let mut all = vec![
+            ("tocsin", Self::Tocsin(support::program(), &[])),
+            ("no-history", Self::Tocsin(support::program(), &["--history.enabled=false"])),
+        ];
+        all.extend(std::env::var("TOCSIN_BEFORE").map(|program| ("before", Self::Tocsin(program, &[]))));
+        all.extend(real_alertmanager().map(|program| ("alertmanager", Self::Alertmanager(program))));
+        all
+    }
+
+    fn is_tocsin(&self) -> bool {
+        matches!(self, Self::Tocsin(..))
+    }
+
+    fn start(&self, configuration: &str) -> Server {
+        match self {
+            Self::Tocsin(program, flags) => Server::start(Command::new(program), configuration, flags),
+            Self::Alertmanager(program) => Server::alertmanager(program, configuration),
+        }
+    }
+
+    /// With this in the root route, and `more` beside it. No group is ever due.
+    fn start_quiet(&self, route: &str, more: &str) -> Server {
+        self.start(&configuration(&Sink::start(|_request| {}), &format!("group_wait: 10h, {route}"), more))
+    }
+}
+
+/// A configuration with one receiver, which is the sink.
+fn configuration(sink: &Sink, route: &str, more: &str) -> String {
+    format!(
+        "route: {{receiver: sink, repeat_interval: 12h, {route}}}\n{more}receivers:\n  - name: sink\n    \
+         webhook_configs: [{{url: 'http://127.0.0.1:{}/', max_alerts: 1}}]\n",
+        sink.port
+    )
+}
+
+/// The time of day, as Prometheus writes it.
+fn now() -> String {
+    format!("{:.3}", jiff::Timestamp::now())
+}

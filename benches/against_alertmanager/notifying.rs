@@ -1,0 +1,186 @@
+//! From alerts to a webhook, which is in this process.
+
+use std::collections::HashMap;
+use std::fmt::Write as _;
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::thread;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::support::{PLAIN, Sink, alert};
+use super::{FIRING, Figure, Program, Size, configuration, now};
+
+/// How long a measurement waits for what may never come.
+const PATIENCE: Duration = Duration::from_secs(200);
+
+/// From POST to webhook with a thousand new groups a second, each in a request of its own.
+pub(super) fn page(program: &Program, size: Size) -> Vec<Figure> {
+    const CONNECTIONS: usize = 8;
+    let count = size.of(10_000);
+    let begin = now();
+    let (webhook, sink) = Webhook::start();
+    let server = program.start(&configuration(&sink, "group_by: [instance], group_wait: 0s", ""));
+    let before = server.cpu_seconds();
+    let first = Instant::now();
+    let posted: HashMap<usize, Instant> = thread::scope(|scope| {
+        let senders: Vec<_> = (0..CONNECTIONS)
+            .map(|sender| {
+                let mut connection = server.connect();
+                let begin = &begin;
+                scope.spawn(move || {
+                    let mut posted = Vec::new();
+                    for number in (sender..count).step_by(CONNECTIONS) {
+                        let body = format!("[{}]", alert(number, PLAIN, begin, FIRING));
+                        let due = first + Duration::from_millis(number as u64);
+                        thread::sleep(due.saturating_duration_since(Instant::now()));
+                        posted.push((number, Instant::now()));
+                        connection.post("/api/v2/alerts", &body);
+                    }
+                    posted
+                })
+            })
+            .collect();
+        senders.into_iter().flat_map(|sender| sender.join().expect("a sender")).collect()
+    });
+    webhook.wait(count);
+    server.settle();
+    let cpu = server.cpu_seconds() - before;
+    let received = webhook.received();
+    let mut latencies: Vec<f64> = received
+        .iter()
+        .filter_map(|(number, at)| Some(at.duration_since(*posted.get(number)?).as_secs_f64() * 1000.0))
+        .collect();
+    latencies.sort_by(f64::total_cmp);
+    let percentile = |share: f64| latencies[((latencies.len() - 1) as f64 * share) as usize];
+    vec![
+        Figure::new("p50, ms", percentile(0.5)),
+        Figure::new("p99, ms", percentile(0.99)),
+        Figure::new("CPU-ms each", cpu * 1e3 / count as f64),
+        Figure::new("missing", (count - latencies.len()) as f64),
+    ]
+}
+
+/// 50,000 groups of one alert are received and notified.
+pub(super) fn groups(program: &Program, size: Size) -> Vec<Figure> {
+    let count = size.of(50_000);
+    let (webhook, sink) = Webhook::start();
+    let server = program.start(&configuration(&sink, "group_by: [instance], group_wait: 1s", ""));
+    let (idle_kib, begin, mut notified) = (server.resident_kib(), now(), 0);
+    let cpu = server.cost(|| {
+        server.connect().post_alerts(count, |number| alert(number, PLAIN, &begin, FIRING));
+        notified = webhook.wait(count);
+    });
+    let bytes = server.resident_kib().saturating_sub(idle_kib) * 1024;
+    vec![
+        Figure::new("CPU-ms each", cpu * 1e3 / count as f64).at_most(0.8),
+        Figure::new("resident bytes each", bytes as f64 / count as f64),
+        Figure::new("missing", (count - notified) as f64),
+    ]
+}
+
+/// 10,000 silences of two matchers, one shared by all 50,000 alerts, a tenth of them with a regular expression. tocsin
+/// compares them as the alerts come, and not at the flush.
+pub(super) fn silences(program: &Program, size: Size) -> Vec<Figure> {
+    let (count, alerts) = (size.of(10_000), size.of(50_000));
+    let wait = size.seconds(if program.is_tocsin() { 3 } else { 10 });
+    let (webhook, sink) = Webhook::start();
+    let route = format!("group_by: [device], group_wait: {wait}s, group_interval: 1h");
+    let server = program.start(&configuration(&sink, &route, ""));
+    let mut connection = server.connect();
+    for number in 0..count {
+        let (operator, value) = match number % 10 {
+            0 => ("true", format!("node-{number:06}.*")),
+            _ => ("false", format!("node-{number:06}.eu-west-1.example.net:9100")),
+        };
+        let silence = format!(
+            r#"{{"matchers":[{{"name":"job","value":"node-exporter","isRegex":false,"isEqual":true}},
+            {{"name":"instance","value":"{value}","isRegex":{operator},"isEqual":true}}],"startsAt":"2026-08-21T10:11:12Z",
+            "endsAt":"{FIRING}","createdBy":"bench","comment":"bench"}}"#
+        );
+        connection.post("/api/v2/silences", &silence);
+    }
+    // A hundred groups; the first hundred alerts of each are silenced.
+    let label = |number: usize| format!(r#""device":"rack-{}","fstype":"ext4","#, number % 100);
+    let (begin, empty) = (now(), server.cpu_seconds());
+    connection.post_alerts(alerts, |number| alert(number, &label(number), &begin, FIRING));
+    let flush = server.cost(|| {
+        webhook.wait(100);
+    });
+    vec![
+        Figure::new("the first flush, CPU-s", flush),
+        Figure::new("with receiving the alerts, CPU-s", server.cpu_seconds() - empty),
+    ]
+}
+
+/// A group of sources and targets, of which half are inhibited, that flushes again and again.
+pub(super) fn inhibition(program: &Program, size: Size) -> Vec<Figure> {
+    const FLUSHES: u64 = 3;
+    let (rules, sources, targets) = (100, size.of(1_000), size.of(10_000));
+    let interval = size.seconds(5);
+    let (webhook, sink) = Webhook::start();
+    let mut more = String::from("inhibit_rules:\n");
+    for rule in 0..rules {
+        writeln!(
+            more,
+            "  - {{source_matchers: ['device=\"source-{rule}\"'], target_matchers: ['device=\"target-{rule}\"'], equal: [fstype]}}"
+        )
+        .expect("a text takes it");
+    }
+    let route = format!("group_by: [cluster], group_wait: {interval}s, group_interval: {interval}s");
+    let server = program.start(&configuration(&sink, &route, &more));
+    let label = |number: usize| {
+        let (rule, turn) = (number % rules, number / rules);
+        match number.checked_sub(sources) {
+            None => format!(r#""device":"source-{rule}","fstype":"rack-{turn}","#),
+            Some(_) => format!(
+                r#""device":"target-{rule}","fstype":"rack-{}","#,
+                turn % (sources / rules).max(1) * 2
+            ),
+        }
+    };
+    let begin = now();
+    server.connect().post_alerts(sources + targets, |number| alert(number, &label(number), &begin, FIRING));
+    webhook.wait(1);
+    thread::sleep(Duration::from_millis(interval * 1500));
+    let before = server.cpu_seconds();
+    thread::sleep(Duration::from_secs(interval * FLUSHES));
+    let cpu = (server.cpu_seconds() - before) / FLUSHES as f64;
+    vec![Figure::new("a flush, CPU-ms", cpu * 1e3)]
+}
+
+/// When the webhook first got each alert, by its number.
+#[derive(Clone, Default)]
+struct Webhook(Arc<Mutex<HashMap<usize, Instant>>>);
+
+impl Webhook {
+    fn start() -> (Self, Sink) {
+        let webhook = Self::default();
+        let received = webhook.clone();
+        let sink = Sink::start(move |request| {
+            let now = Instant::now();
+            let text = String::from_utf8_lossy(request);
+            let number = text.split_once("node-").and_then(|(_, rest)| rest.get(..6)?.parse().ok());
+            if let Some(number) = number {
+                received.received().entry(number).or_insert(now);
+            }
+        });
+        (webhook, sink)
+    }
+
+    fn received(&self) -> MutexGuard<'_, HashMap<usize, Instant>> {
+        self.0.lock().expect("nobody panics with it")
+    }
+
+    /// Waits for so many alerts, but only so long. How many there are.
+    fn wait(&self, count: usize) -> usize {
+        let deadline = Instant::now() + PATIENCE;
+        loop {
+            let received = self.received().len();
+            if received >= count || Instant::now() >= deadline {
+                return received;
+            }
+            thread::sleep(Duration::from_millis(50));
+        }
+    }
+}

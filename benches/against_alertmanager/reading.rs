@@ -1,0 +1,52 @@
+//! Lists of 50,000 alerts in 200 groups.
+
+use super::support::{Server, alert};
+use super::{FIRING, Figure, Program, Size, now};
+
+/// By API v2.
+pub(super) fn list(program: &Program, size: Size) -> Vec<Figure> {
+    let server = filled(program, size, "");
+    // Each takes Alertmanager seconds.
+    let times = if program.is_tocsin() { 5 } else { 1 };
+    let cost = |path| server.cost(|| (0..times).for_each(|_| server.get(path))) * 1e3 / f64::from(times);
+    vec![
+        Figure::new("as alerts, CPU-ms", cost("/api/v2/alerts")).at_most(0.5),
+        Figure::new("as groups, CPU-ms", cost("/api/v2/alerts/groups")).at_most(0.5),
+    ]
+}
+
+/// That of the web page: each time after one alert more, then after nothing.
+pub(super) fn refresh(program: &Program, size: Size) -> Vec<Figure> {
+    const TIMES: usize = 20;
+    if !program.is_tocsin() {
+        return Vec::new();
+    }
+    let rule =
+        "inhibit_rules: [{source_matchers: ['device=\"all\"'], target_matchers: ['fstype=\"ext4\"']}]\n";
+    let server = filled(program, size, rule);
+    let ask = || server.get("/api/v1/groups");
+    let first = server.cost(ask);
+    let changed = server.cost(|| {
+        for number in 0..TIMES {
+            server.connect().post_alerts(1, |_| in_group(900_000 + number, &now()));
+            ask();
+        }
+    });
+    let unchanged = server.cost(|| (0..TIMES).for_each(|_| ask()));
+    vec![
+        Figure::new("the first list, CPU-ms", first * 1e3),
+        Figure::new("after a change, CPU-ms", changed * 1e3 / TIMES as f64),
+        Figure::new("after none, CPU-ms", unchanged * 1e3 / TIMES as f64),
+    ]
+}
+
+fn filled(program: &Program, size: Size, more: &str) -> Server {
+    let (server, begin) = (program.start_quiet("group_by: [device]", more), now());
+    server.connect().post_alerts(size.of(50_000), |number| in_group(number, &begin));
+    server.settle();
+    server
+}
+
+fn in_group(number: usize, begin: &str) -> String {
+    alert(number, &format!(r#""device":"rack-{}","fstype":"ext4","#, number % 200), begin, FIRING)
+}

@@ -1,0 +1,79 @@
+//! Starting, and taking alerts like a real Prometheus's: 256 in a request, on one connection.
+
+use super::support::{PLAIN, Server, Sink, alert};
+use super::{FIRING, Figure, Program, Size, now};
+
+const ONE_ROUTE: &str = "group_by: [namespace]";
+
+/// A start with an empty directory.
+pub(super) fn rest(program: &Program, _size: Size) -> Vec<Figure> {
+    let server = program.start_quiet(ONE_ROUTE, "");
+    vec![
+        Figure::new("resident, MB", server.resident_kib() as f64 * 1024.0 / 1e6),
+        Figure::new("ready after, ms", server.ready_after.as_secs_f64() * 1e3),
+    ]
+}
+
+/// 100,000 alerts, then each three times more.
+pub(super) fn intake(program: &Program, size: Size) -> Vec<Figure> {
+    receive(&program.start_quiet(ONE_ROUTE, ""), size.of(100_000), 3)
+}
+
+/// A million, each once more, and a start after `kill -9`.
+pub(super) fn million(program: &Program, size: Size) -> Vec<Figure> {
+    let mut server = program.start_quiet(ONE_ROUTE, "");
+    let mut figures = receive(&server, size.of(1_000_000), 1);
+    if program.is_tocsin() {
+        server.restart();
+        figures.push(Figure::new("ready after a kill, s", server.ready_after.as_secs_f64()));
+    }
+    figures
+}
+
+/// As [`intake`], on their way to three Alertmanagers.
+pub(super) fn forwarding(program: &Program, size: Size) -> Vec<Figure> {
+    if !program.is_tocsin() {
+        return Vec::new();
+    }
+    let targets = [(); 3].map(|()| format!("'127.0.0.1:{}'", Sink::start(|_request| {}).port)).join(", ");
+    let server =
+        program.start(&format!("alerting: {{alertmanagers: [static_configs: [targets: [{targets}]]]}}\n"));
+    receive(&server, size.of(100_000), 3)
+}
+
+/// The same alerts under few routes and under 5,000, of which they take five.
+pub(super) fn routes(program: &Program, size: Size) -> Vec<Figure> {
+    let alerts = size.of(50_000);
+    let cost = |routes: usize| {
+        let list: Vec<_> =
+            (0..routes).map(|team| format!("{{matchers: ['fstype=\"team-{team}\"']}}")).collect();
+        let server = program.start_quiet(&format!("routes: [{}]", list.join(", ")), "");
+        let label =
+            |number: usize| format!(r#""device":"sda","fstype":"team-{}","#, number % 5 * (routes / 5));
+        let begin = now();
+        let push =
+            || server.connect().post_alerts(alerts, |number| alert(number, &label(number), &begin, FIRING));
+        server.cost(push) * 1e6 / alerts as f64
+    };
+    vec![
+        Figure::new("under 5 routes, CPU-s per million", cost(5)),
+        Figure::new("under many, CPU-s per million", cost(size.of(5_000))),
+    ]
+}
+
+/// A repeat moves the end of an alert, and nothing else.
+fn receive(server: &Server, alerts: usize, repeats: usize) -> Vec<Figure> {
+    let (idle_kib, begin) = (server.resident_kib(), now());
+    let push = |minute: usize| {
+        let ends_at = format!("2099-08-21T10:{minute:02}:12.345Z");
+        server.connect().post_alerts(alerts, |number| alert(number, PLAIN, &begin, &ends_at));
+    };
+    let new = server.cost(|| push(0));
+    let bytes = server.resident_kib().saturating_sub(idle_kib) * 1024;
+    let repeated = server.cost(|| (1..=repeats).for_each(push));
+    vec![
+        Figure::new("new alerts, CPU-s per million", new * 1e6 / alerts as f64).at_most(0.4),
+        Figure::new("repeats, CPU-s per million", repeated * 1e6 / (alerts * repeats) as f64).at_most(0.3),
+        Figure::new("resident bytes an alert", bytes as f64 / alerts as f64).at_most(0.7),
+    ]
+}
