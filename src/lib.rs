@@ -12,6 +12,7 @@ cfg_if::cfg_if! {
         mod events;
         mod forward;
         mod in_place;
+        mod lz4;
         mod metrics;
         mod notify;
 

@@ -77,7 +77,7 @@ impl AlertFilter {
     ) -> Result<Vec<Arc<Alert>>, Box<Answer>> {
         let mut selected = Vec::new();
         for alert in alerts {
-            if self.began.elapsed() > PATIENCE {
+            if !self.labels.is_empty() && self.began.elapsed() > PATIENCE {
                 return Err(refuse("the filters take too long: write simpler expressions"));
             }
             if self.labels.passes_filter(&alert.labels) {

@@ -18,6 +18,7 @@ mod operations;
 mod pace;
 mod page;
 mod past;
+mod pieces;
 mod query;
 mod receivers;
 mod request_body;

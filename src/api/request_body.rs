@@ -26,8 +26,6 @@ const SMALL: usize = 1 << 20;
 /// How many bytes of large bodies are read in a second, over all connections. To read and to parse so many takes a part of a
 /// processor; what is left is for the others.
 const LARGE_PER_SECOND: u64 = 100 << 20;
-/// What is set aside for a body at first, in bytes.
-const FIRST: usize = 64 << 10;
 
 /// The bounds of request bodies.
 #[derive(Debug, Clone)]
@@ -109,7 +107,7 @@ impl BodyLimits {
             return Err(BodyError::TooLarge { limit: self.one });
         }
         let mut share = self.room.enter();
-        let mut bytes = BytesMut::with_capacity(announced.min(FIRST));
+        let mut bytes = BytesMut::new();
         let began = Instant::now();
         loop {
             let patience = self.patience.min(allowance(bytes.len()));
@@ -124,6 +122,10 @@ impl BodyLimits {
                 return Err(BodyError::TooLarge { limit: self.one });
             }
             share.grow(data.len())?;
+            // What is announced is believed as far as a quarter of it has come: growing would copy it again and again.
+            if bytes.is_empty() {
+                bytes.reserve(announced.min(4 * data.len()));
+            }
             bytes.extend_from_slice(&data);
             if bytes.len() > SMALL {
                 tokio::time::sleep_until(share.turn(data.len())).await;

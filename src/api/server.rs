@@ -165,7 +165,7 @@ impl Api {
         B: Body<Data = Bytes> + Unpin + Send,
         B::Error: std::fmt::Display,
     {
-        let daemon = &*self.config.daemon;
+        let daemon = &self.config.daemon;
         let asks_api_v2 = matches!(
             route,
             Route::Status

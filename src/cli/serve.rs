@@ -85,8 +85,7 @@ pub(super) async fn serve_on(
     files: impl Files,
     stop: CancellationToken,
 ) -> anyhow::Result<()> {
-    let (files_read, storage) = (&options.config_files, options.storage_path.display());
-    tracing::info!(version = env!("CARGO_PKG_VERSION"), files = ?files_read, %storage, "Starting tocsin");
+    tracing::info!(version = env!("CARGO_PKG_VERSION"), "Starting tocsin");
     if is_alertmanager(&options.config_files) {
         options.cluster = options.cluster.or_by_default();
     }

@@ -117,6 +117,9 @@ impl EngineTask {
         self.start_up();
         loop {
             self.act();
+            if self.parts.engine.is_snapshot_due() {
+                self.snapshot();
+            }
             if self.parts.runner.is_empty()
                 && let Some(drained) = self.drained.take()
             {
@@ -148,10 +151,7 @@ impl EngineTask {
                     let cluster = *self.parts.cluster.borrow_and_update();
                     self.happened(Event::Delivery(DeliveryEvent::ClusterChanged(cluster)));
                 }
-                () = self.parts.journal.snapshot_wanted() => {
-                    let snapshot = self.parts.engine.snapshot();
-                    self.parts.journal.snapshot(Box::new(move |out| snapshot.encode(out)));
-                }
+                () = self.parts.journal.snapshot_wanted() => self.snapshot(),
                 // Whoever waits comes first: this is ready when it is asked for the second time, and the runtime has looked
                 // at its sockets in between.
                 () = tokio::task::yield_now(), if self.parts.engine.is_behind() => {
@@ -399,7 +399,10 @@ impl EngineTask {
         self.processed.0 += handled.accepted.len() as u64;
         self.limit_reached(handled.limited);
         debug_log::received(&handled.accepted, now);
-        let position = handled.record.map(|record| self.parts.journal.append(record));
+        // A page that is due at once leaves after the same sync as the answer, and not after a timer and another one.
+        self.parts.engine.poll(now);
+        let records = [handled.record, self.parts.engine.record_requests()].into_iter().flatten();
+        let position = records.map(|record| self.parts.journal.append(record)).max();
         self.parts.manager.send(handled.accepted.iter().map(|state| state.id).collect());
         self.refused += handled.refused as u64;
         PushResult { position, refused: handled.refused, is_stale: false }
@@ -474,6 +477,11 @@ impl EngineTask {
                 ..DeliveryFigures::of(engine.delivery(), now)
             },
         }
+    }
+
+    fn snapshot(&self) {
+        let snapshot = self.parts.engine.snapshot();
+        self.parts.journal.snapshot(Box::new(move |out| snapshot.encode(out)));
     }
 
     async fn close(&self) -> Durability {

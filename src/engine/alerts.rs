@@ -251,7 +251,7 @@ impl Alerts {
     }
 
     /// Gives the alert the URL text of the one before it, if that is the same.
-    pub(super) fn share_url(&mut self, alert: &mut Alert) {
+    fn share_url(&mut self, alert: &mut Alert) {
         if alert.generator_url == self.last_url {
             alert.generator_url = Arc::clone(&self.last_url);
         } else {

@@ -148,6 +148,19 @@ impl<'a> Reader<'a> {
         self.text(what).map(Arc::from)
     }
 
+    /// A text that is often the same as the `last` one, and is then shared with it.
+    pub(super) fn repeated_text(
+        &mut self,
+        last: &mut Arc<str>,
+        what: &'static str,
+    ) -> Result<Arc<str>, DecodeError> {
+        let mut again = *self;
+        if self.bytes(what)? != last.as_bytes() {
+            *last = again.shared_text(what)?;
+        }
+        Ok(Arc::clone(last))
+    }
+
     pub(super) fn labels(&mut self, what: &'static str) -> Result<LabelSet, DecodeError> {
         LabelSet::from_packed(self.text(what)?).ok_or(DecodeError::Invalid(what))
     }

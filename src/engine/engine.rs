@@ -29,6 +29,8 @@ use crate::model::{
 /// How much later a group is due whose alerts could not be compared with all silences yet. A second one waits twice as
 /// long, and so on: each gets its turn.
 const WAIT: Duration = Duration::from_millis(10);
+/// So many states of alerts are replayed in about two seconds.
+const MOST_REPLAYED: u64 = 1_000_000;
 
 /// Alertmanager's state as a pure function of events and their times.
 #[derive(Debug)]
@@ -40,6 +42,8 @@ pub struct Engine {
     pub(super) delivery: LocalDelivery,
     pub(super) rule_engines: RuleEngines,
     pub(super) sequence: Sequence,
+    /// The last state before a snapshot was due.
+    in_snapshot: Sequence,
     pub(super) swept: Timestamp,
     /// The last sweep after which alerts left.
     pub(super) cleared: Timestamp,
@@ -65,6 +69,7 @@ impl Engine {
             delivery: LocalDelivery::default(),
             rule_engines: RuleEngines::default(),
             sequence: Sequence(0),
+            in_snapshot: Sequence(0),
             swept: Timestamp::ZERO,
             cleared: Timestamp::ZERO,
             polled: Timestamp::ZERO,
@@ -87,6 +92,7 @@ impl Engine {
             delivery,
             rule_engines: RuleEngines::default(),
             sequence: sequence.max(newest),
+            in_snapshot: sequence,
             swept,
             cleared: swept,
             polled: swept,
@@ -100,6 +106,15 @@ impl Engine {
     #[must_use]
     pub fn snapshot(&self) -> Snapshot {
         Snapshot::of(&self.alerts, &self.ledger, &self.delivery, self.swept, self.sequence)
+    }
+
+    /// Says once that a start would have too many states to replay. The journal cannot tell by its size: a repeat is five bytes.
+    pub fn is_snapshot_due(&mut self) -> bool {
+        let is_due = self.sequence.0 - self.in_snapshot.0 >= MOST_REPLAYED.max(self.alerts.len() as u64);
+        if is_due {
+            self.in_snapshot = self.sequence;
+        }
+        is_due
     }
 
     /// What the store holds, and for how long.

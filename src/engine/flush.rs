@@ -26,8 +26,8 @@ use super::route::RouteOptions;
 use super::run::{Run, RunState};
 use super::silence::Silences;
 use crate::model::{
-    Alert, AlertId, Balance, DeliveryOutcome, IntegrationId, NotifiedBy, Outcome, ReceiverData, Suppression,
-    Timestamp,
+    Alert, AlertId, Balance, DeliveryOutcome, IntegrationId, LabelSet, NotifiedBy, Outcome, ReceiverData,
+    Suppression, Timestamp,
 };
 
 /// A flush has at least this long.
@@ -509,12 +509,22 @@ pub(crate) fn remap_bits(bits: u64, old: &PlannedReceiver, new: &PlannedReceiver
 }
 
 /// The order of alerts in notifications: by `job`, then by `instance` (having one comes first), then by labels.
-pub(crate) fn compare_alerts(left: &Alert, right: &Alert) -> std::cmp::Ordering {
-    let by = |name: &str| match (left.labels.get(name), right.labels.get(name)) {
-        (Some(left), Some(right)) => left.cmp(right),
-        (Some(_), None) => std::cmp::Ordering::Less,
-        (None, Some(_)) => std::cmp::Ordering::Greater,
-        (None, None) => std::cmp::Ordering::Equal,
-    };
-    by("job").then_with(|| by("instance")).then_with(|| left.labels.compare(&right.labels))
+pub fn sort_alerts<T>(alerts: &mut Vec<T>, labels: impl Fn(&T) -> &LabelSet) {
+    if alerts.len() < 2 {
+        return;
+    }
+    // Looked up once, and not at each comparison.
+    let mut order: Vec<_> = alerts
+        .iter()
+        .map(labels)
+        .enumerate()
+        .map(|(place, labels)| {
+            let by = ["job", "instance"].map(|name| labels.get(name)).map(|value| (value.is_none(), value));
+            (by, labels, place)
+        })
+        .collect();
+    order.sort_by(|left, right| left.0.cmp(&right.0).then_with(|| left.1.compare(right.1)));
+    let order: Vec<usize> = order.into_iter().map(|(.., place)| place).collect();
+    let mut unsorted: Vec<Option<T>> = alerts.drain(..).map(Some).collect();
+    alerts.extend(order.into_iter().filter_map(|place| unsorted[place].take()));
 }

@@ -92,6 +92,7 @@ pub use action::{Action, Cluster, DeliveryEvent, IntegrationCounts, Notice, Pipe
 pub use codec::DecodeError;
 pub use engine::Engine;
 pub use event::{Event, Handled};
+pub use flush::sort_alerts;
 pub use inhibit::{Inhibitor, Target};
 pub use limits::StoreLimits;
 pub use live::{AtAlertmanager, Held, Live, LiveAlert, Notifying, muted_in_all};

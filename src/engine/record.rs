@@ -12,6 +12,7 @@
 //! | 4 delivery | what happened to local delivery (`delivery_replay`), as a value |
 //!
 //! Facts that must not be parted are one record: a version, the kind 12, and up to the end the length of each and itself.
+//! A long record of alerts is a version, the kind 13, and itself compressed (`lz4`).
 //!
 //! An entry of kind 1 is a tag, the difference of its id to that of the entry before (signed), and what the tag
 //! says, in this order:
@@ -30,12 +31,14 @@
 //! record but the texts that a repeat leaves out: a damaged record costs itself and the alerts first named in it,
 //! until they are pushed again.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use super::codec::{DecodeError, Reader, Writer};
 use super::delivery_replay::DeliveryFact;
 use super::gate::Answer;
 use super::ledger::RecordedOutcome;
+use crate::lz4::{Compressor, expand};
 use crate::model::{Alert, AlertId, Change, Destination, Expiry, Outcome, Timestamp};
 
 /// The version of records and snapshots. A journal of another one is set aside.
@@ -47,6 +50,10 @@ const OUTCOMES: u8 = 3;
 const DELIVERY: u8 = 4;
 const REJECTED: u8 = 11;
 const JOINED: u8 = 12;
+const COMPRESSED: u8 = 13;
+
+/// How long a record is that is compressed: more than a block of the disk, and done within milliseconds.
+const LONG: Range<usize> = 4 << 10..4 << 20;
 
 const UNKNOWN: u8 = 1;
 const ENDS_MILLIS: u8 = 2;
@@ -170,7 +177,11 @@ impl AlertsRecord {
 
     /// The record, unless nothing was added.
     pub(super) fn finish(self) -> Option<Vec<u8>> {
-        (self.entries > 0).then_some(self.writer.bytes)
+        let bytes = self.writer.bytes;
+        if LONG.contains(&bytes.len()) {
+            return Some([&[VERSION, COMPRESSED], Compressor::default().compress(&bytes)].concat());
+        }
+        (self.entries > 0).then_some(bytes)
     }
 }
 
@@ -241,7 +252,10 @@ pub(super) fn parts(record: &[u8]) -> Result<Vec<&[u8]>, DecodeError> {
 
 /// Reads a record: when it happened and what it says.
 pub(super) fn decode(record: &[u8]) -> Result<(Timestamp, Fact), DecodeError> {
-    let mut reader = Reader::new(record);
+    let compressed = record.strip_prefix(&[VERSION, COMPRESSED]);
+    let expanded =
+        compressed.map(|bytes| expand(bytes).ok_or(DecodeError::Invalid("compression"))).transpose()?;
+    let mut reader = Reader::new(expanded.as_deref().unwrap_or(record));
     let version = reader.byte("version")?;
     if version != VERSION {
         return Err(DecodeError::Version(version));
@@ -403,7 +417,7 @@ fn take_id(reader: &mut Reader<'_>, last_id: &mut u64) -> Result<AlertId, Decode
 }
 
 fn take_entries(reader: &mut Reader<'_>, now: Timestamp) -> Result<Vec<Entry>, DecodeError> {
-    let mut entries = Vec::new();
+    let (mut entries, mut last_url) = (Vec::new(), Arc::default());
     let mut last_id = 0;
     while !reader.is_empty() {
         let tag = reader.byte("tag")?;
@@ -422,7 +436,7 @@ fn take_entries(reader: &mut Reader<'_>, now: Timestamp) -> Result<Vec<Entry>, D
         }
         let labels = reader.labels("label set")?;
         let annotations = reader.labels("annotations")?;
-        let generator_url = reader.shared_text("generator URL")?;
+        let generator_url = reader.repeated_text(&mut last_url, "generator URL")?;
         let starts_at = reader.time("startsAt")?;
         let ends_at = take_ends(reader, tag, now)?;
         let alert =

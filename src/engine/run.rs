@@ -267,7 +267,7 @@ impl Run {
         let (firing, resolved) = content.hashes(mask);
         // What is only remembered is not repeated, nor what somebody works on.
         let is_heard = content.kept().any(|alert| !alert.remembered && alert.firing & mask != 0);
-        let is_repeated = is_heard && !self.is_acknowledged(content, context);
+        let is_repeated = entry.is_some() && is_heard && !self.is_acknowledged(content, context);
         let candidate = Candidate {
             firing: &firing,
             resolved: &resolved,

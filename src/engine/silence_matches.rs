@@ -39,6 +39,11 @@ struct Compared {
 }
 
 impl SilenceMatches {
+    /// Of alerts that have been compared with nothing yet. One by one, they would be a tenth of a start.
+    pub(super) fn of<'a>(alerts: impl Iterator<Item = (AlertId, &'a LabelSet)>) -> Self {
+        Self { alerts: alerts.map(|(id, labels)| (id, Compared::new(labels))).collect(), ..Self::default() }
+    }
+
     /// Takes note of an alert.
     pub(super) fn alert_added(&mut self, id: AlertId, labels: &LabelSet) {
         self.alerts.entry(id).or_insert_with(|| {

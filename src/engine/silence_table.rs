@@ -58,6 +58,7 @@ pub struct SilenceTable {
     by_id: HashMap<SmolStr, u32>,
     index: MatcherIndex,
     next: u32,
+    bytes: usize,
 }
 
 impl SilenceTable {
@@ -158,7 +159,7 @@ impl SilenceTable {
 
     /// About how much memory all take.
     pub(super) fn bytes(&self) -> usize {
-        self.stored.values().map(|stored| stored.bytes).sum()
+        self.bytes
     }
 
     pub(super) fn stored(&self, number: u32) -> Option<&Stored> {
@@ -189,7 +190,8 @@ impl SilenceTable {
                 && stored.silence.ends_at >= silence.ends_at
             {
                 silence.matcher_sets = stored.silence.matcher_sets.clone();
-                *stored = Stored::new(silence, expires_at);
+                let old = std::mem::replace(stored, Stored::new(silence, expires_at));
+                self.bytes = self.bytes - old.bytes + stored.bytes;
                 return 0;
             }
             self.remove(number);
@@ -205,7 +207,7 @@ impl SilenceTable {
             }
         }
         self.by_id.insert(silence.id.clone(), number);
-        self.stored.insert(number, Stored::new(silence, expires_at));
+        self.bytes += self.stored.entry(number).or_insert_with(|| Stored::new(silence, expires_at)).bytes;
         errors
     }
 
@@ -219,6 +221,7 @@ impl SilenceTable {
 
     fn remove(&mut self, number: u32) {
         if let Some(stored) = self.stored.remove(&number) {
+            self.bytes -= stored.bytes;
             self.by_id.remove(&stored.silence.id);
             self.index.remove(number);
         }

@@ -8,7 +8,7 @@
 //! |---|---|
 //! | 1 clock | time of the last sweep, next alert id, last sequence |
 //! | 2 destinations | the balance of those gone; number of destinations; each: destination, balance |
-//! | 3 alerts | one after the other, by id: id, changed, newest, tag (1: ended, 2: no endsAt given), path, labels, annotations, generator URL, startsAt, endsAt, updatedAt, and one byte of durable flags for each destination of section 2 |
+//! | 3 alerts | compressed (`lz4`): one after the other, by id: id, changed, newest, tag (1: ended, 2: no endsAt given), path, labels, annotations, generator URL, startsAt, endsAt, updatedAt, and one byte of durable flags for each destination of section 2 |
 //!
 //! | 20 rejected | one after the other, the oldest first: destination, labels, reason, time, how often |
 //!
@@ -28,6 +28,7 @@ use super::delivery_snapshot::{self, DELIVERY, GATE};
 use super::ledger::{DURABLE, DestinationState, Ledger};
 use super::local_delivery::LocalDelivery;
 use super::record::{VERSION, push_destination, take_destination};
+use crate::lz4::{Compressor, expand};
 use crate::model::{Alert, AlertId, Balance, Change, Destination, RejectedAlert, Sequence, Timestamp};
 
 const MAGIC: &[u8] = b"tocsin";
@@ -130,11 +131,11 @@ impl Snapshot {
         write_section(out, REJECTED, &rejected.bytes)?;
         // In sections, so that the state is never in memory twice.
         let mut alerts = self.alerts.iter().peekable();
-        let mut section = Writer::default();
+        let (mut section, mut compressor) = (Writer::default(), Compressor::default());
         while let Some((stored, flags)) = alerts.next() {
             push_alert(&mut section, stored, flags);
             if section.bytes.len() >= SECTION || alerts.peek().is_none() {
-                write_section(out, ALERTS, &section.bytes)?;
+                write_section(out, ALERTS, compressor.compress(&section.bytes))?;
                 section.bytes.clear();
             }
         }
@@ -181,7 +182,7 @@ impl Snapshot {
                 CLOCK => snapshot.take_clock(&mut content)?,
                 DESTINATIONS => snapshot.take_destinations(&mut content)?,
                 // Whoever takes them has found a fault, and says so.
-                ALERTS => drop(alerts.send(take_alerts(&mut content, snapshot.destinations.len())?)),
+                ALERTS => drop(alerts.send(take_alerts(&bytes, snapshot.destinations.len())?)),
                 REJECTED => snapshot.take_rejected(&mut content)?,
                 DELIVERY..=GATE => snapshot.delivery.push((section, bytes)),
                 _ => {}
@@ -199,10 +200,7 @@ impl Snapshot {
             let reading = thread::Builder::new().name("snapshot".to_owned()).spawn_scoped(scope, read);
             let reading = reading.map_err(unreadable)?;
             let (mut alerts, mut flags) = (Alerts::default(), Vec::new());
-            for (mut stored, own) in parts.into_iter().flatten() {
-                if let Some(alert) = Arc::get_mut(&mut stored.alert) {
-                    alerts.share_url(alert);
-                }
+            for (stored, own) in parts.into_iter().flatten() {
                 flags.push((alerts.insert(stored), own));
             }
             if alerts.len() != flags.len() {
@@ -292,10 +290,12 @@ fn next_section(input: &mut impl io::BufRead) -> Result<Option<(u8, Vec<u8>)>, D
     }
 }
 
-fn take_alerts(reader: &mut Reader<'_>, destinations: usize) -> Result<SomeAlerts, DecodeError> {
-    let mut alerts = Vec::new();
+fn take_alerts(section: &[u8], destinations: usize) -> Result<SomeAlerts, DecodeError> {
+    let section = expand(section).ok_or(DecodeError::Invalid("compression"))?;
+    let reader = &mut Reader::new(&section);
+    let (mut alerts, mut url) = (Vec::new(), Arc::default());
     while !reader.is_empty() {
-        let stored = take_alert(reader)?;
+        let stored = take_alert(reader, &mut url)?;
         let flags = reader.fixed(destinations, "flags")?;
         if flags.iter().any(|flags| flags & !DURABLE != 0) {
             return Err(DecodeError::Invalid("flag"));
@@ -354,7 +354,7 @@ fn push_alert(writer: &mut Writer, stored: &Stored, flags: &[u8]) {
     writer.bytes.extend_from_slice(flags);
 }
 
-fn take_alert(reader: &mut Reader<'_>) -> Result<Stored, DecodeError> {
+fn take_alert(reader: &mut Reader<'_>, last_url: &mut Arc<str>) -> Result<Stored, DecodeError> {
     let id = AlertId(reader.number("id")?);
     let changed = Sequence(reader.number("sequence")?);
     let newest = Sequence(reader.number("sequence")?);
@@ -362,17 +362,17 @@ fn take_alert(reader: &mut Reader<'_>) -> Result<Stored, DecodeError> {
         return Err(DecodeError::Invalid("counter"));
     }
     let tag = reader.byte("tag")?;
-    let path = reader.shared_text("path")?;
+    let path = reader.text("path")?;
     let alert = Alert {
         labels: reader.labels("label set")?,
         annotations: reader.labels("annotations")?,
-        generator_url: reader.shared_text("generator URL")?,
+        generator_url: reader.repeated_text(last_url, "generator URL")?,
         starts_at: reader.time("startsAt")?,
         ends_at: reader.time("endsAt")?,
         updated_at: reader.time("updatedAt")?,
         timeout: tag & TIMEOUT != 0,
     };
     let phase = if tag & ENDED != 0 { Change::Resolved } else { Change::Firing };
-    let path = (!path.is_empty()).then_some(path);
+    let path = (!path.is_empty()).then(|| path.into());
     Ok(Stored { id, alert: Arc::new(alert), phase, changed, newest, path })
 }

@@ -63,6 +63,27 @@ fn a_repeat_costs_under_ten_bytes_and_a_changed_annotation_costs_itself() {
 }
 
 #[test]
+fn many_new_alerts_are_recorded_in_less_than_their_texts() {
+    let (mut engine, mut recovered) =
+        (Engine::new(StoreLimits::default()), Engine::new(StoreLimits::default()));
+    let many = (0..100).map(|n| alert(&format!("alert{n}"), 0, 240)).collect();
+    let record = engine.handle(at(0), alerts(many)).record.unwrap();
+    assert!(record.len() < 100 * 20, "{} bytes", record.len());
+    assert!(recovered.replay(&record[..record.len() - 1]).is_err());
+    recovered.replay(&record).unwrap();
+    assert!(recovered.snapshot().into_bytes() == engine.snapshot().into_bytes());
+}
+
+#[test]
+fn after_a_million_states_a_snapshot_is_due_once() {
+    let mut engine = Engine::new(StoreLimits::default());
+    engine.sequence = Sequence(999_999);
+    assert!(!engine.is_snapshot_due());
+    engine.handle(at(0), alerts(vec![alert("a", 0, 240)]));
+    assert_eq!([engine.is_snapshot_due(), engine.is_snapshot_due()], [true, false]);
+}
+
+#[test]
 fn refuses_unknown_alerts_beyond_the_limit() {
     let mut engine = Engine::new(StoreLimits { alerts_max: 2, ..StoreLimits::default() });
     let handled =

@@ -36,7 +36,7 @@ pub struct GroupView {
     pub route_id: Arc<str>,
     /// The labels of its route as configured: templates.
     pub route_labels: Arc<BTreeMap<SmolStr, String>>,
-    /// Its alerts as receivers see them in order, ended ones included.
+    /// Its alerts in the order of their arrival, resolved ones included.
     pub alerts: Vec<Arc<Alert>>,
     /// The names of the time intervals that muted it at its last flush.
     pub muted_by: Vec<Arc<str>>,
@@ -141,7 +141,7 @@ impl LocalDelivery {
                 receiver: Arc::clone(&group.options().receiver),
                 route_id: Arc::clone(group.route_id()),
                 route_labels: Arc::clone(&group.options().labels),
-                alerts: group.sorted_alerts(self.memory),
+                alerts: group.shown_alerts(self.memory),
                 muted_by: group.marker().muted_by().to_vec(),
             })
             .collect()

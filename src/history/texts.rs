@@ -3,12 +3,12 @@
 
 use std::sync::Arc;
 
-use lz4_flex::block::{compress_into, decompress, get_maximum_output_size, uncompressed_size};
 use memchr::memmem::Finder;
 use rusqlite::types::FromSql;
 use rusqlite::{Connection, OptionalExtension as _};
 
 use super::labels::{Labels, LabelsWriter, NAME};
+use crate::lz4::{Compressor, expand};
 use crate::model::{Alert, LabelSet, MatchType, Matcher, Matchers};
 
 /// What an alert says.
@@ -43,8 +43,7 @@ pub(super) struct TextsWriter {
     url: Option<Arc<str>>,
     /// How much of `texts` was compressed before.
     done: usize,
-    /// Where they are compressed. To make room each time takes as long as a quarter of the work.
-    packed: Vec<u8>,
+    compressor: Compressor,
 }
 
 impl TextsWriter {
@@ -80,16 +79,7 @@ impl TextsWriter {
         if std::mem::replace(&mut self.done, self.texts.len()) == self.texts.len() {
             return None;
         }
-        let length = u32::try_from(self.texts.len()).unwrap_or(u32::MAX).to_le_bytes();
-        let most = length.len() + get_maximum_output_size(self.texts.len());
-        if self.packed.len() < most {
-            self.packed.resize(most, 0);
-        }
-        let (start, rest) = self.packed.split_at_mut(length.len());
-        start.copy_from_slice(&length);
-        // There is room for everything.
-        let packed = compress_into(&self.texts, rest).unwrap_or_default();
-        Some((self.labels.packed(), &self.packed[..length.len() + packed]))
+        Some((self.labels.packed(), self.compressor.compress(&self.texts)))
     }
 }
 
@@ -195,7 +185,7 @@ impl<'a> TextsReader<'a> {
     fn open(&mut self, block: i64) -> rusqlite::Result<()> {
         let packed: Option<Vec<u8>> = self.column("SELECT texts FROM texts WHERE id = ?", block)?;
         self.of_texts = block;
-        self.texts = packed.and_then(|packed| unpack(&packed)).unwrap_or_default();
+        self.texts = packed.and_then(|packed| expand(&packed)).unwrap_or_default();
         self.starts.clear();
         let (mut rest, mut url) = (&*self.texts, 0);
         while !rest.is_empty() {
@@ -213,14 +203,6 @@ impl<'a> TextsReader<'a> {
         }
         Ok(())
     }
-}
-
-/// The texts of a block; `None` if it is damaged.
-fn unpack(packed: &[u8]) -> Option<Vec<u8>> {
-    let (length, rest) = uncompressed_size(packed).ok()?;
-    // LZ4 makes at most 255 bytes of one.
-    (length <= rest.len().saturating_mul(255)).then_some(())?;
-    decompress(rest, length).ok()
 }
 
 fn text(mut rest: &[u8]) -> Option<&str> {

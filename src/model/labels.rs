@@ -22,14 +22,7 @@ impl LabelSet {
     /// The value of `name`, or `None` when the set has no such label.
     #[must_use]
     pub fn get(&self, name: &str) -> Option<&str> {
-        for (candidate, value) in self {
-            match candidate.cmp(name) {
-                Ordering::Less => {}
-                Ordering::Equal => return Some(value),
-                Ordering::Greater => return None,
-            }
-        }
-        None
+        self.iter().find(|(candidate, _)| *candidate == name).map(|(_, value)| value)
     }
 
     /// The labels, sorted by name.
@@ -76,24 +69,15 @@ impl LabelSet {
     #[must_use]
     pub fn from_pairs<N: AsRef<str>, V: AsRef<str>>(pairs: &mut [(N, V)]) -> Self {
         let size = pairs.iter().map(|(name, value)| name.as_ref().len() + value.as_ref().len() + 12).sum();
-        Self::from_pairs_with(pairs, &mut String::with_capacity(size))
-    }
-
-    /// [`Self::from_pairs`] with a buffer to pack in, for whoever builds many.
-    #[must_use]
-    pub fn from_pairs_with<N: AsRef<str>, V: AsRef<str>>(pairs: &mut [(N, V)], packed: &mut String) -> Self {
-        let sorted = pairs.windows(2).all(|pair| pair[0].0.as_ref() < pair[1].0.as_ref());
-        if !sorted {
-            pairs.sort_by(|left, right| left.0.as_ref().cmp(right.0.as_ref()));
-        }
-        packed.clear();
+        pairs.sort_by(|left, right| left.0.as_ref().cmp(right.0.as_ref()));
+        let mut packed = String::with_capacity(size);
         for (place, (name, value)) in pairs.iter().enumerate() {
             let replaced = pairs.get(place + 1).is_some_and(|next| next.0.as_ref() == name.as_ref());
             if !replaced {
-                push_label(packed, name.as_ref(), value.as_ref());
+                push_label(&mut packed, name.as_ref(), value.as_ref());
             }
         }
-        Self(Arc::from(packed.as_str()))
+        Self(Arc::from(packed))
     }
 
     /// The labels whose names are wanted.
@@ -175,6 +159,7 @@ pub struct Iter<'a> {
 impl<'a> Iterator for Iter<'a> {
     type Item = (&'a str, &'a str);
 
+    #[inline]
     fn next(&mut self) -> Option<Self::Item> {
         let (name, value, rest) = split_label(self.rest)?;
         self.rest = rest;
@@ -182,6 +167,30 @@ impl<'a> Iterator for Iter<'a> {
     }
 }
 
+/// Makes one set after the other of labels that come in the order of their names.
+#[derive(Default)]
+pub(super) struct SortedLabels<'a> {
+    packed: String,
+    last: &'a str,
+}
+
+impl<'a> SortedLabels<'a> {
+    /// `None` if the label is out of order.
+    #[inline]
+    pub(super) fn push(&mut self, name: &'a str, value: &str) -> Option<()> {
+        let is_next = std::mem::replace(&mut self.last, name).bytes().lt(name.bytes());
+        is_next.then(|| push_label(&mut self.packed, name, value))
+    }
+
+    pub(super) fn finish(&mut self) -> LabelSet {
+        let labels = LabelSet(Arc::from(self.packed.as_str()));
+        self.packed.clear();
+        self.last = "";
+        labels
+    }
+}
+
+#[inline]
 fn push_label(packed: &mut String, name: &str, value: &str) {
     push_length(packed, name.len());
     push_length(packed, value.len());
@@ -198,10 +207,6 @@ fn push_length(packed: &mut String, mut length: usize) {
 }
 
 fn split_length(packed: &str) -> Option<(usize, &str)> {
-    // Nearly all: this alone is 4 % of receiving a repeat.
-    if let Some(length @ ..0x40) = packed.bytes().next() {
-        return Some((length.into(), &packed[1..]));
-    }
     let mut length = 0_usize;
     for (place, byte) in packed.bytes().enumerate().take(8) {
         if !byte.is_ascii() {
@@ -215,9 +220,18 @@ fn split_length(packed: &str) -> Option<(usize, &str)> {
     None
 }
 
+#[inline]
 fn split_label(packed: &str) -> Option<(&str, &str, &str)> {
-    let (name_length, rest) = split_length(packed)?;
-    let (value_length, rest) = split_length(rest)?;
+    let (name_length, value_length, rest) = match *packed.as_bytes() {
+        [] => return None,
+        // Nearly all: this alone is 4 % of receiving a repeat.
+        [name @ ..0x40, value @ ..0x40, ..] => (name.into(), value.into(), packed.get(2..)?),
+        _ => {
+            let (name, rest) = split_length(packed)?;
+            let (value, rest) = split_length(rest)?;
+            (name, value, rest)
+        }
+    };
     let (name, rest) = rest.split_at_checked(name_length)?;
     let (value, rest) = rest.split_at_checked(value_length)?;
     Some((name, value, rest))

@@ -42,7 +42,7 @@ pub use json::{
     AlertStatus, AlertmanagerConfig, AlertmanagerStatus, ApiLabelSet, ApiMatcher, ApiTime, ClusterStatus,
     GettableAlert, GettableSilence, PeerStatus, PostableAlert, PostableMatcher, PostableSilence,
     ReceiverReference, RequestError, Rfc3339Error, SilenceStatus, VersionInfo, decode_alerts, decode_silence,
-    push_alert, push_alerts, push_json, write_json,
+    push_alert, push_alert_end, push_alerts, push_json, push_labels, write_json,
 };
 pub use labels::{LabelSet, LabelSetBuilder, is_legacy_label_name, to_legacy_label_name};
 pub use log_entry::{IntegrationId, LogEntry, LogKey, NotifiedBy, ReceiverData, ReceiverValue};

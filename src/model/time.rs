@@ -1,12 +1,13 @@
 //! Points in time: nanosecond precision over every year Go can print, with Go's zero time as a value.
 
 use std::fmt;
-use std::ops::{Add, Sub};
+use std::ops::{Add, Range, Sub};
 use std::time::Duration;
 
 use jiff::SignedDuration;
 use jiff::civil::{Date, DateTime, Time};
 use jiff::fmt::temporal::{Pieces, PiecesOffset};
+use jiff::tz::Offset;
 use serde::{Deserialize, Serialize};
 
 /// A point in time, in UTC.
@@ -104,12 +105,38 @@ impl Timestamp {
     /// The time as `2006-01-02T15:04:05.000Z`: three decimals, truncated, as Prometheus and API v2 write it.
     #[must_use]
     pub fn to_rfc3339_millis(self) -> String {
-        format!("{:.3}Z", self.civil())
+        self.rfc3339_millis().into_iter().map(char::from).collect()
+    }
+
+    /// The same as bytes: the general way to print a time would be a tenth of a list of alerts. A year before 0 has no such form,
+    /// and is written as 0.
+    #[must_use]
+    pub fn rfc3339_millis(self) -> [u8; 24] {
+        let (civil, mut text) = (self.civil(), *b"0000-00-00T00:00:00.000Z");
+        let mut put = |places: Range<usize>, mut number: i16| {
+            for digit in text[places].iter_mut().rev() {
+                *digit += (number % 10) as u8;
+                number /= 10;
+            }
+        };
+        put(0..4, civil.year().max(0));
+        put(5..7, civil.month().into());
+        put(8..10, civil.day().into());
+        put(11..13, civil.hour().into());
+        put(14..16, civil.minute().into());
+        put(17..19, civil.second().into());
+        put(20..23, civil.millisecond());
+        text
     }
 
     /// Date and time of day in UTC; times beyond the years of four digits are their end.
     fn civil(self) -> DateTime {
-        EPOCH.saturating_add(SignedDuration::new(self.secs, self.nanos.cast_signed()))
+        let nanos = self.nanos.cast_signed();
+        match jiff::Timestamp::new(self.secs, nanos) {
+            Ok(time) => Offset::UTC.to_datetime(time),
+            // The last day of the year 9999 is beyond these.
+            Err(_) => EPOCH.saturating_add(SignedDuration::new(self.secs, nanos)),
+        }
     }
 
     /// Reads the forms that Alertmanager's API accepts (go-openapi's `strfmt.DateTime`): RFC 3339 with up to
@@ -153,7 +180,10 @@ impl Timestamp {
         let date = Date::new(number(&text[..4])?, two(5)?, two(8)?).ok()?;
         let time = Time::new(two(11)?, two(14)?, two(17)?, 0).ok()?;
         let millis = u32::from(number(&text[20..23])?.unsigned_abs());
-        Some(Self::from_unix(date.to_datetime(time).duration_since(EPOCH).as_secs(), millis * 1_000_000))
+        Some(Self::from_unix(
+            Offset::UTC.to_timestamp(date.to_datetime(time)).ok()?.as_second(),
+            millis * 1_000_000,
+        ))
     }
 }
 

@@ -212,7 +212,8 @@ impl Attempt {
     /// A text for people, without secrets.
     pub(super) fn redact(&self, text: String) -> String {
         // The longest first: one that begins with another would leave its end behind.
-        let mut hidden: Vec<_> = self.hidden.iter().map(Secret::expose).collect();
+        let mut hidden: Vec<_> =
+            self.hidden.iter().map(Secret::expose).filter(|secret| text.contains(secret)).collect();
         hidden.sort_by_key(|secret| std::cmp::Reverse(secret.len()));
         hidden.into_iter().fold(text, |text, secret| text.replace(secret, "<redacted>"))
     }

@@ -6,6 +6,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use tokio::sync::Semaphore;
 use tokio::time::Instant;
 use url::Url;
 
@@ -17,6 +18,7 @@ use super::failure::{Failure, Verdict};
 use super::field::{Field, SecretField};
 use super::kind::KINDS;
 use super::metrics::Metrics;
+use super::runner::AT_ONCE;
 use super::sample::Sample;
 use super::service::{Service, USER_AGENT};
 #[cfg(test)]
@@ -86,6 +88,8 @@ pub struct Integration {
     broken: Option<Arc<str>>,
     fields: Vec<Field>,
     credentials: Credentials,
+    /// What is left of [`AT_ONCE`].
+    pub(super) beginning: Semaphore,
 }
 
 impl Integration {
@@ -322,6 +326,7 @@ impl Build<'_> {
             context: Arc::clone(context),
             notifier,
             broken: None,
+            beginning: Semaphore::new(AT_ONCE),
             fields,
             credentials: config.http_config.as_ref().map(Credentials::new).unwrap_or_default(),
         }

@@ -11,11 +11,11 @@ use serde::{Deserialize, Serialize};
 use url::Url;
 
 use super::ApiTime;
-use super::go::push_json;
+use super::go::{push_json, push_labels};
 use crate::model::{Alert, LabelSet, MatcherMode, Timestamp, quote};
 
 /// How many alerts one request may have. Prometheus sends 256.
-const MOST_ALERTS: usize = 100_000;
+pub(super) const MOST_ALERTS: usize = 100_000;
 /// How many members an object may have, and elements a list of a silence: in memory each takes many times what it takes in
 /// a request. As many labels would be refused for their length.
 const MOST_MEMBERS: usize = 100_000;
@@ -108,6 +108,11 @@ fn without_half_pairs(json: &str) -> Option<String> {
 
 /// Reads a body: every alert, or why all are refused, as with Alertmanager.
 pub fn decode_alerts(body: &[u8]) -> Result<Vec<PostedAlert>, RequestError> {
+    super::plain::decode(body).map_or_else(|| decode_any(body), Ok)
+}
+
+/// However the JSON is written.
+pub(super) fn decode_any(body: &[u8]) -> Result<Vec<PostedAlert>, RequestError> {
     let posted: PostedAlerts = decode("alerts", body)?.unwrap_or_default();
     posted.refusal.map_or(Ok(posted.alerts), Err)
 }
@@ -174,7 +179,7 @@ impl<'de> Deserialize<'de> for PostedAlerts {
     }
 }
 
-fn is_uri(text: &str) -> bool {
+pub(super) fn is_uri(text: &str) -> bool {
     text.is_empty() || text.starts_with('/') || Url::parse(text).is_ok()
 }
 
@@ -308,44 +313,46 @@ impl<'de: 'a, 'a> Deserialize<'de> for Pairs<'a> {
     }
 }
 
-/// An alert as Prometheus's notifier writes it, members in its order.
-#[derive(Serialize)]
-#[serde(rename_all = "camelCase")]
-struct Pushed<'a> {
-    #[serde(skip_serializing_if = "LabelSet::is_empty")]
-    annotations: &'a LabelSet,
-    ends_at: ApiTime,
-    starts_at: ApiTime,
-    #[serde(rename = "generatorURL", skip_serializing_if = "str::is_empty")]
-    generator_url: &'a str,
-    labels: &'a LabelSet,
-}
-
-impl<'a> From<&'a Alert> for Pushed<'a> {
-    /// One without an end of its own gets the zero time, so that the receiver's `resolve_timeout` rules.
-    fn from(alert: &'a Alert) -> Self {
-        Self {
-            annotations: &alert.annotations,
-            ends_at: ApiTime::utc(if alert.timeout { Timestamp::ZERO } else { alert.ends_at }),
-            starts_at: ApiTime::utc(alert.starts_at),
-            generator_url: &alert.generator_url,
-            labels: &alert.labels,
-        }
-    }
-}
-
-/// Appends an alert as Prometheus's notifier writes it.
+/// Appends an alert as Prometheus's notifier writes it. One without an end of its own gets the zero time, so that the
+/// receiver's `resolve_timeout` rules.
 pub fn push_alert(alert: &Alert, json: &mut Vec<u8>) {
-    push_json(&Pushed::from(alert), json);
+    json.push(b'{');
+    if !alert.annotations.is_empty() {
+        json.extend_from_slice(br#""annotations":"#);
+        push_labels(&alert.annotations, json);
+        json.push(b',');
+    }
+    json.extend_from_slice(br#""endsAt":""#);
+    json.extend_from_slice(&if alert.timeout { Timestamp::ZERO } else { alert.ends_at }.rfc3339_millis());
+    json.extend_from_slice(br#"","startsAt":""#);
+    json.extend_from_slice(&alert.starts_at.rfc3339_millis());
+    json.push(b'"');
+    push_alert_end(alert, json);
+}
+
+/// Appends what every alert of API v2 ends with: its URL, its labels and the brace.
+pub fn push_alert_end(alert: &Alert, json: &mut Vec<u8>) {
+    if !alert.generator_url.is_empty() {
+        json.extend_from_slice(br#","generatorURL":"#);
+        push_json(&*alert.generator_url, json);
+    }
+    json.extend_from_slice(br#","labels":"#);
+    push_labels(&alert.labels, json);
+    json.push(b'}');
 }
 
 /// Appends alerts as the body of a push.
 pub fn push_alerts<'a>(alerts: impl IntoIterator<Item = &'a Alert>, json: &mut Vec<u8>) {
-    push_json(&alerts.into_iter().map(Pushed::from).collect::<Vec<_>>(), json);
+    json.push(b'[');
+    for (place, alert) in alerts.into_iter().enumerate() {
+        json.extend((place > 0).then_some(b','));
+        push_alert(alert, json);
+    }
+    json.push(b']');
 }
 
 /// How many bytes the labels of an alert may have together, and its annotations, and its URL.
-const TEXTS_MAX: usize = 64 << 10;
+pub(super) const TEXTS_MAX: usize = 64 << 10;
 
 /// Annotations that are longer are cut, and say so: without the alert a page would be lost. The shortest stay whole.
 fn shorten(annotations: &mut Vec<(Cow<'_, str>, Cow<'_, str>)>) {

@@ -5,6 +5,8 @@ use std::io;
 use serde::Serialize;
 use serde_json::ser::{Formatter, Serializer};
 
+use crate::model::LabelSet;
+
 /// Writes a value with Go's escapes and numbers. Members stand in the order of the fields, those of a map in the
 /// order of their names.
 pub fn write_json<T: Serialize + ?Sized>(value: &T, writer: impl io::Write) -> Result<(), serde_json::Error> {
@@ -17,6 +19,32 @@ pub fn push_json<T: Serialize + ?Sized>(value: &T, json: &mut Vec<u8>) {
     debug_assert!(written.is_ok(), "{written:?}");
 }
 
+/// Appends labels as an object. Few have anything to escape: to write them as they are, and then to look at all of it at
+/// once, saves a third of what a list of alerts costs.
+pub fn push_labels(labels: &LabelSet, json: &mut Vec<u8>) {
+    let (begin, mut quotes) = (json.len(), 0);
+    for (name, value) in labels {
+        json.extend_from_slice(if quotes == 0 { br#"{""# } else { br#",""# });
+        json.extend_from_slice(name.as_bytes());
+        json.extend_from_slice(br#"":""#);
+        json.extend_from_slice(value.as_bytes());
+        json.push(b'"');
+        quotes += 4;
+    }
+    json.push(b'}');
+    let is_escaped = |byte: u8| (byte < b' ') | (byte == b'"') | (byte == b'\\') | is_escaped_by_go(byte);
+    let count = |bytes: &[u8]| usize::from(bytes.iter().map(|byte| u8::from(is_escaped(*byte))).sum::<u8>());
+    if quotes == 0 || json[begin..].chunks(128).map(count).sum::<usize>() != quotes {
+        json.truncate(begin);
+        push_json(labels, json);
+    }
+}
+
+/// U+2028 and U+2029 begin with 0xe2. Without branches many bytes are looked at at once.
+fn is_escaped_by_go(byte: u8) -> bool {
+    (byte == b'<') | (byte == b'>') | (byte == b'&') | (byte == 0xe2)
+}
+
 struct Go;
 
 impl Formatter for Go {
@@ -25,23 +53,21 @@ impl Formatter for Go {
         writer: &mut W,
         fragment: &str,
     ) -> io::Result<()> {
-        // Most hold none of them; U+2028 and U+2029 begin with 0xe2.
-        // Looking at all bytes, many at a time, takes a fifth of looking for the first: a quarter of a list of alerts.
-        let is_special = |byte| matches!(byte, b'<' | b'>' | b'&' | 0xe2);
-        if !fragment.bytes().fold(false, |found, byte| found | is_special(byte)) {
-            return writer.write_all(fragment.as_bytes());
+        let mut rest = fragment.as_bytes();
+        while let Some(at) = rest.iter().position(|byte| is_escaped_by_go(*byte)) {
+            writer.write_all(&rest[..at])?;
+            let (written, length): (&[u8], usize) = match rest[at..] {
+                [b'<', ..] => (br"\u003c", 1),
+                [b'>', ..] => (br"\u003e", 1),
+                [b'&', ..] => (br"\u0026", 1),
+                [_, 0x80, 0xa8, ..] => (br"\u2028", 3),
+                [_, 0x80, 0xa9, ..] => (br"\u2029", 3),
+                _ => (&[0xe2], 1),
+            };
+            writer.write_all(written)?;
+            rest = &rest[at + length..];
         }
-        let mut rest = fragment;
-        while let Some(at) = rest.find(['<', '>', '&', '\u{2028}', '\u{2029}']) {
-            let (before, from) = rest.split_at(at);
-            let mut characters = from.chars();
-            writer.write_all(before.as_bytes())?;
-            if let Some(character) = characters.next() {
-                write!(writer, "\\u{:04x}", u32::from(character))?;
-            }
-            rest = characters.as_str();
-        }
-        writer.write_all(rest.as_bytes())
+        writer.write_all(rest)
     }
 
     fn write_f64<W: io::Write + ?Sized>(&mut self, writer: &mut W, value: f64) -> io::Result<()> {

@@ -3,6 +3,7 @@
 mod alerts;
 mod api_v2;
 mod go;
+mod plain;
 mod time;
 
 #[cfg(test)]
@@ -10,11 +11,11 @@ mod tests;
 
 #[cfg(test)]
 use alerts::PostedAlert;
-pub use alerts::{RequestError, decode_alerts, push_alert, push_alerts};
+pub use alerts::{RequestError, decode_alerts, push_alert, push_alert_end, push_alerts};
 pub use api_v2::{
     AlertStatus, AlertmanagerConfig, AlertmanagerStatus, ApiLabelSet, ApiMatcher, ClusterStatus,
     GettableAlert, GettableSilence, PeerStatus, PostableAlert, PostableMatcher, PostableSilence,
     ReceiverReference, SilenceStatus, VersionInfo, decode_silence,
 };
-pub use go::{push_json, write_json};
+pub use go::{push_json, push_labels, write_json};
 pub use time::{ApiTime, Rfc3339Error};

@@ -195,3 +195,15 @@ fn what_is_short_in_a_body_and_large_in_memory_is_refused() {
     let elements = decode_silence(silence.as_bytes()).unwrap_err().message;
     assert!(elements.contains("a list has more than 100000 elements"), "{elements}");
 }
+
+#[test]
+fn labels_are_written_as_any_other_object() {
+    let letters = ('\0'..='\u{80}').chain(['€', '\u{2028}', '\u{2029}']);
+    let sets = letters.map(|letter| LabelSet::from_iter([("a", "x".repeat(200)), ("b", letter.to_string())]));
+    for labels in sets.chain([LabelSet::default()]) {
+        let (mut quick, mut general) = (Vec::new(), Vec::new());
+        push_labels(&labels, &mut quick);
+        push_json(&labels, &mut general);
+        assert_eq!(quick, general, "{labels:?}");
+    }
+}

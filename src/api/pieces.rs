@@ -1,0 +1,59 @@
+//! Long answers, which are written as they are sent: none is in memory as a whole, and none holds up other requests.
+
+use std::convert::Infallible;
+use std::ops::ControlFlow;
+use std::pin::Pin;
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use bytes::Bytes;
+use http::Response;
+use http::header::CONTENT_TYPE;
+use http_body_util::BodyExt as _;
+use hyper::body::{Body, Frame};
+use tokio::time::Instant;
+
+use super::answer::{self, Answer};
+use crate::in_place::in_place;
+
+/// An answer leaves in pieces of about this size, in bytes.
+const PIECE: usize = 240 << 10;
+/// How long a piece may take before others have their turn: to say what silences an alert may take long.
+const AT_ONCE: Duration = Duration::from_millis(10);
+
+/// JSON of which `write` appends a little each time, until it breaks off.
+pub(super) fn json(write: impl FnMut(&mut Vec<u8>) -> ControlFlow<()> + Send + Unpin + 'static) -> Answer {
+    let body = Pieces { write, has_ended: false };
+    answer::with_header(Response::new(body.boxed_unsync()), CONTENT_TYPE, "application/json")
+}
+
+struct Pieces<W> {
+    write: W,
+    has_ended: bool,
+}
+
+impl<W: FnMut(&mut Vec<u8>) -> ControlFlow<()> + Unpin> Body for Pieces<W> {
+    type Data = Bytes;
+    type Error = Infallible;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, Infallible>>> {
+        if self.has_ended {
+            return Poll::Ready(None);
+        }
+        let mut piece = Vec::with_capacity(PIECE + 4096);
+        in_place(|| {
+            let began = Instant::now();
+            while !self.has_ended && piece.len() < PIECE && began.elapsed() < AT_ONCE {
+                self.has_ended = (self.write)(&mut piece).is_break();
+            }
+        });
+        if piece.is_empty() {
+            context.waker().wake_by_ref();
+            return Poll::Pending;
+        }
+        Poll::Ready(Some(Ok(Frame::data(Bytes::from(piece)))))
+    }
+}
