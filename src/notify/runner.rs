@@ -66,7 +66,7 @@ impl Runner {
         self.integrations.retain(|id, _| needed(id));
         self.integrations.extend(integrations.into_iter().map(|new| (new.id().clone(), new)));
         for (handle, old) in self.handles.values() {
-            if self.integrations.get(old.id()).is_some_and(|new| !new.is_like(old)) {
+            if self.is_replaced(old) {
                 let handle = handle.clone();
                 tokio::spawn(async move {
                     sleep(CHANGED).await;
@@ -77,6 +77,10 @@ impl Runner {
         if !self.integrations.is_empty() {
             self.metrics.show();
         }
+    }
+
+    fn is_replaced(&self, old: &Arc<Integration>) -> bool {
+        self.integrations.get(old.id()).is_some_and(|new| !Arc::ptr_eq(new, old) && !new.is_like(old))
     }
 
     /// Starts an attempt, which is made once it is `recorded` that it is. How it ends comes from [`Self::next`], always and
@@ -128,9 +132,18 @@ impl Runner {
             return Some(refused);
         }
         match self.running.join_next_with_id().await? {
-            Ok((_, ended)) => {
-                self.handles.remove(&ended.0);
-                Some(ended)
+            Ok((_, (delivery, mut outcome, receipt))) => {
+                // What the old one has answered says nothing of who is in its place now.
+                if self.handles.remove(&delivery).is_some_and(|(_, old)| self.is_replaced(&old)) {
+                    let error = "a reload has changed the integration meanwhile".to_owned();
+                    outcome = DeliveryOutcome::Retry {
+                        error,
+                        reason: FailureReason::ContextCanceled,
+                        unconfirmed: true,
+                        after: None,
+                    };
+                }
+                Some((delivery, outcome, receipt))
             }
             Err(error) => {
                 let found = self.handles.iter().find(|(_, (handle, _))| handle.id() == error.id());

@@ -151,3 +151,18 @@ async fn thousands_that_hang_hold_up_the_next_for_less_than_a_second() {
     attempts.join_next().await;
     assert!((BEGINNING..Duration::from_secs(1)).contains(&began.elapsed()), "{:?}", began.elapsed());
 }
+
+#[tokio::test]
+async fn the_answer_of_a_service_does_not_count_for_the_one_in_its_place() {
+    let bench = Bench::start().await;
+    let at = |path| {
+        Arc::new(testing::integration(&format!("webhook_configs: [{{url: '{}/{path}'}}]", bench.url())))
+    };
+    for (new, counts) in [("old", true), ("new", false)] {
+        let mut runner = runner();
+        runner.apply([at("old")], |_| false);
+        runner.deliver(notification(0, &at("old")), ready(()));
+        runner.apply([at(new)], |_| false);
+        assert_eq!(runner.next().await.unwrap().1 == DeliveryOutcome::Delivered(None), counts, "{new}");
+    }
+}
