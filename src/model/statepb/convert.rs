@@ -11,8 +11,8 @@ use super::nflogpb::{DataValue, Entry, MeshEntry, Receiver, ReceiverDataValue};
 use super::silencepb::{self, MatcherSet, MatcherType, MeshSilence};
 use super::{EntriesError, WireTime, time_or_epoch};
 use crate::model::{
-    IntegrationId, LogEntry, LogKey, MatchType, NotifiedBy, ReceiverData, ReceiverValue, Silence,
-    SilenceMatcher, Timestamp,
+    ACKNOWLEDGEMENT, IntegrationId, LogEntry, LogKey, MatchType, NotifiedBy, ReceiverData, ReceiverValue,
+    Silence, SilenceMatcher, Timestamp,
 };
 
 /// Why an entry says nothing that we can use.
@@ -48,16 +48,22 @@ pub enum StateError {
     Entries(#[from] EntriesError),
 }
 
+/// An Alertmanager would take an acknowledgement for a silence. Among peers it asks for this label too, which no alert has.
+const ONLY_FOR_TOCSIN: &str = "__tocsin_acknowledgement__";
+
 /// Reads a `MeshSilence`: the silence, and until when it is kept. Its bytes are kept with it if they hold what we do
 /// not know.
 pub fn decode_silence(bytes: &Bytes) -> Result<(Silence, Timestamp), StateError> {
     let mesh = MeshSilence::decode(bytes.clone()).map_err(|error| StateError::Protobuf(error.to_string()))?;
     let known = mesh.encoded_len();
     let expires_at = time_or_epoch(mesh.expires_at)?;
-    let pb = mesh.silence.ok_or(StateError::Missing("silence"))?.upgraded();
+    let mut pb = mesh.silence.ok_or(StateError::Missing("silence"))?.upgraded();
     let carried = !pb.receiver_matcher_sets.is_empty();
     let mut matcher_sets = Vec::with_capacity(pb.matcher_sets.len());
-    for set in &pb.matcher_sets {
+    for set in &mut pb.matcher_sets {
+        if set.matchers.extract_if(.., |matcher| matcher.name == ONLY_FOR_TOCSIN).count() > 0 {
+            pb.annotations.insert(ACKNOWLEDGEMENT.to_owned(), "true".to_owned());
+        }
         let matchers = set.matchers.iter().map(|matcher| matcher_of(&pb.id, matcher));
         matcher_sets.push(matchers.collect::<Result<Vec<_>, _>>()?);
     }
@@ -93,9 +99,15 @@ pub fn silence_len(silence: &Silence, expires_at: Timestamp) -> usize {
 }
 
 fn mesh_of(silence: &Silence, expires_at: Timestamp) -> MeshSilence {
+    let mark = silence.is_acknowledgement().then(|| SilenceMatcher {
+        kind: MatchType::Equal,
+        name: ONLY_FOR_TOCSIN.into(),
+        value: "true".into(),
+    });
     let matcher_sets = silence.matcher_sets.iter().map(|set| MatcherSet {
         matchers: set
             .iter()
+            .chain(&mark)
             .map(|matcher| silencepb::Matcher {
                 r#type: type_of(matcher.kind).into(),
                 name: matcher.name.to_string(),
@@ -281,5 +293,22 @@ mod tests {
         let receiver = MeshEntry::decode(bytes.clone()).unwrap().entry.unwrap().receiver.unwrap();
         assert_eq!(receiver.integration, "~slack");
         assert_eq!(decode_log_entry(&bytes, NotifiedBy::Peer).unwrap(), (key, supposed));
+    }
+
+    #[test]
+    fn an_acknowledgement_silences_nothing_at_an_alertmanager() {
+        let matcher = SilenceMatcher { kind: MatchType::Equal, name: "job".into(), value: "db".into() };
+        let annotations = [(ACKNOWLEDGEMENT.to_owned(), "true".to_owned())].into();
+        let ours = Silence { matcher_sets: vec![vec![matcher]].into(), annotations, ..Silence::default() };
+        let mut mesh = MeshSilence::decode(encode_silence(&ours, Timestamp::UNIX_EPOCH)).unwrap();
+        let theirs = mesh.silence.as_mut().unwrap();
+        assert_eq!(
+            [&theirs.matchers[1].name, &theirs.matcher_sets[0].matchers[1].name],
+            [ONLY_FOR_TOCSIN; 2]
+        );
+        // An old one passes on only what it knows.
+        theirs.annotations.clear();
+        theirs.matcher_sets.clear();
+        assert_eq!(decode_silence(&mesh.encode_to_vec().into()).unwrap().0, ours);
     }
 }
