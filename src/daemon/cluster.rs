@@ -175,10 +175,9 @@ fn tls(path: &Path) -> anyhow::Result<PeerTls> {
 }
 
 fn standing_of(view: &ClusterView) -> engine::Cluster {
-    let notifiers = view.members.iter().take(view.position).filter(|(name, _)| !gossip::comes_last(name));
     engine::Cluster {
         position: u32::try_from(view.position).unwrap_or(u32::MAX),
-        notifiers: u32::try_from(notifiers.count()).unwrap_or(u32::MAX),
+        has_notifiers: view.members.iter().take(view.position).any(|(name, _)| !gossip::comes_last(name)),
         settled: view.status == Status::Ready,
     }
 }

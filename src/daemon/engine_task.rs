@@ -168,11 +168,11 @@ impl EngineTask {
     /// The events of a start, all at one moment.
     fn start_up(&mut self) {
         self.report_recovered();
-        let now = self.clock.start(self.parts.engine.swept_at(), &mut |now, step| {
+        let now = self.clock.start(self.parts.engine.ran_until(), &mut |now, step| {
             record(&self.parts.journal, self.parts.engine.handle(now, Event::Delivery(step)));
         });
         let cluster = *self.parts.cluster.borrow_and_update();
-        let stopped_at = self.parts.engine.swept_at();
+        let stopped_at = self.parts.engine.ran_until();
         self.handle_at(now, Event::Delivery(DeliveryEvent::Started { cluster, stopped_at }));
         self.apply(now);
         if let Some(events) = &self.parts.events {

@@ -262,7 +262,14 @@ impl Handle {
             }
             Status::Closed => "closed".to_owned(),
         };
-        if let Some(aside) = self.journal.stats().set_aside {
+        let stats = self.journal.stats();
+        if stats.damaged_records > 0 {
+            journal = format!(
+                "{journal}; {} records were damaged: their alerts were lost until pushed again",
+                stats.damaged_records
+            );
+        }
+        if let Some(aside) = stats.set_aside {
             journal.push_str("; ");
             journal.push_str(&aside);
         }

@@ -92,8 +92,8 @@ pub enum Notice {
 pub struct Cluster {
     /// Our place among the peers, sorted by name: how many are to notify before us.
     pub position: u32,
-    /// How many of these always notify, as Alertmanagers do, and not only in place of others.
-    pub notifiers: u32,
+    /// Whether one of these always notifies, as Alertmanagers do, and not only in place of others.
+    pub has_notifiers: bool,
     /// Whether the cluster has settled; until then nobody is notified.
     pub settled: bool,
 }
@@ -101,7 +101,7 @@ pub struct Cluster {
 impl Default for Cluster {
     /// No cluster: the first place, settled.
     fn default() -> Self {
-        Self { position: 0, notifiers: 0, settled: true }
+        Self { position: 0, has_notifiers: false, settled: true }
     }
 }
 
@@ -141,7 +141,7 @@ pub enum DeliveryEvent {
     Started {
         /// Our place in the cluster.
         cluster: Cluster,
-        /// Until when we certainly ran ([`Engine::swept_at`](super::Engine::swept_at)).
+        /// Until when we certainly ran ([`Engine::ran_until`](super::Engine::ran_until)).
         stopped_at: Timestamp,
     },
     /// With the fallback: the Alertmanager at this push URL has started anew, and knows no alert.

@@ -81,7 +81,7 @@ impl Engine {
 
     /// An engine with the state of a snapshot; the records since then follow by [`Self::replay`].
     pub fn restore(limits: StoreLimits, snapshot: impl BufRead + Send) -> Result<Self, DecodeError> {
-        let Restored { swept, sequence, alerts, ledger, delivery } = Snapshot::restore(snapshot)?;
+        let Restored { swept, polled, sequence, alerts, ledger, delivery } = Snapshot::restore(snapshot)?;
         let newest = alerts.iter().map(|stored| stored.newest).max().unwrap_or_default();
         let names = names_of(&limits, &alerts);
         Ok(Self {
@@ -95,7 +95,7 @@ impl Engine {
             in_snapshot: sequence,
             swept,
             cleared: swept,
-            polled: swept,
+            polled,
             recorded: 0,
             owed: Vec::new(),
             changes: 0,
@@ -105,7 +105,7 @@ impl Engine {
     /// The state as it is now: a clone of the table, to be encoded elsewhere.
     #[must_use]
     pub fn snapshot(&self) -> Snapshot {
-        Snapshot::of(&self.alerts, &self.ledger, &self.delivery, self.swept, self.sequence)
+        Snapshot::of(self)
     }
 
     /// Says once that a start would have too many states to replay. The journal cannot tell by its size: a repeat is five bytes.
@@ -123,10 +123,10 @@ impl Engine {
         &self.limits
     }
 
-    /// The time up to which everything that was due has certainly been done: at most a minute before the last event.
+    /// The time up to which everything that was due has certainly been done.
     #[must_use]
-    pub fn swept_at(&self) -> Timestamp {
-        self.swept
+    pub fn ran_until(&self) -> Timestamp {
+        self.polled
     }
 
     /// The store.
@@ -309,7 +309,7 @@ impl Engine {
                 self.alerts.set_back(now);
                 self.delivery.set_back(&self.alerts, now);
                 // Or a start would take the time until then for another step back.
-                self.swept = self.swept.min(now);
+                (self.swept, self.polled) = (self.swept.min(now), now);
             }
             _ => {}
         }

@@ -213,7 +213,7 @@ impl Content {
         for alert in self.alerts.iter_mut().filter(|alert| alert.remembered) {
             let member = context.group.member(alert.id);
             let view = if member.is_some_and(|member| member.unconfirmed & mask != 0)
-                && !last.by_peer_after(context.group.unconfirmed_at)
+                && !last.by_peer_after(context.group.unconfirmed_at.min(context.memory.ran.1))
             {
                 if alert.resolved { View::Resolved } else { View::Firing }
             } else {

@@ -57,8 +57,6 @@ pub(crate) struct Gate {
     silent_since: Timestamp,
     /// When an Alertmanager answered last, be it to a question.
     answered_at: Timestamp,
-    /// From when until when no Alertmanager answered the last time that the gate was open.
-    silence: [Timestamp; 2],
     /// Since when the alerts are to be sent of which no Alertmanager has the newest state.
     awaited: BTreeMap<AlertId, Timestamp>,
     /// Of the alerts that an Alertmanager took, since when the youngest was to be sent.
@@ -104,11 +102,6 @@ impl Gate {
         plan.options().fallback_after.is_some() && !self.open
     }
 
-    /// Whether people are notified from here in place of the Alertmanagers.
-    pub(super) fn is_open(&self) -> bool {
-        self.open
-    }
-
     /// Whether the Alertmanagers are, or were until they fell silent, members of our cluster. Whether that is new.
     pub(super) fn set_member(&mut self, is_member: bool) -> bool {
         std::mem::replace(&mut self.is_member, is_member) != is_member
@@ -119,10 +112,12 @@ impl Gate {
         self.is_member
     }
 
-    /// Whether no Alertmanager answered at that time, so that people were notified in their place.
-    pub(super) fn was_open_at(&self, time: Timestamp) -> bool {
-        let [from, until] = self.silence;
-        from < time && (self.open || time <= until)
+    /// Whether a peer has notified this in place of the Alertmanagers. Outside of their cluster all peers are fallbacks,
+    /// whatever we saw of the Alertmanagers at that time.
+    pub(super) fn is_by_fallback(&self, entry: &LogEntry, plan: &Plan) -> bool {
+        plan.options().fallback_after.is_some()
+            && entry.by == NotifiedBy::Peer
+            && (self.open || !self.is_member)
     }
 
     /// Something is to be sent to the Alertmanagers: a change, or a repeat.
@@ -167,7 +162,7 @@ impl Gate {
         if is_answer {
             (self.silent_since, self.answered_at) = (now, now);
         }
-        let shuts = is_answer && self.shut(now);
+        let shuts = is_answer && std::mem::take(&mut self.open);
         if shuts {
             self.awaited.values_mut().for_each(|since| *since = now);
         }
@@ -256,21 +251,9 @@ impl Gate {
     /// the last change, or what was before that until it fell silent.
     pub(super) fn open(&mut self) -> BTreeMap<AlertId, Timestamp> {
         self.open = true;
-        if self.silence[1] < self.answered_at {
-            self.silence[0] = self.answered_at;
-        }
         // Nobody is unsure of what the log would say.
         let had = std::mem::take(&mut self.had).into_iter().filter(|_| !self.is_member);
         had.map(|(id, had)| (id, had.since.unwrap_or(self.answered_at))).collect()
-    }
-
-    /// Whether it was open.
-    fn shut(&mut self, now: Timestamp) -> bool {
-        let was_open = std::mem::take(&mut self.open);
-        if was_open {
-            self.silence[1] = now;
-        }
-        was_open
     }
 
     /// Whether an Alertmanager has had the last change of the alert for `time`, and answered after that.
@@ -285,12 +268,13 @@ impl Gate {
         self.had.get(&id).is_some_and(|had| had.since.is_some() && had.before >= time)
     }
 
+    /// People have heard from here that the alert fires: what an Alertmanager made of its last change is not their last word.
+    pub(super) fn overrule(&mut self, id: AlertId) {
+        self.had.entry(id).and_modify(|had| had.before = Duration::ZERO);
+    }
+
     /// The alert was notified from here, or by a peer.
     pub(super) fn notified(&mut self, hash: u64, as_resolved: bool, at: Timestamp) {
-        // Known, and what the Alertmanagers have taken since still holds.
-        if as_resolved && self.resolved_here.get(&hash) == Some(&at) {
-            return;
-        }
         self.resolves_taken.remove(&hash);
         if as_resolved {
             self.resolved_here.insert(hash, at);
@@ -299,9 +283,9 @@ impl Gate {
         }
     }
 
-    /// A peer has notified this: in place of the Alertmanagers, if none answered then.
-    pub(super) fn heard_of(&mut self, entry: &LogEntry) {
-        if entry.by == NotifiedBy::Peer && self.was_open_at(entry.timestamp) {
+    /// The notification log has a new entry from a peer.
+    pub(super) fn heard_of(&mut self, entry: &LogEntry, plan: &Plan) {
+        if self.is_by_fallback(entry, plan) {
             entry.firing.iter().for_each(|hash| self.notified(*hash, false, entry.timestamp));
             entry.resolved.iter().for_each(|hash| self.notified(*hash, true, entry.timestamp));
         }
@@ -372,7 +356,8 @@ impl Gate {
     /// have not got all their time anew, or frequent starts would keep the gate shut.
     pub(super) fn restart(&mut self, stopped_at: Timestamp, now: Timestamp, after: Duration) {
         let silent_for = stopped_at.since(self.silent_since).min(after.saturating_sub(GRACE));
-        self.shut(now);
+        // What they notified meanwhile is not in our log, until we meet one of them.
+        (self.open, self.is_member) = (false, false);
         (self.silent_since, self.answered_at) = (now - silent_for, now);
         self.awaited.values_mut().for_each(|since| *since = now);
         self.forgotten(now);
@@ -383,7 +368,7 @@ impl Gate {
         let own = [&mut self.silent_since, &mut self.answered_at, &mut self.taken, &mut self.youngest];
         let times = own.into_iter().chain(self.restarts.values_mut().flatten());
         let times = times.chain(self.resolved_here.values_mut()).chain(self.resolves_taken.values_mut());
-        let times = times.chain(self.awaited.values_mut()).chain(&mut self.silence);
+        let times = times.chain(self.awaited.values_mut());
         times.for_each(|time| *time = *time - by);
         let had = self.had.values_mut().flat_map(|had| [&mut had.since, &mut had.taken_at]);
         had.flatten().for_each(|time| *time = *time - by);

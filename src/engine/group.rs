@@ -304,6 +304,7 @@ impl AggregationGroup {
                 let unchanged = member.alert.updated_at == alert.alert.updated_at && member.pending == 0;
                 let awaited_by = match alert.muted {
                     _ if alert.remembered => member.known_to(),
+                    None if member.orphaned => member.known_to(),
                     None => member.ours,
                     Some(_) => 0,
                 };

@@ -309,7 +309,7 @@ impl LocalDelivery {
             DeliveryEvent::PeerEntry { key, entry } => self.merge_entry(key, entry, now),
             DeliveryEvent::ClusterChanged(cluster) => self.set_cluster(now, cluster),
             DeliveryEvent::AlertmanagerAnswers => {
-                self.gate.set_member(self.cluster.notifiers > 0) | self.gate.heard(now)
+                self.gate.set_member(self.cluster.has_notifiers) | self.gate.heard(now)
             }
             // It has said so itself.
             DeliveryEvent::AlertmanagerRestarted(_) => self.gate.forgotten(now) | self.gate.heard(now),
@@ -332,13 +332,8 @@ impl LocalDelivery {
     /// No Alertmanager answers: groups with something to say flush now, unless they have yet to flush for the first time.
     pub(super) fn open_gate(&mut self, now: Timestamp) {
         let had = self.gate.open();
-        // The gates of the peers may have opened before.
-        let mut log: Vec<&LogEntry> =
-            self.nflog.entries().filter(|entry| entry.by == NotifiedBy::Peer).collect();
-        log.sort_by_key(|entry| entry.timestamp);
-        log.into_iter().for_each(|entry| self.gate.heard_of(entry));
         self.outbox.push(Action::Notice(Notice::FallbackBegins));
-        let turn = now + wait(self.place(), self.options().peer_timeout);
+        let turn = now + wait(self.cluster, self.options().peer_timeout);
         for slot in self.dispatcher.slots() {
             let Some(group) = self.dispatcher.group_mut(slot) else { continue };
             let is_theirs = !self.gate.is_only_here(&group.receiver.name);
@@ -387,12 +382,6 @@ impl LocalDelivery {
         } else if owes {
             self.on_flush(slot, FlushEvent::Outdated, now);
         }
-    }
-
-    /// Our place among those who notify: nobody waits for Alertmanagers that do not answer.
-    pub(super) fn place(&self) -> Cluster {
-        let absent = if self.gate.is_open() { self.cluster.notifiers } else { 0 };
-        Cluster { position: self.cluster.position.saturating_sub(absent), ..self.cluster }
     }
 
     /// What is to be done outside next.
@@ -446,7 +435,7 @@ impl LocalDelivery {
         }
         let changed = self.nflog.merge(key.clone(), entry.clone(), now);
         if changed {
-            self.gate.heard_of(&entry);
+            self.plan.iter().for_each(|plan| self.gate.heard_of(&entry, plan));
             self.forget_resolved(&key, &entry, now);
             self.counts.entries_propagated += 1;
             self.outbox.push(Action::GossipEntry(key, entry));
@@ -478,7 +467,7 @@ impl LocalDelivery {
             return false;
         }
         self.cluster = cluster;
-        if cluster.notifiers > 0 {
+        if cluster.has_notifiers {
             self.gate.set_member(true);
         }
         if cluster.settled {

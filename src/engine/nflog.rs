@@ -147,11 +147,6 @@ impl Nflog {
         self.count == 0
     }
 
-    /// What it says, in no order.
-    pub(super) fn entries(&self) -> impl Iterator<Item = &LogEntry> {
-        self.entries.values().flat_map(|entries| entries.iter().map(|(_, entry)| entry))
-    }
-
     /// All entries, sorted by key.
     #[must_use]
     pub fn sorted(&self) -> Vec<(LogKey, &LogEntry)> {

@@ -108,6 +108,14 @@ impl Run {
         content.look(self.mask(), &last, context);
         let entry = entry.map(|entry| self.with_acknowledged(entry, &last, content, context));
         self.reason = if is_left_to_peer(&last, context) {
+            // What it does not know of is said from here after that.
+            let is_known =
+                |hash| last.has_firing(hash) || entry.iter().any(|entry| entry.resolved.contains(&hash));
+            content
+                .alerts
+                .iter_mut()
+                .filter(|alert| !is_known(alert.hash))
+                .for_each(|alert| alert.over &= !self.mask());
             NotificationReason::None
         } else {
             self.reason(content, entry.as_ref(), &last, context)
@@ -161,11 +169,10 @@ impl Run {
     /// Of what a peer has notified in place of the Alertmanagers they know as little as of what we have: it is on us all to
     /// notify how that ends.
     pub(crate) fn note_peer(&self, content: &Content, context: &mut Context<'_>) {
-        let entry = context
-            .nflog
-            .get(&context.group.key, &self.integration)
-            .filter(|entry| entry.by == NotifiedBy::Peer);
-        let Some(entry) = entry.filter(|entry| context.gate.was_open_at(entry.timestamp)) else { return };
+        let entry = context.nflog.get(&context.group.key, &self.integration);
+        let Some(entry) = entry.filter(|entry| context.gate.is_by_fallback(entry, context.plan)) else {
+            return;
+        };
         let [firing, resolved] =
             [&entry.firing, &entry.resolved].map(|hashes| hashes.iter().copied().collect::<HashSet<u64>>());
         let mask = self.mask();
@@ -190,8 +197,10 @@ impl Run {
             let over_at = context.memory.end_of(&alert.alert) + content.options.group_interval;
             let member = context.group.member(alert.id);
             over_at <= content.at
-                && member.is_some_and(|member| member.ours & mask != 0)
-                && (is_only_here || !gate.had_before(alert.id, time))
+                && member.is_some_and(|member| {
+                    member.ours & mask != 0
+                        && (is_only_here || member.orphaned || !gate.had_before(alert.id, time))
+                })
         };
         let is_back = |alert: &FlushAlert| {
             alert.firing & mask != 0
@@ -227,10 +236,12 @@ impl Run {
         let (mask, time) = (self.mask(), content.options.time_to_notify());
         let is_only_here = context.gate.is_only_here(&context.group.receiver.name);
         for alert in content.alerts.iter_mut().filter(|alert| alert.muted.is_none()) {
-            let is_ours = context.group.member(alert.id).is_some_and(|member| member.ours & mask != 0);
-            let is_settled = if is_only_here {
+            let member = context.group.member(alert.id);
+            let is_ours = member.is_some_and(|member| member.ours & mask != 0);
+            // No Alertmanager speaks for a route that is gone.
+            let is_settled = if is_only_here || member.is_some_and(|member| member.orphaned) {
                 alert.resolved && !is_ours
-            } else if context.gate.is_member() {
+            } else if context.gate.is_member() && !(is_ours && alert.resolved) {
                 last.has_firing(alert.hash) != alert.resolved && (alert.resolved || last.is_by_peer())
             } else {
                 context.gate.has_had(alert.id, time)
@@ -319,6 +330,9 @@ impl Run {
         for alert in content.alerts.iter_mut().filter(|alert| alert.muted.is_none()) {
             if is_from_here {
                 context.gate.notified(alert.hash, alert.over & mask != 0, context.now);
+                if alert.firing & mask != 0 {
+                    context.gate.overrule(alert.id);
+                }
             }
             if let Some(member) = context.group.member_mut(alert.id) {
                 if alert.firing & mask != 0 {

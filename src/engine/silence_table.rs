@@ -246,11 +246,12 @@ impl Stored {
         self.state_at(now) == SilenceState::Active && !self.silence.is_acknowledgement()
     }
 
-    /// Whether it acknowledges what matches and fires since `starts_at`.
+    /// Whether it acknowledges what matches and fires since `starts_at`. A start that is still to come says nothing: an alert
+    /// that is pushed without one has its end for it.
     pub(super) fn acknowledges(&self, starts_at: Timestamp, now: Timestamp) -> bool {
         self.state_at(now) == SilenceState::Active
             && self.silence.is_acknowledgement()
-            && starts_at <= self.silence.starts_at
+            && (starts_at <= self.silence.starts_at || starts_at > now)
     }
 
     /// Whether it matches, whatever the time.

@@ -6,7 +6,7 @@
 //!
 //! | section | content |
 //! |---|---|
-//! | 1 clock | time of the last sweep, next alert id, last sequence |
+//! | 1 clock | time of the last sweep, of the last poll, next alert id, last sequence |
 //! | 2 destinations | the balance of those gone; number of destinations; each: destination, balance |
 //! | 3 alerts | compressed (`lz4`): one after the other, by id: id, changed, newest, tag (1: ended, 2: no endsAt given), path, labels, annotations, generator URL, startsAt, endsAt, updatedAt, and one byte of durable flags for each destination of section 2 |
 //!
@@ -25,6 +25,7 @@ use std::thread;
 use super::alerts::{Alerts, Slot, Stored};
 use super::codec::{DecodeError, Reader, Writer};
 use super::delivery_snapshot::{self, DELIVERY, GATE};
+use super::engine::Engine;
 use super::ledger::{DURABLE, DestinationState, Ledger};
 use super::local_delivery::LocalDelivery;
 use super::record::{VERSION, push_destination, take_destination};
@@ -55,6 +56,7 @@ type SomeAlerts = Vec<(Stored, Vec<u8>)>;
 /// What an engine is made of again.
 pub(super) struct Restored {
     pub(super) swept: Timestamp,
+    pub(super) polled: Timestamp,
     pub(super) sequence: Sequence,
     pub(super) alerts: Alerts,
     pub(super) ledger: Ledger,
@@ -65,6 +67,7 @@ pub(super) struct Restored {
 #[derive(Debug)]
 pub struct Snapshot {
     pub(super) swept: Timestamp,
+    pub(super) polled: Timestamp,
     pub(super) next_id: u64,
     pub(super) sequence: Sequence,
     pub(super) gone: Balance,
@@ -75,21 +78,17 @@ pub struct Snapshot {
 }
 
 impl Snapshot {
-    pub(super) fn of(
-        alerts: &Alerts,
-        ledger: &Ledger,
-        delivery: &LocalDelivery,
-        swept: Timestamp,
-        sequence: Sequence,
-    ) -> Self {
+    pub(super) fn of(engine: &Engine) -> Self {
+        let Engine { alerts, ledger, delivery, .. } = engine;
         let stored = alerts.slots().map(|(slot, stored)| {
             let flags = ledger.destinations().iter().map(|state| state.durable_flags(slot)).collect();
             (stored.clone(), flags)
         });
         Self {
-            swept,
+            swept: engine.swept,
+            polled: engine.polled,
             next_id: alerts.next_id(),
-            sequence,
+            sequence: engine.sequence,
             gone: *ledger.gone(),
             destinations: ledger
                 .destinations()
@@ -109,6 +108,7 @@ impl Snapshot {
         out.write_all(&[VERSION])?;
         let mut clock = Writer::default();
         clock.time(self.swept);
+        clock.time(self.polled);
         clock.number(self.next_id);
         clock.number(self.sequence.0);
         write_section(out, CLOCK, &clock.bytes)?;
@@ -168,6 +168,7 @@ impl Snapshot {
         }
         let mut snapshot = Self {
             swept: Timestamp::ZERO,
+            polled: Timestamp::ZERO,
             next_id: 1,
             sequence: Sequence(0),
             gone: Balance::default(),
@@ -213,6 +214,7 @@ impl Snapshot {
 
     fn take_clock(&mut self, reader: &mut Reader<'_>) -> Result<(), DecodeError> {
         self.swept = reader.time("time of the last sweep")?;
+        self.polled = reader.time("time of the last poll")?;
         self.next_id = reader.number("next id")?;
         self.sequence = Sequence(reader.number("sequence")?);
         if self.next_id >= u64::MAX / 2 || self.sequence.0 >= u64::MAX / 2 {
@@ -254,6 +256,7 @@ impl Snapshot {
         destinations.iter_mut().for_each(DestinationState::recount);
         Ok(Restored {
             swept: self.swept,
+            polled: self.polled,
             sequence: self.sequence,
             ledger: Ledger::restore(destinations, self.gone, self.rejected, &alerts),
             delivery: delivery_snapshot::restore(&self.delivery, &alerts)?,

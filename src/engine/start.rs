@@ -16,9 +16,6 @@ impl LocalDelivery {
     /// We start: what was in flight had no answer, and the rest of its flush is decided anew.
     pub(super) fn start(&mut self, now: Timestamp, stopped_at: Timestamp, cluster: Cluster) {
         self.cluster = cluster;
-        if cluster.notifiers > 0 {
-            self.gate.set_member(true);
-        }
         self.remember(stopped_at, now);
         self.outbox.forget_all();
         self.outbox.clear_actions();

@@ -44,7 +44,7 @@ impl LocalDelivery {
             return;
         }
         self.outbox.reports.flushing(&key, at, &alerts);
-        let waits = wait(self.place(), plan.options().peer_timeout);
+        let waits = wait(self.cluster, plan.options().peer_timeout);
         let content = Content { at, deadline: at + waits + time_of(&options), options, alerts };
         let flush = Flush { content, phase: Phase::Settling, runs: Vec::new(), is_stale: false };
         self.dispatcher.put_flush(slot, Box::new(flush));
@@ -53,14 +53,14 @@ impl LocalDelivery {
 
     /// Something happens to a group's flush; if that was the last, it ends.
     pub(super) fn on_flush(&mut self, slot: GroupSlot, event: FlushEvent, now: Timestamp) {
-        let (cluster, Some(mut flush)) = (self.place(), self.dispatcher.take_flush(slot)) else { return };
+        let Some(mut flush) = self.dispatcher.take_flush(slot) else { return };
         let (Some(plan), Some(group)) = (&self.plan, self.dispatcher.group_mut(slot)) else { return };
         flush.on(
             event,
             &mut Context {
                 now,
                 plan,
-                cluster,
+                cluster: self.cluster,
                 memory: self.memory,
                 slot,
                 group,

@@ -215,7 +215,7 @@ fn a_clock_that_is_set_back_moves_the_timers_along() {
     sim.fire(&[("name", "a")]);
     sim.advance(secs(10));
     sim.set_clock_back(Duration::from_hours(1));
-    assert!(sim.engine.swept_at() <= sim.now, "a start would take it for another step back");
+    assert!(sim.engine.ran_until() <= sim.now, "a start would take it for another step back");
     let began = sim.now;
     sim.advance(secs(60));
     assert_eq!(sim.sent.len(), 1);

@@ -538,19 +538,56 @@ fn what_was_resolved_just_before_a_stop_is_said_after_it() {
     assert!(sent.len() == 1 && sent[0].1 == ["-a"], "{sent:?}");
 }
 
+/// A member of the cluster of an Alertmanager that has had an alert for twelve minutes.
+fn member(has_notified: bool) -> Pair {
+    let mut pair = Pair::new();
+    let cluster = Cluster { position: 1, has_notifiers: true, settled: true };
+    pair.sim.handle(Event::Delivery(DeliveryEvent::ClusterChanged(cluster)));
+    pair.minutes(1, &["a"]);
+    if has_notified {
+        a_peer_notified(&mut pair.sim, &["a"], &[]);
+    }
+    pair.minutes(11, &["a"]);
+    pair
+}
+
+/// Others may still reach one that we do not: as long as it is in the cluster it has the first turn.
 #[test]
-fn a_member_of_the_alertmanagers_cluster_goes_by_their_log_and_does_not_wait_for_the_dead() {
+fn a_member_of_the_alertmanagers_cluster_goes_by_their_log() {
     for has_notified in [true, false] {
-        let mut pair = Pair::new();
-        let cluster = Cluster { position: 2, notifiers: 2, settled: true };
-        pair.sim.handle(Event::Delivery(DeliveryEvent::ClusterChanged(cluster)));
-        pair.minutes(1, &["a"]);
-        if has_notified {
-            a_peer_notified(&mut pair.sim, &["a"], &[]);
-        }
-        pair.minutes(11, &["a"]);
+        let mut pair = member(has_notified);
         pair.alertmanager_answers = false;
         pair.minutes(8, &["a"]);
-        assert_eq!(pair.sim.take_sent(), (!has_notified).then(|| sent(840, &["a"])).as_slice());
+        assert_eq!(pair.sim.take_sent(), (!has_notified).then(|| sent(855, &["a"])).as_slice());
     }
+}
+
+/// The Alertmanager has notified the resolve while we were away, and has died.
+#[test]
+fn a_member_that_was_away_does_not_go_by_a_log_that_may_be_old() {
+    let mut pair = member(true);
+    pair.alertmanager_answers = false;
+    pair.sim.kill();
+    pair.push("a", false);
+    pair.sim.advance(secs(10));
+    pair.minutes(8, &["a"]);
+    assert_eq!(pair.sim.take_sent(), [sent(840, &["a"])]);
+}
+
+#[test]
+fn what_we_paged_by_a_route_that_is_gone_is_resolved_from_here() {
+    let mut pair = Pair::new();
+    pair.alertmanager_answers = false;
+    pair.minutes(3, &["a"]);
+    let options = Options { fallback_after: Some(secs(120)), ..Options::default() };
+    pair.sim.apply(PlanDefinition { options, ..plan(vec![root(&["name"])]) });
+    pair.minutes(1, &["a"]);
+    pair.alertmanager_answers = true;
+    pair.minutes(15, &["a"]);
+    pair.sim.take_sent();
+    pair.push("a", false);
+    pair.minutes(12, &[]);
+    let said: Vec<_> =
+        pair.sim.sent.iter().map(|sent| (&*sent.notification.group_key, sent.names())).collect();
+    assert_eq!(said, [("{}:{}", vec!["-a".to_owned()])]);
 }

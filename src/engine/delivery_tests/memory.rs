@@ -325,3 +325,13 @@ fn after_a_gap_nobody_hears_what_was_outdated_before_it() {
         assert_eq!(names, expected, "{answer:?}");
     }
 }
+
+#[test]
+fn what_timed_out_seconds_before_a_stop_does_not_fire_after_it() {
+    let mut sim = Sim::new(plan(vec![root(&[])]));
+    sim.push(&[("name", "a")], sim.now, sim.now + secs(3));
+    sim.advance(secs(10));
+    sim.checkpoint();
+    sim.kill();
+    assert!(sim.engine.live(sim.now).alerts.is_empty());
+}

@@ -151,7 +151,7 @@ impl Sim {
     }
 
     fn start(&mut self) {
-        let (cluster, stopped_at) = (self.cluster, self.engine.swept_at());
+        let (cluster, stopped_at) = (self.cluster, self.engine.ran_until());
         self.handle(Event::Delivery(DeliveryEvent::Started { cluster, stopped_at }));
     }
 

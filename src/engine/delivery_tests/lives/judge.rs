@@ -139,8 +139,20 @@ pub(super) fn last_words(world: &World) -> Vec<String> {
                 world.has_taken_resolve(name)
                     && world.messages.iter().rfind(says).is_some_and(|message| !message.is_fallback)
             };
+            // Members of a cluster that were all away at once do not know what the others have notified. The next message of the
+            // group then leaves the alert out, and nobody can tell that it was never said to be resolved.
+            let is_left_out = |to: &str, group: &str| {
+                let last = world.messages.iter().rfind(|message| message.to == to && message.group == group);
+                world.was_cluster_away()
+                    && last.is_some_and(|last| last.alerts.iter().all(|(other, _)| other != name))
+            };
             let believers = of_all.iter().filter(|((to, group, of), fires)| {
-                of == name && **fires && !to.ends_with("/1") && !goes_on(to, group) && !is_lost(to, group)
+                of == name
+                    && **fires
+                    && !to.ends_with("/1")
+                    && !goes_on(to, group)
+                    && !is_lost(to, group)
+                    && !is_left_out(to, group)
             });
             untrue.extend(
                 believers.map(|((to, group, _), _)| {

@@ -259,3 +259,55 @@ fn as_fallbacks_in_the_alertmanagers_cluster() {
 fn as_fallbacks_in_a_cluster() {
     the_last_word_is_true(Setting { rule_engines: 2, notifiers: 2, fallback: true, ..SIDECAR });
 }
+
+/// One in thousands is like these.
+#[test]
+fn rare_lives() {
+    use Step::{Alertmanager, Everybody, Fires, Notifier, Receiver, Reload, Resolves, Takes};
+    let stop = |seconds| Notifier { which: 0, how: Absence::Stop, seconds };
+    let outage = |seconds| Alertmanager { how: Absence::Stop, seconds };
+    let (fallback, pair) =
+        (Setting { fallback: true, ..SIDECAR }, |one| Setting { rule_engines: 2, notifiers: 2, ..one });
+    let is_true = |setting, life: Life| assert_eq!(live(&life, setting, true).1, [""; 0]);
+    // A peer has paged in place of the Alertmanager while we were away.
+    is_true(
+        pair(fallback),
+        vec![
+            (4, Takes(Answer::Retry)),
+            (0, Fires(1)),
+            (1, stop(155)),
+            (155, Everybody { seconds: 900 }),
+            (238, Resolves(1)),
+        ],
+    );
+    // The peer that closes an old group has never heard of one of its alerts.
+    let lost = Receiver { which: 0, answer: Answer::Lost };
+    is_true(
+        pair(ALONE),
+        vec![
+            (254, lost),
+            (0, Fires(5)),
+            (41, stop(1283)),
+            (0, Reload(2)),
+            (0, Resolves(5)),
+            (264, Fires(3)),
+            (663, Reload(3)),
+            (314, Resolves(3)),
+        ],
+    );
+    // We say of what we only remember that it fires, after the Alertmanager has said that it is resolved.
+    is_true(
+        fallback,
+        vec![
+            (766, outage(911)),
+            (107, Fires(4)),
+            (29, Fires(5)),
+            (513, Resolves(4)),
+            (570, outage(79)),
+            (34, Resolves(5)),
+            (32, Fires(4)),
+            (15, stop(900)),
+            (239, Fires(0)),
+        ],
+    );
+}

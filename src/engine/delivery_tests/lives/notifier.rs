@@ -47,8 +47,8 @@ pub(super) trait Notifier {
     // In a cluster: it has heard what its peers know; its notification log; what a peer says of its own; what the peers
     // are to hear.
     fn settles(&mut self) {}
-    /// So many Alertmanagers are members of its cluster now.
-    fn meets(&mut self, _alertmanagers: u32) {}
+    /// Whether the Alertmanager is a member of its cluster now.
+    fn meets(&mut self, _is_there: bool) {}
     fn log(&self) -> Vec<(LogKey, LogEntry)> {
         Vec::new()
     }
@@ -104,9 +104,9 @@ impl Notifier for Sim {
         self.handle(Event::Delivery(DeliveryEvent::ClusterChanged(cluster)));
     }
 
-    fn meets(&mut self, alertmanagers: u32) {
-        let position = self.cluster.position - self.cluster.notifiers + alertmanagers;
-        self.cluster = Cluster { position, notifiers: alertmanagers, ..self.cluster };
+    fn meets(&mut self, is_there: bool) {
+        let position = self.cluster.position - u32::from(self.cluster.has_notifiers) + u32::from(is_there);
+        self.cluster = Cluster { position, has_notifiers: is_there, ..self.cluster };
         Notifier::settles(self);
     }
 

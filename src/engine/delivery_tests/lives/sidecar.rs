@@ -396,8 +396,8 @@ impl Notifier for Sidecar {
         Notifier::settles(&mut *self.sim());
     }
 
-    fn meets(&mut self, alertmanagers: u32) {
-        self.sim().meets(alertmanagers);
+    fn meets(&mut self, is_there: bool) {
+        self.sim().meets(is_there);
     }
 
     fn log(&self) -> Vec<(LogKey, LogEntry)> {

@@ -94,7 +94,7 @@ impl World {
                 hear(&mut behind.alertmanager, log);
                 hear(&mut *seat.notifier, behind.alertmanager.log());
             }
-            seat.notifier.meets(u32::from(is_there));
+            seat.notifier.meets(is_there);
         }
     }
 
@@ -235,10 +235,9 @@ impl World {
                     }
                 }
             }
-            let notifier = &mut self.notifiers[place].notifier;
-            notifier.apply(definition(self.variant));
-            notifier.settles();
+            self.notifiers[place].notifier.apply(definition(self.variant));
             self.meet_alertmanager();
+            self.notifiers[place].notifier.settles();
         }
     }
 
@@ -359,6 +358,11 @@ impl World {
     /// Whether the last that the Alertmanager behind has taken of an alert is that it is resolved.
     pub(super) fn has_taken_resolve(&self, name: &str) -> bool {
         self.behind().is_some_and(|behind| behind.taken.get(name) == Some(&false))
+    }
+
+    /// Whether one member has left while the other one was away.
+    pub(super) fn was_cluster_away(&self) -> bool {
+        self.absences.windows(2).any(|pair| pair[1].0 < pair[0].1 && pair[0] != pair[1])
     }
 
     pub(super) fn fires(&self) -> &[bool; ALERTS] {
