@@ -67,6 +67,19 @@ pub struct Event {
     pub rule: Rule,
 }
 
+impl Event {
+    /// A notification whose last answer came later was on its way; or it was failing, if it took several attempts.
+    fn as_of(self, until: i64) -> Self {
+        let (outcome, reason) = match (self.attempts, &*self.outcome) {
+            _ if millis(self.at) <= until => return self,
+            (..=1, _) => ("pending", String::new()),
+            (_, "failed") => ("failed", self.reason),
+            (attempts, _) => ("failed", format!("it took {attempts} attempts")),
+        };
+        Self { at: self.flushed_at, outcome: outcome.to_owned(), reason, attempts: 1, ..self }
+    }
+}
+
 impl History {
     /// The past of the alert with these labels, as of `at`: what has happened since is left out. Reads the disk.
     pub fn past(&self, labels: &LabelSet, at: Option<Timestamp>) -> Result<Past, HistoryError> {
@@ -108,16 +121,14 @@ fn notifications(
     )?;
     let events = found.into_iter().map(|(id, firing)| {
         let event = query.query_row([id], |row| {
-            // As of then it had no answer yet.
-            let is_pending = row.get::<_, i64>(0)? > until;
             Ok(Event {
-                at: timestamp(row.get(if is_pending { 9 } else { 0 })?),
-                outcome: if is_pending { "pending".to_owned() } else { row.get(1)? },
+                at: timestamp(row.get(0)?),
+                outcome: row.get(1)?,
                 to: row.get(2)?,
                 integration: row.get(12)?,
                 is_forwarded: false,
                 firing,
-                reason: if is_pending { String::new() } else { row.get(3)? },
+                reason: row.get(3)?,
                 attempts: row.get(4)?,
                 fallback: row.get(13)?,
                 cause: row.get(5)?,
@@ -131,7 +142,7 @@ fn notifications(
                 },
             })
         });
-        event.optional()
+        event.map(|event| event.as_of(until)).optional()
     });
     events.filter_map(Result::transpose).collect()
 }

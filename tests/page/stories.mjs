@@ -172,6 +172,13 @@ const stories = {
     await page.getByText('tocsin does not answer').waitFor({ state: 'detached' });
   },
 
+  'a server that hangs is not live': async ({ page, url }) => {
+    await page.goto(url);
+    await hasRows(page, ROWS);
+    await hold(page, '**/api/v1/groups*');
+    await page.locator('.connection.offline').waitFor({ timeout: 60_000 });
+  },
+
   'a slow server, then none': async ({ page, url }) => {
     const { held } = await hold(page, '**/api/v1/groups*');
     await page.goto(url);

@@ -30,7 +30,8 @@ impl<'a> Found<'a> {
             some(&names),
             some(&pages)
         );
-        if let Some(here) = Self::not_from_here(story).filter(|_| story.is_always) {
+        let steps_in = story.is_fallback && story.now.is_some() && !story.is_theirs;
+        if let Some(here) = Self::not_from_here(story).filter(|_| story.is_always || steps_in) {
             let here = here.text.replacen("Nobody", "nobody", 1);
             text = format!("{text}. From here: {here}");
         }
@@ -115,6 +116,9 @@ fn held_there(
 }
 
 /// What became of it at Alertmanagers while it fired.
-fn at_alertmanagers<'a>(story: &'a Story, outcome: &'static str) -> impl Iterator<Item = &'a Event> {
+pub(super) fn at_alertmanagers<'a>(
+    story: &'a Story,
+    outcome: &'static str,
+) -> impl Iterator<Item = &'a Event> {
     story.events.iter().filter(move |event| event.is_forwarded && event.firing && event.outcome == outcome)
 }

@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 use super::add_rule;
 use super::explain::Story;
 use super::standing::Hindrance;
+use super::there::at_alertmanagers;
 use crate::engine::Standing;
 use crate::history::{Event, Firing};
 use crate::model::{Timestamp, format_duration};
@@ -157,6 +158,7 @@ impl<'a> Found<'a> {
             is_withheld.then(|| "This tocsin notifies nobody (--delivery.local=shadow).".to_owned()),
             first.and(firing).and_then(late),
             is_fallback.then(|| "That came from tocsin, not from an Alertmanager.".to_owned()),
+            first.filter(|_| is_fallback).and_then(|first| forwarded_before(story, first)),
             failing,
             hindrance(story).map(|hindrance| format!("Now {}.", hindrance.sentence)),
             acknowledged(story),
@@ -193,7 +195,10 @@ impl<'a> Found<'a> {
         }
         let text = match word {
             Word::Pending => format!("{} is being notified.", event.to),
-            Word::Failed => format!("Nobody was notified: {} is failing: {}.", event.to, event.reason),
+            Word::Failed => {
+                let is = if story.now.is_some() { "is" } else { "was" };
+                format!("Nobody was notified: {} {is} failing: {}.", event.to, event.reason)
+            }
             _ => format!("Nobody was notified: {}.", event.reason),
         };
         Some(Self::new(word, text, Some(event)))
@@ -257,16 +262,20 @@ impl<'a> Found<'a> {
         let heard_the_end =
             |event: &&Event| !event.firing && matches!(event.outcome.as_str(), "notified" | "resolved");
         if let Some(event) = own(story).find(heard_the_end) {
-            let text = format!(
-                "{} was notified that it is resolved, and that it fires before the history began.",
-                event.to
-            );
+            let when = if story.firings.len() > 1 {
+                "when it did the time before"
+            } else {
+                "before the history began"
+            };
+            let text = format!("{} was notified that it is resolved, and that it fires {when}.", event.to);
             return Self::new(Word::Notified, text, Some(event));
         }
         let (time, late) =
             (fired_for(firing, at), late(firing).map_or_else(String::new, |late| format!(" {late}")));
+        // The Alertmanagers may have heard of it from the rule engine itself.
+        let by = if story.is_always { "" } else { " by way of this tocsin" };
         let text =
-            format!("Nobody was notified: it was resolved after {time}, before {}.{late}", story.awaited);
+            format!("Nobody was notified{by}: it was resolved after {time}, before {}.{late}", story.awaited);
         Self::new(Word::Resolved, text, None)
     }
 
@@ -282,6 +291,12 @@ fn fired_for(firing: &Firing, at: Timestamp) -> String {
         seconds @ 0..600 => format!("{seconds} s"),
         seconds => format_duration(Duration::from_secs(seconds)),
     }
+}
+
+/// What the fallback notifies need not be the first that people hear.
+fn forwarded_before(story: &Story, notified: &Event) -> Option<String> {
+    let was_taken = at_alertmanagers(story, "delivered").any(|taken| taken.at < notified.at);
+    was_taken.then(|| "One of them had it before, and may have notified earlier.".to_owned())
 }
 
 /// Nobody can be notified of what is not known here.
