@@ -350,13 +350,6 @@ impl Flush {
     fn notify(&mut self, context: &mut Context<'_>) {
         self.phase = Phase::Notifying;
         self.runs.iter().filter(|run| !run.is_done()).for_each(|run| run.note_peer(&self.content, context));
-        if context.gate.is_idle(context.plan) {
-            for run in self.runs.iter_mut().filter(|run| !run.is_done()) {
-                if !run.is_on_us(&self.content, context) {
-                    run.leave(&mut self.content, context);
-                }
-            }
-        }
         self.dedup(context);
         if context.now > self.content.at && self.runs.iter().any(|run| !run.is_done()) {
             self.content.catch_up(context);
@@ -374,13 +367,8 @@ impl Flush {
 
     /// An integration that a reload has added to the receiver does not wait for the others.
     fn start_new(&mut self, context: &mut Context<'_>) {
-        let is_idle = context.gate.is_idle(context.plan);
         for (place, run) in (0..).zip(&mut self.runs).filter(|(_, run)| run.state == RunState::New) {
-            if is_idle {
-                run.leave(&mut self.content, context);
-                continue;
-            }
-            run.dedup(&mut self.content, context);
+            run.decide(&mut self.content, context);
             if !run.is_done() {
                 run.start(place, &mut self.content, context);
             }
@@ -412,7 +400,7 @@ impl Flush {
 
     fn dedup(&mut self, context: &mut Context<'_>) {
         for run in self.runs.iter_mut().filter(|run| !run.is_done()) {
-            run.dedup(&mut self.content, context);
+            run.decide(&mut self.content, context);
         }
     }
 

@@ -268,9 +268,10 @@ impl Gate {
         self.had.get(&id).is_some_and(|had| had.since.is_some() && had.before >= time)
     }
 
-    /// People have heard from here that the alert fires: what an Alertmanager made of its last change is not their last word.
+    /// People have heard from here that an alert fires which we only remember: what an Alertmanager has made of it is not their
+    /// last word any more.
     pub(super) fn overrule(&mut self, id: AlertId) {
-        self.had.entry(id).and_modify(|had| had.before = Duration::ZERO);
+        self.had.remove(&id);
     }
 
     /// The alert was notified from here, or by a peer.

@@ -192,6 +192,13 @@ impl AggregationGroup {
         found.map(|place| from + place).map_err(|place| from + place)
     }
 
+    /// For which integrations the changes of its alerts are pending: here, and in the flush that has taken them along.
+    pub(crate) fn pending(&self) -> Vec<(AlertId, u64)> {
+        let in_flush =
+            self.flush.iter().flat_map(|flush| &flush.content.alerts).map(|alert| (alert.id, alert.pending));
+        self.members.iter().map(|member| (member.id, member.pending)).chain(in_flush).collect()
+    }
+
     /// A mask of all integrations of the receiver.
     pub(crate) fn all_bits(&self) -> u64 {
         match self.receiver.integrations.len() {

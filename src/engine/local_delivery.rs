@@ -337,9 +337,9 @@ impl LocalDelivery {
         for slot in self.dispatcher.slots() {
             let Some(group) = self.dispatcher.group_mut(slot) else { continue };
             let is_theirs = !self.gate.is_only_here(&group.receiver.name);
-            for member in group.members.iter_mut().filter(|_| is_theirs) {
-                if let Some(since) = had.get(&member.id) {
-                    member.unconfirmed |= member.pending;
+            for (id, pending) in group.pending().into_iter().filter(|_| is_theirs) {
+                if let Some((since, member)) = had.get(&id).zip(group.member_mut(id)) {
+                    member.unconfirmed |= pending;
                     // In a cluster the log tells what was notified since.
                     group.unconfirmed_at = group.unconfirmed_at.max(*since);
                 }

@@ -88,9 +88,7 @@ impl LocalDelivery {
         }
         for slot in self.dispatcher.slots() {
             let Some(group) = self.dispatcher.remove(slot) else { continue };
-            let in_group = group.members.iter().map(|member| member.pending);
-            let in_flush = group.flush.iter().flat_map(|flush| &flush.content.alerts);
-            for pending in in_group.chain(in_flush.map(|alert| alert.pending)) {
+            for (_, pending) in group.pending() {
                 record_outcome(&mut self.balance, Outcome::Expired(Expiry::DestinationGone), pending);
             }
         }

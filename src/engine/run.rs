@@ -94,9 +94,23 @@ impl Run {
         bits & self.mask() != 0
     }
 
+    /// Whether there is something to say, and whether that is on us; if not, the run is done.
+    pub(crate) fn decide(&mut self, content: &mut Content, context: &mut Context<'_>) {
+        if self.is_theirs(content, context) {
+            self.leave(content, context);
+        } else {
+            self.dedup(content, context);
+        }
+    }
+
+    /// Whether it is left to the Alertmanagers.
+    fn is_theirs(&self, content: &Content, context: &Context<'_>) -> bool {
+        context.gate.is_idle(context.plan) && !self.is_on_us(content, context)
+    }
+
     /// Dedup: why the integration is to be notified, given what it was last notified of. If there is no reason, it is
     /// done.
-    pub(crate) fn dedup(&mut self, content: &mut Content, context: &mut Context<'_>) {
+    fn dedup(&mut self, content: &mut Content, context: &mut Context<'_>) {
         // A reload has taken all away while the peers had their turn: they know of alerts, and must not take them for new.
         if content.kept().next().is_none() {
             self.state = RunState::Done(true);
@@ -190,7 +204,7 @@ impl Run {
     /// Whether this integration waits for us although Alertmanagers notify: to hear of an alert that they refuse, or that
     /// what we notified is resolved. That has been so for a `group_interval` first: if the alert fires again within it, an
     /// Alertmanager may not notice, and would not say so.
-    pub(crate) fn is_on_us(&self, content: &Content, context: &Context<'_>) -> bool {
+    fn is_on_us(&self, content: &Content, context: &Context<'_>) -> bool {
         let (mask, gate, time) = (self.mask(), &*context.gate, content.options.time_to_notify());
         let is_only_here = gate.is_only_here(&context.group.receiver.name);
         let is_ours = |alert: &FlushAlert| {
@@ -224,7 +238,7 @@ impl Run {
     /// Alertmanagers notify: of what they have had for long enough the log says that it was notified. Of the rest it says
     /// what it said, and the changes stay pending. So they do for a receiver that only we can notify, until there is
     /// nothing left to say.
-    pub(crate) fn leave(&mut self, content: &mut Content, context: &mut Context<'_>) {
+    fn leave(&mut self, content: &mut Content, context: &mut Context<'_>) {
         self.state = RunState::Done(true);
         // Nobody tries it any longer: that it failed does not go on.
         if let Some(counts) = context.counts.integrations.get_mut(&self.integration) {
@@ -330,7 +344,7 @@ impl Run {
         for alert in content.alerts.iter_mut().filter(|alert| alert.muted.is_none()) {
             if is_from_here {
                 context.gate.notified(alert.hash, alert.over & mask != 0, context.now);
-                if alert.firing & mask != 0 {
+                if alert.remembered && alert.firing & mask != 0 {
                     context.gate.overrule(alert.id);
                 }
             }
@@ -564,7 +578,7 @@ impl Run {
     pub(crate) fn is_overtaken(&self, content: &Content, context: &Context<'_>) -> bool {
         let entry = context.nflog.get(&context.group.key, &self.integration);
         entry.is_some_and(|entry| entry.by == NotifiedBy::Peer && entry.timestamp > self.decided_by)
-            || (context.gate.is_idle(context.plan) && !self.is_on_us(content, context))
+            || self.is_theirs(content, context)
     }
 
     /// The group's next flush decides anew about what has not been asked for.

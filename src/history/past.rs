@@ -69,7 +69,7 @@ pub struct Event {
 
 impl Event {
     /// A notification whose last answer came later was on its way; or it was failing, if it took several attempts.
-    fn as_of(self, until: i64) -> Self {
+    fn known_at(self, until: i64) -> Self {
         let (outcome, reason) = match (self.attempts, &*self.outcome) {
             _ if millis(self.at) <= until => return self,
             (..=1, _) => ("pending", String::new()),
@@ -142,7 +142,7 @@ fn notifications(
                 },
             })
         });
-        event.map(|event| event.as_of(until)).optional()
+        event.map(|event| event.known_at(until)).optional()
     });
     events.filter_map(Result::transpose).collect()
 }

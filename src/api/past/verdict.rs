@@ -151,7 +151,7 @@ impl<'a> Found<'a> {
             failing => (None, failing.map(|(text, _)| text)),
         };
         let is_said = not_over.is_none();
-        let is_fallback = first.map_or(story.is_fallback, |event| event.fallback);
+        let is_fallback = first.is_some_and(|event| event.fallback);
         let sentences = [
             not_over,
             Some(format!("{} {were} notified{by}{}.", some(&names), delay.unwrap_or_default())),
@@ -365,8 +365,11 @@ fn failing(story: &Story) -> Option<(String, bool)> {
     let names: Vec<&str> = failed.iter().map(|(name, _)| name.as_str()).collect();
     let (_, first) = failed.first()?;
     let is_over = failed.iter().all(|(_, event)| !event.firing);
+    let fails = |standing: &Standing| matches!(standing, Standing::Failed { .. });
+    let goes_on = story.now.as_ref().is_some_and(|now| !now.receivers(fails).is_empty());
     let what = match names.len() {
         _ if is_over => format!("could not be notified that it is resolved: {}", first.reason),
+        _ if !goes_on => "could not be notified".to_owned(),
         1 => "is failing".to_owned(),
         _ => "are failing".to_owned(),
     };

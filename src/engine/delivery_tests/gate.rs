@@ -565,13 +565,18 @@ fn a_member_of_the_alertmanagers_cluster_goes_by_their_log() {
 /// The Alertmanager has notified the resolve while we were away, and has died.
 #[test]
 fn a_member_that_was_away_does_not_go_by_a_log_that_may_be_old() {
-    let mut pair = member(true);
-    pair.alertmanager_answers = false;
-    pair.sim.kill();
-    pair.push("a", false);
-    pair.sim.advance(secs(10));
-    pair.minutes(8, &["a"]);
-    assert_eq!(pair.sim.take_sent(), [sent(840, &["a"])]);
+    // Behind ten peers a flush still waits for its turn when the gate opens.
+    for position in [0, 10] {
+        let mut pair = member(true);
+        pair.minutes(2, &["a"]);
+        pair.alertmanager_answers = false;
+        pair.sim.cluster.position = position;
+        pair.sim.kill();
+        pair.push("a", false);
+        pair.sim.advance(secs(10));
+        pair.minutes(8, &["a"]);
+        assert_eq!(pair.sim.take_sent(), [sent(960 + 15 * u64::from(position), &["a"])]);
+    }
 }
 
 #[test]
@@ -590,4 +595,18 @@ fn what_we_paged_by_a_route_that_is_gone_is_resolved_from_here() {
     let said: Vec<_> =
         pair.sim.sent.iter().map(|sent| (&*sent.notification.group_key, sent.names())).collect();
     assert_eq!(said, [("{}:{}", vec!["-a".to_owned()])]);
+}
+
+/// We were about to say that it is resolved, in case the Alertmanager had not.
+#[test]
+fn what_fires_again_while_a_member_waits_for_its_turn_is_not_taken_for_known() {
+    let mut pair = member(true);
+    pair.alertmanager_answers = false;
+    pair.sim.cluster.position = 1;
+    pair.sim.now = pair.sim.now + secs(600);
+    pair.sim.kill();
+    pair.sim.push(&[("name", "a")], pair.sim.now - secs(2000), pair.sim.now - secs(500));
+    pair.sim.advance(secs(10));
+    pair.minutes(8, &["a"]);
+    assert_eq!(pair.sim.take_sent(), [sent(1455, &["a"])]);
 }

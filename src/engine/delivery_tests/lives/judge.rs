@@ -128,7 +128,7 @@ pub(super) fn last_words(world: &World) -> Vec<String> {
                         known == Some(&true) && world.fires()[other]
                     })
             };
-            // An Alertmanager may take a resolve and never say it: it has started anew since, or its log closes the incident
+            // An Alertmanager may know of an end and never say it: it has started anew since, or its log closes the incident
             // with the first of two.
             let is_lost = |to: &str, group: &str| {
                 let says = |message: &&Message| {
@@ -136,7 +136,7 @@ pub(super) fn last_words(world: &World) -> Vec<String> {
                         && message.group == group
                         && message.alerts.contains(&(name.to_owned(), true))
                 };
-                world.has_taken_resolve(name)
+                world.has_taken_end(name)
                     && world.messages.iter().rfind(says).is_some_and(|message| !message.is_fallback)
             };
             // Members of a cluster that were all away at once do not know what the others have notified. The next message of the

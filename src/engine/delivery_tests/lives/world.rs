@@ -1,5 +1,6 @@
 //! The world of a life: what fires, who says so, who hears it, and what people get.
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
@@ -35,6 +36,8 @@ pub(super) struct World {
     setting: Setting,
     /// When somebody who notifies was sent that each alert fires.
     pub(super) said: [Vec<Timestamp>; ALERTS],
+    /// Whether the last that a rule engine said of each alert is that it fires.
+    left_firing: BTreeMap<String, bool>,
     /// From when until when somebody who notifies was away.
     pub(super) absences: Vec<(Timestamp, Timestamp)>,
     pub(super) messages: Vec<Message>,
@@ -75,6 +78,7 @@ impl World {
             behind,
             setting,
             said: Default::default(),
+            left_firing: BTreeMap::new(),
             absences: Vec::new(),
             messages: Vec::new(),
             diary: Vec::new(),
@@ -140,6 +144,7 @@ impl World {
             if said.is_empty() {
                 continue;
             }
+            self.left_firing.extend(said.iter().map(|alert| (name(alert), !alert.is_resolved_at(self.now))));
             // Every member of a cluster hears every rule engine.
             let is_pair = self.behind.is_some() && self.rule_engines.len() > 1 && !self.setting.fallback;
             let mut is_heard = false;
@@ -355,9 +360,11 @@ impl World {
         self.behind().map(|behind| behind.alertmanager.active().map(|alert| name(alert)).collect())
     }
 
-    /// Whether the last that the Alertmanager behind has taken of an alert is that it is resolved.
-    pub(super) fn has_taken_resolve(&self, name: &str) -> bool {
-        self.behind().is_some_and(|behind| behind.taken.get(name) == Some(&false))
+    /// Whether the Alertmanager behind has all that there is to know of an alert's end: the resolve, or, where no rule engine
+    /// has said one, when it times out.
+    pub(super) fn has_taken_end(&self, name: &str) -> bool {
+        let times_out = self.left_firing.get(name) == Some(&true);
+        self.behind().is_some_and(|behind| times_out || behind.taken.get(name) == Some(&false))
     }
 
     /// Whether one member has left while the other one was away.
