@@ -363,7 +363,8 @@ impl World {
     /// Whether the Alertmanager behind has all that there is to know of an alert's end: the resolve, or, where no rule engine
     /// has said one, when it times out.
     pub(super) fn has_taken_end(&self, name: &str) -> bool {
-        let times_out = self.left_firing.get(name) == Some(&true);
+        // In the plain world it counts as a fault: we are compared with that.
+        let times_out = !self.notifiers.is_empty() && self.left_firing.get(name) == Some(&true);
         self.behind().is_some_and(|behind| times_out || behind.taken.get(name) == Some(&false))
     }
 
