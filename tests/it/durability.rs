@@ -95,7 +95,8 @@ async fn a_storage_directory_that_is_deleted_is_noticed_and_made_again() {
     let mut tocsin = TocsinBuilder::forwarding_to(&[format!("127.0.0.1:{}", free_port())]).start().await;
     assert_eq!(tocsin.push(&alert(1)).await, Ok(200));
     let storage = tocsin.directory().join("data");
-    std::fs::remove_dir_all(&storage).unwrap();
+    // The history may just be making a file there.
+    eventually("it is deleted", || async { std::fs::remove_dir_all(&storage).ok() }).await;
     assert_eq!(tocsin.push(&alert(2)).await, Ok(200));
     tocsin.wait_for_log(&["kept in memory only", "somebody has deleted it"]).await;
     tocsin.wait_for_metric("tocsin_journal_durable", 1.0).await;
