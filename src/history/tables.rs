@@ -224,7 +224,9 @@ impl<'a> Tables<'a> {
     fn unanswered(&self, request: &NotifyRequest) -> rusqlite::Result<Option<i64>> {
         let IntegrationId { receiver, kind, index } = &request.integration;
         let mut find = self.transaction.prepare_cached(&format!(
-"SELECT id FROM notifications WHERE {} AND at = ? AND receiver = ? AND integration = ? AND alert = ?", unfinished()
+            "SELECT id FROM notifications \
+             WHERE {} AND at = ? AND receiver = ? AND integration = ? AND alert = ?",
+            unfinished()
         ))?;
         let alert = request.alerts.first().map_or(0, |alert| key(&alert.labels));
         let integration = format!("{kind}[{index}]");
