@@ -1,17 +1,17 @@
 //! Which alerts a query asks for: the parameters that `/api/v2/alerts` and `/api/v2/alerts/groups` share.
 
 use std::collections::HashSet;
-use std::sync::Arc;
 use std::time::Duration;
 
 use http::StatusCode;
 use tokio::time::Instant;
 
+use super::alerts::ShownAlert;
 use super::answer::{self, Answer};
 use super::query::Query;
 use crate::config::AlertmanagerFile;
-use crate::engine::AlertStatus;
-use crate::model::{Alert, Allowance, LabelSet, MatcherMode, Matchers};
+use crate::engine::{AlertStatus, AlertView, DeliveryView};
+use crate::model::{Allowance, LabelSet, MatcherMode, Matchers, Timestamp};
 
 /// How long the labels of all alerts may be matched for one request.
 pub(super) const PATIENCE: Duration = Duration::from_secs(5);
@@ -70,18 +70,22 @@ impl AlertFilter {
         })
     }
 
-    /// Those alerts whose labels are asked for.
+    /// Those alerts whose labels and status are asked for.
     pub(super) fn select(
         &self,
-        alerts: impl Iterator<Item = Arc<Alert>>,
-    ) -> Result<Vec<Arc<Alert>>, Box<Answer>> {
+        alerts: impl Iterator<Item = AlertView>,
+        delivery: Option<&DeliveryView>,
+        now: Timestamp,
+    ) -> Result<Vec<ShownAlert>, Box<Answer>> {
         let mut selected = Vec::new();
-        for alert in alerts {
+        for view in alerts {
             if !self.labels.is_empty() && self.began.elapsed() > PATIENCE {
                 return Err(refuse("the filters take too long: write simpler expressions"));
             }
-            if self.labels.passes_filter(&alert.labels) {
-                selected.push(alert);
+            if self.labels.passes_filter(&view.alert.labels)
+                && self.wants_status(|| view.status(delivery, now))
+            {
+                selected.push(ShownAlert { fingerprint: view.alert.fingerprint(), view });
             }
         }
         Ok(selected)
@@ -101,7 +105,11 @@ impl AlertFilter {
     }
 
     /// Whether alerts of this status are asked for.
-    pub(super) fn wants_status(&self, status: &AlertStatus) -> bool {
+    fn wants_status(&self, status: impl FnOnce() -> AlertStatus) -> bool {
+        if self.active && self.silenced && self.inhibited {
+            return true;
+        }
+        let status = status();
         let (silenced, inhibited) = (!status.silenced_by.is_empty(), !status.inhibited_by.is_empty());
         (self.active || silenced || inhibited)
             && (self.silenced || !silenced)

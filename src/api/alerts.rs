@@ -9,55 +9,58 @@ use super::answer::Answer;
 use super::pieces;
 use super::query::{Query, matching};
 use crate::daemon::{Handle, clock};
-use crate::engine::AlertStatus;
-use crate::model::{Alert, Fingerprint, MatcherMode, push_alert_end, push_json, push_labels};
+use crate::engine::{AlertStatus, AlertView};
+use crate::model::{Fingerprint, MatcherMode, push_alert_end, push_json, push_labels};
 
 /// The alerts that are not resolved and pass the filters, sorted by fingerprint. Receivers and status are those of the
 /// moment of the request. Without an `alertmanager.yml` none is silenced, inhibited or has a receiver.
 pub(super) async fn list(daemon: &Handle, query: Option<&str>, mode: MatcherMode) -> Answer {
     let (query, file) = (Query::new(query), daemon.alertmanager_config());
-    let (view, alerts) = (daemon.delivery().await, daemon.alerts().await);
+    let (alerts, delivery, now) = (daemon.alerts().await, daemon.delivery().await, clock::now());
     let selected = matching(move || {
         let filter = AlertFilter::read(&query, mode, file.as_deref())?;
-        let alerts = filter.select(alerts.into_iter())?;
-        let mut alerts: Vec<_> = alerts.into_iter().map(|alert| (alert.fingerprint(), alert)).collect();
-        alerts.sort_unstable_by_key(|(fingerprint, _)| *fingerprint);
-        Ok((filter, alerts))
+        let mut alerts = filter.select(alerts.into_iter(), delivery.as_ref(), now)?;
+        alerts.sort_unstable_by_key(|shown| shown.fingerprint);
+        Ok((filter, alerts, delivery))
     });
-    let (filter, alerts) = match selected.await {
+    let (filter, alerts, delivery) = match selected.await {
         Ok(selected) => selected,
         Err(refusal) => return *refusal,
     };
-    let (mut alerts, now, mut has_begun) = (alerts.into_iter(), clock::now(), false);
+    let (mut alerts, mut has_begun) = (alerts.into_iter(), false);
     pieces::json(move |json| {
-        let Some((fingerprint, alert)) = alerts.next() else {
+        let Some(shown) = alerts.next() else {
             json.extend_from_slice(if has_begun { b"]\n" } else { b"[]\n" });
             return ControlFlow::Break(());
         };
-        let receivers = view.as_ref().map(|view| view.receivers(&alert.labels)).unwrap_or_default();
+        let receivers = delivery.as_ref().map(|delivery| delivery.receivers(&shown.view.alert.labels));
+        let receivers = receivers.unwrap_or_default();
         if filter.wants_receivers(&receivers) {
-            let status = view.as_ref().map(|view| view.status(&alert.labels, now)).unwrap_or_default();
-            if filter.wants_status(&status) {
-                json.push(if std::mem::replace(&mut has_begun, true) { b',' } else { b'[' });
-                ShownAlert { fingerprint, alert, status }.push(&receivers, &[], json);
-            }
+            json.push(if std::mem::replace(&mut has_begun, true) { b',' } else { b'[' });
+            shown.push(&shown.view.status(delivery.as_ref(), now), &receivers, &[], json);
         }
         ControlFlow::Continue(())
     })
 }
 
-/// An alert of a list.
+/// An alert of a list. Its status is worked out when it is written: that of all at once could fill the memory.
 pub(super) struct ShownAlert {
     pub(super) fingerprint: Fingerprint,
-    pub(super) alert: Arc<Alert>,
-    pub(super) status: AlertStatus,
+    pub(super) view: AlertView,
 }
 
 impl ShownAlert {
     /// Appends it with the members of API v2 in their order; by hand, which takes half the time. One that a time interval
     /// mutes is suppressed whatever else holds.
-    pub(super) fn push(&self, receivers: &[Arc<str>], muted_by: &[Arc<str>], json: &mut Vec<u8>) {
-        let Self { fingerprint, alert, status: AlertStatus { silenced_by, inhibited_by } } = self;
+    pub(super) fn push(
+        &self,
+        status: &AlertStatus,
+        receivers: &[Arc<str>],
+        muted_by: &[Arc<str>],
+        json: &mut Vec<u8>,
+    ) {
+        let (fingerprint, alert) = (self.fingerprint, &self.view.alert);
+        let AlertStatus { silenced_by, inhibited_by } = status;
         json.extend_from_slice(br#"{"annotations":"#);
         push_labels(&alert.annotations, json);
         json.extend_from_slice(br#","endsAt":""#);

@@ -9,8 +9,8 @@ use super::answer::Answer;
 use super::pieces;
 use super::query::{Query, matching};
 use crate::daemon::{Handle, clock};
-use crate::engine::{DeliveryView, GroupView, sort_alerts};
-use crate::model::{Alert, HashedMap, MatcherMode, Timestamp, push_json, push_labels};
+use crate::engine::{AlertView, DeliveryView, GroupView, sort_alerts};
+use crate::model::{HashedMap, MatcherMode, Timestamp, push_json, push_labels};
 
 /// A group with those of its alerts that are asked for, and not written yet.
 struct Shown {
@@ -24,9 +24,9 @@ type Receivers = HashedMap<Vec<Arc<str>>>;
 
 /// The groups that have alerts which pass the filters, sorted by labels and receiver.
 pub(super) async fn list(daemon: &Arc<Handle>, query: Option<&str>, mode: MatcherMode) -> Answer {
+    let (groups, daemon) = (daemon.groups().await, Arc::clone(daemon));
     let Some(view) = daemon.delivery().await else { return super::operations::local_delivery() };
     let (query, file, now) = (Query::new(query), daemon.alertmanager_config(), clock::now());
-    let (groups, daemon) = (daemon.groups().await, Arc::clone(daemon));
     let answer = matching(move || {
         let filter = AlertFilter::read(&query, mode, file.as_deref())?;
         let groups = groups.into_iter().filter(|group| filter.wants_receiver(&group.receiver));
@@ -40,7 +40,7 @@ pub(super) async fn list(daemon: &Arc<Handle>, query: Option<&str>, mode: Matche
         if !query.switch("muted", true) {
             shown.retain(|shown| shown.group.muted_by.is_empty());
         }
-        Ok(written(shown, receivers, daemon))
+        Ok(written(shown, receivers, view, now, daemon))
     });
     answer.await.unwrap_or_else(|refusal| *refusal)
 }
@@ -52,18 +52,9 @@ fn show(
     view: &DeliveryView,
     now: Timestamp,
 ) -> Result<Option<Shown>, Box<Answer>> {
-    sort_alerts(&mut group.alerts, |alert| &alert.labels);
-    let goes_on = |alert: &&Arc<Alert>| alert.ends_at.is_zero() || alert.ends_at >= now;
-    let alerts: Vec<_> = filter
-        .select(group.alerts.iter().filter(goes_on).cloned())?
-        .into_iter()
-        .map(|alert| ShownAlert {
-            fingerprint: alert.fingerprint(),
-            status: view.status(&alert.labels, now),
-            alert,
-        })
-        .filter(|shown| filter.wants_status(&shown.status))
-        .collect();
+    sort_alerts(&mut group.alerts, |view| &view.alert.labels);
+    let goes_on = |view: &&AlertView| view.alert.ends_at.is_zero() || view.alert.ends_at >= now;
+    let alerts = filter.select(group.alerts.iter().filter(goes_on).cloned(), Some(view), now)?;
     Ok((!alerts.is_empty()).then(|| Shown { group, alerts: alerts.into_iter() }))
 }
 
@@ -79,7 +70,13 @@ fn receivers(shown: &[Shown]) -> Receivers {
 }
 
 /// An alert at a time: a group may have a million.
-fn written(shown: Vec<Shown>, receivers: Receivers, daemon: Arc<Handle>) -> Answer {
+fn written(
+    shown: Vec<Shown>,
+    receivers: Receivers,
+    delivery: DeliveryView,
+    now: Timestamp,
+    daemon: Arc<Handle>,
+) -> Answer {
     let end: &[u8] = if shown.is_empty() { b"[]\n" } else { b"]\n" };
     let (mut rest, mut before_alert) = (shown.into_iter().peekable(), r#"[{"alerts":["#);
     pieces::json(move |json| {
@@ -89,7 +86,8 @@ fn written(shown: Vec<Shown>, receivers: Receivers, daemon: Arc<Handle>) -> Answ
         };
         if let Some(alert) = alerts.next() {
             json.extend_from_slice(std::mem::replace(&mut before_alert, ",").as_bytes());
-            alert.push(receivers.get(&alert.fingerprint.0).map_or(&[], Vec::as_slice), &group.muted_by, json);
+            let receivers = receivers.get(&alert.fingerprint.0).map_or(&[][..], Vec::as_slice);
+            alert.push(&alert.view.status(Some(&delivery), now), receivers, &group.muted_by, json);
             return ControlFlow::Continue(());
         }
         json.extend_from_slice(br#"],"labels":"#);

@@ -312,6 +312,7 @@ async fn serve_requests(
     stop: CancellationToken,
 ) -> Result<(), Box<dyn Error + Send + Sync>> {
     let peer = connection.peer();
+    connection.first_bytes().await?;
     let connection = web.handshake(connection).await?;
     let service = service_fn(|mut request: Request<Incoming>| {
         let (api, web, activity, outflow) =

@@ -334,7 +334,10 @@ impl EngineTask {
                 let _gone = reply.send(retried.len());
                 self.parts.manager.send(retried);
             }
-            Command::Alerts(reply) => drop(reply.send(self.firing())),
+            Command::Alerts(reply) => {
+                let now = self.now();
+                let _gone = reply.send(self.parts.engine.firing(now));
+            }
             Command::Delivery(reply) => drop(reply.send(self.parts.engine.delivery().view())),
             Command::Groups(reply) => drop(reply.send(self.parts.engine.delivery().groups())),
             Command::Live(reply) => {
@@ -371,14 +374,6 @@ impl EngineTask {
                 limited: self.limited,
             },
         }
-    }
-
-    fn firing(&mut self) -> Vec<Arc<Alert>> {
-        let now = self.now();
-        let memory = self.parts.engine.delivery().memory();
-        let alerts = self.parts.engine.alerts().iter();
-        let firing = alerts.filter(|stored| memory.is_firing(&stored.alert, now));
-        firing.map(|stored| memory.shown(&stored.alert)).collect()
     }
 
     /// Takes an alert of our own, with the labels that pushed ones get.

@@ -21,7 +21,7 @@ use super::metrics::DaemonMetrics;
 use super::reload::{NOBODY, Reloader};
 use super::upstream_silences::{self, Clients, StatusThere};
 use crate::config::AlertmanagerFile;
-use crate::engine::{DeliveryView, GroupView, Live, Notifying, Report, SilenceError};
+use crate::engine::{AlertView, DeliveryView, GroupView, Live, Notifying, Report, SilenceError};
 use crate::events::Recorder;
 use crate::forward::Manager;
 use crate::gossip::ClusterView;
@@ -161,7 +161,7 @@ impl Handle {
     }
 
     /// All alerts of the store that are not resolved, in no particular order.
-    pub async fn alerts(&self) -> Vec<Arc<Alert>> {
+    pub async fn alerts(&self) -> Vec<AlertView> {
         self.engine.alerts().await.unwrap_or_default()
     }
 
@@ -193,7 +193,7 @@ impl Handle {
             receiver: &group.receiver,
             group_labels: &group.labels,
         };
-        rendered_route_labels(&route, &group.alerts, context)
+        rendered_route_labels(&route, group.alerts.iter().map(|view| &*view.alert), context)
     }
 
     /// Sets a silence, new or, with an id, in place of another, and waits until it is durable; gives the id of the

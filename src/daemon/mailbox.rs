@@ -10,7 +10,9 @@ use tokio::sync::{mpsc, oneshot, watch};
 use super::figures::EngineFigures;
 use super::queues::ForwardingView;
 use super::state_files::SharedState;
-use crate::engine::{DeliveryView, Event, GroupView, Live, Notifying, SilenceError, SilentRuleEngine};
+use crate::engine::{
+    AlertView, DeliveryView, Event, GroupView, Live, Notifying, SilenceError, SilentRuleEngine,
+};
 use crate::journal::{Durability, Position};
 use crate::model::{Accepted, Alert, AlertId, Destination, LabelSet, Owed, Silence, Timestamp};
 
@@ -72,7 +74,7 @@ pub(super) enum Command {
         wanted: Vec<LabelSet>,
         reply: oneshot::Sender<usize>,
     },
-    Alerts(oneshot::Sender<Vec<Arc<Alert>>>),
+    Alerts(oneshot::Sender<Vec<AlertView>>),
     Delivery(oneshot::Sender<Option<DeliveryView>>),
     Groups(oneshot::Sender<Vec<GroupView>>),
     Live(oneshot::Sender<Live>),
@@ -206,7 +208,7 @@ impl EngineHandle {
     }
 
     /// The alerts that are not resolved.
-    pub(super) async fn alerts(&self) -> Option<Vec<Arc<Alert>>> {
+    pub(super) async fn alerts(&self) -> Option<Vec<AlertView>> {
         self.ask(Command::Alerts).await
     }
 

@@ -114,7 +114,7 @@ impl Engine {
         if is_due {
             self.in_snapshot = self.sequence;
         }
-        is_due
+        is_due || self.delivery.silences.is_snapshot_due()
     }
 
     /// What the store holds, and for how long.

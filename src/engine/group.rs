@@ -39,7 +39,7 @@ pub(crate) struct Member {
     pub(crate) orphaned: bool,
     pub(crate) state: AlertState,
     /// What muted it at the last flush, as a number, for reports; 0 for nothing.
-    pub(crate) muted_by: u64,
+    pub(crate) muted_by: u32,
 }
 
 impl Member {
@@ -157,15 +157,6 @@ impl AggregationGroup {
         self.members.iter().map(|member| (&member.alert, member.state))
     }
 
-    /// Its alerts as readers see them, but for the orphaned ones.
-    pub(crate) fn shown_alerts(&self, memory: Memory) -> Vec<Arc<Alert>> {
-        self.members
-            .iter()
-            .filter(|member| !member.orphaned)
-            .map(|member| memory.shown(&member.alert))
-            .collect()
-    }
-
     /// Which time intervals mute it.
     #[must_use]
     pub fn marker(&self) -> &GroupMarker {
@@ -181,15 +172,8 @@ impl AggregationGroup {
         self.members.get_mut(place)
     }
 
-    /// Where an alert is among the members, or belongs. Ids differ by one at least, so that few places are left for one that is
-    /// new, or came in a storm with the others: that saves 4 % of receiving it.
     fn place_of(&self, id: AlertId) -> Result<usize, usize> {
-        let (Some(first), Some(last)) = (self.members.first(), self.members.last()) else { return Err(0) };
-        let count = self.members.len() as u64;
-        let from = (count - 1).saturating_sub(last.id.0.saturating_sub(id.0)) as usize;
-        let to = (count - 1).min(id.0.saturating_sub(first.id.0)) as usize;
-        let found = self.members[from..=to].binary_search_by_key(&id, |member| member.id);
-        found.map(|place| from + place).map_err(|place| from + place)
+        id.place_in(&self.members, |member| member.id)
     }
 
     /// For which integrations the changes of its alerts are pending: here, and in the flush that has taken them along.

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use super::engine::Engine;
 use super::inhibit::Target;
 use super::local_delivery::LocalDelivery;
+use super::silence_matches::Matching;
 use super::silence_table::Stored;
 use super::standing::{LiveGroup, LiveMember, Standing};
 use super::view::DeliveryView;
@@ -48,8 +49,7 @@ pub struct LiveAlert {
     acknowledged: u64,
     /// Those that are still to be sent that.
     pending: u64,
-    /// The silences that match it, whatever the time; `None` while it has not been compared with all.
-    matching: Option<Vec<u32>>,
+    matching: Matching,
 }
 
 /// What an Alertmanager has of an alert that fires.
@@ -109,12 +109,11 @@ impl Engine {
                 remembered_until: stored.alert.is_resolved_at(now).then(|| memory.end_of(&stored.alert)),
                 acknowledged,
                 pending,
-                matching: None,
+                matching: self.delivery.silences.matches.matching(stored.id),
             });
         }
         alerts.sort_unstable_by_key(|alert| alert.id);
-        let mut matching = self.delivery.silences.matching();
-        alerts.iter_mut().for_each(|alert| alert.matching = matching(alert.id));
+
         let is_idle = self.delivery.is_idle();
         let alertmanagers: Vec<_> = known.map(|state| Arc::clone(&state.destination.url)).collect();
         let refusals = self.ledger.rejected().filter_map(|rejected| {
@@ -173,7 +172,7 @@ impl Live {
     /// The place in [`Self::alerts`] of the alert with this number.
     #[must_use]
     pub fn place(&self, id: AlertId) -> Option<usize> {
-        self.alerts.binary_search_by_key(&id, |alert| alert.id).ok()
+        id.place_in(&self.alerts, |alert| alert.id).ok()
     }
 
     /// The alerts of which somebody was notified, or that an Alertmanager has.
@@ -264,11 +263,7 @@ impl Live {
     /// Those of the `wanted` silences that match an alert.
     fn matching(&self, alert: &LiveAlert, wanted: impl Fn(&Stored) -> bool) -> Vec<&Arc<Silence>> {
         let Some(delivery) = &self.delivery else { return Vec::new() };
-        let table = delivery.silences();
-        let Some(known) = &alert.matching else {
-            return table.matching(&alert.alert.labels, wanted).into_iter().map(Stored::silence).collect();
-        };
-        let known = known.iter().filter_map(|number| table.stored(*number));
-        known.filter(|stored| wanted(stored)).map(Stored::silence).collect()
+        let matching = delivery.silences().matching(&alert.alert.labels, &alert.matching, wanted);
+        matching.into_iter().map(Stored::silence).collect()
     }
 }

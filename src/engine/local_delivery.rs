@@ -410,7 +410,7 @@ impl LocalDelivery {
         if !self.silences.is_newer(&silence, expires_at, now) {
             return false;
         }
-        if let Err(error) = self.silences.check_room(&silence) {
+        if let Err(error) = self.silences.check_room(&silence, now) {
             self.outbox.push(Action::Notice(Notice::SilenceRefused { id, error }));
             return false;
         }

@@ -109,7 +109,7 @@ pub use silence_table::{SilenceCounts, SilenceQuery};
 pub use standing::{LiveGroup, LiveMember, Standing};
 pub use stopwatch::Stopwatch;
 pub use time_interval::TimeIntervals;
-pub use view::{DeliveryView, GroupView};
+pub use view::{AlertView, DeliveryView, GroupView};
 #[cfg(test)]
 pub use {
     alerts::Stored,

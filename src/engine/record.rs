@@ -31,6 +31,7 @@
 //! record but the texts that a repeat leaves out: a damaged record costs itself and the alerts first named in it,
 //! until they are pushed again.
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -98,7 +99,7 @@ pub(super) enum Entry {
 #[derive(Debug, Clone, PartialEq, Default)]
 pub(super) struct Changes {
     pub(super) starts_at: Option<Timestamp>,
-    pub(super) removed: Vec<Arc<str>>,
+    pub(super) removed: BTreeSet<Arc<str>>,
     pub(super) annotations: Vec<(Arc<str>, Arc<str>)>,
     pub(super) generator_url: Option<Arc<str>>,
 }
@@ -109,8 +110,7 @@ impl Changes {
         let annotations = if self.removed.is_empty() && self.annotations.is_empty() {
             stored.annotations.clone()
         } else {
-            let kept =
-                stored.annotations.iter().filter(|(name, _)| !self.removed.iter().any(|r| **r == **name));
+            let kept = stored.annotations.iter().filter(|(name, _)| !self.removed.contains(*name));
             let changed = self.annotations.iter().map(|(name, value)| (&**name, &**value));
             kept.chain(changed).collect()
         };
@@ -372,12 +372,12 @@ fn push_changes(writer: &mut Writer, received: &Alert, stored: &Alert) -> u8 {
     if received.annotations != stored.annotations {
         tag |= ANNOTATIONS;
         let (new, old) = (&received.annotations, &stored.annotations);
-        let removed = || old.iter().filter(|(name, _)| new.get(name).is_none());
+        let removed = || old.beside(new).filter(|(.., new)| new.is_none());
         writer.number(removed().count() as u64);
-        removed().for_each(|(name, _)| writer.text(name));
-        let changed = || new.iter().filter(|(name, value)| old.get(name) != Some(value));
+        removed().for_each(|(name, ..)| writer.text(name));
+        let changed = || new.beside(old).filter(|(_, value, old)| *old != Some(value));
         writer.number(changed().count() as u64);
-        for (name, value) in changed() {
+        for (name, value, _) in changed() {
             writer.text(name);
             writer.text(value);
         }
@@ -396,7 +396,7 @@ fn take_changes(reader: &mut Reader<'_>, tag: u8) -> Result<Changes, DecodeError
     }
     if tag & ANNOTATIONS != 0 {
         for _ in 0..reader.number("number of annotations")? {
-            changes.removed.push(reader.shared_text("annotation")?);
+            changes.removed.insert(reader.shared_text("annotation")?);
         }
         for _ in 0..reader.number("number of annotations")? {
             changes.annotations.push((reader.shared_text("annotation")?, reader.shared_text("annotation")?));

@@ -103,12 +103,13 @@ pub enum MutedBy {
 
 impl MutedBy {
     /// A number that changes when something else mutes the alert. Which alert of many inhibits it does not matter.
-    fn key(&self) -> u64 {
-        match self {
-            Self::Silence(silence) => xxh64(silence.id.as_bytes(), 1) | 1,
-            Self::Inhibition { rule, .. } => xxh64(&rule.to_le_bytes(), 2) | 1,
-            Self::Time(names) => names.iter().fold(3, |key, name| xxh64(name.as_bytes(), key) | 1),
-        }
+    fn key(&self) -> u32 {
+        let hash = match self {
+            Self::Silence(silence) => xxh64(silence.id.as_bytes(), 1),
+            Self::Inhibition { rule, .. } => xxh64(&rule.to_le_bytes(), 2),
+            Self::Time(names) => names.iter().fold(3, |key, name| xxh64(name.as_bytes(), key)),
+        };
+        hash as u32 | 1
     }
 }
 

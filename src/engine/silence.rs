@@ -1,7 +1,7 @@
 //! The store of silences: what may be changed in place, expiry, retention, and whether one holds an alert.
 //!
 //! Every version of a silence carries its time; of two versions the later wins, wherever they come from, so that
-//! peers converge. Nothing is deleted before its retention is over: to delete is to end now.
+//! peers converge. To delete is to end now: a silence stays until its retention is over, or its room is needed.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -55,7 +55,7 @@ pub enum SilenceError {
          shorter texts and simpler regular expressions take less"
     )]
     NoRoom {
-        /// What they would take, expired ones included.
+        /// What they would take, without the expired ones.
         bytes: usize,
     },
 }
@@ -89,6 +89,8 @@ pub struct Silences {
     pub queries: u64,
     /// How many sets of matchers from peers cannot be used. They silence nothing.
     pub compile_errors: u64,
+    /// How many bytes have come since a snapshot was due for them.
+    merged: usize,
     pub(super) stopwatch: Stopwatch,
     /// How much is compared at a time.
     pub(super) shares: Shares,
@@ -129,7 +131,7 @@ impl Silences {
         silence.updated_at = now;
         if old.as_ref().is_some_and(|old| can_update(old, &silence, now)) {
             check_size(&silence, options)?;
-            self.check_room(&silence)?;
+            self.check_room(&silence, now)?;
             let id = silence.id.clone();
             let changed = self.keep_own(silence, now, options.retention);
             return Ok(SilenceChange { id, changed });
@@ -140,7 +142,7 @@ impl Silences {
         silence.id = new_id.clone();
         silence.starts_at = silence.starts_at.max(now);
         check_size(&silence, options)?;
-        self.check_room(&silence)?;
+        self.check_room(&silence, now)?;
         let mut changed = Vec::new();
         if let Some(old) = old {
             changed.extend(self.expire(&old.id, now, options.retention)?.changed);
@@ -179,12 +181,17 @@ impl Silences {
         expires_at >= now && self.get(&silence.id).is_none_or(|old| silence.updated_at > old.updated_at)
     }
 
-    /// Whether there is room for a silence, or for a version of one that is there.
-    pub fn check_room(&self, silence: &Silence) -> Result<(), SilenceError> {
-        let old = self.get(&silence.id).map_or(0, |old| bytes_of(old));
-        let new = bytes_of(silence);
+    /// Whether there is room for a silence, or for a version of one that is there. What is over makes room for it.
+    pub fn check_room(&self, silence: &Silence, now: Timestamp) -> Result<(), SilenceError> {
+        let holds = |silence: &Silence| silence.state_at(now) != SilenceState::Expired;
+        let old = self.get(&silence.id).filter(|old| holds(old)).map_or(0, |old| bytes_of(old));
+        let new = if holds(silence) { bytes_of(silence) } else { 0 };
         let bytes = self.table.bytes() - old + new;
-        if new > old && bytes > MOST_BYTES { Err(SilenceError::NoRoom { bytes }) } else { Ok(()) }
+        if new <= old || bytes <= MOST_BYTES {
+            return Ok(());
+        }
+        let bytes = bytes - self.table.expired(now).map(|(bytes, _)| bytes).sum::<usize>();
+        if bytes > MOST_BYTES { Err(SilenceError::NoRoom { bytes }) } else { Ok(()) }
     }
 
     /// Takes a version from a peer or a file: the later of two wins, one past its retention is ignored. Whether
@@ -194,11 +201,23 @@ impl Silences {
             return false;
         }
         let next = self.table.next();
-        self.compile_errors += Arc::make_mut(&mut self.table).put(silence, expires_at);
+        self.merged += bytes_of(&silence);
+        let table = Arc::make_mut(&mut self.table);
+        self.compile_errors += table.put(silence, expires_at);
+        table.shrink_to(MOST_BYTES, now);
         if self.table.next() > next {
             self.matches.silence_added();
         }
         true
+    }
+
+    /// Says once that more has come than all may take together: a start would have to compile it.
+    pub(super) fn is_snapshot_due(&mut self) -> bool {
+        let is_due = self.merged > MOST_BYTES;
+        if is_due {
+            self.merged = 0;
+        }
+        is_due
     }
 
     /// Removes what is past its retention; how many there were.
@@ -226,7 +245,7 @@ impl Silences {
     /// Whether somebody works on an alert ([`Silence::is_acknowledgement`]) that [`Self::muted_by`] was asked about.
     #[must_use]
     pub fn is_acknowledged(&self, id: AlertId, starts_at: Timestamp, now: Timestamp) -> bool {
-        self.matches.is_acknowledged(id, starts_at, &self.table, now)
+        self.matches.matching(id).known(&self.table).any(|stored| stored.acknowledges(starts_at, now))
     }
 
     /// Compares silences and alerts of which one is new, a share of them ([`SilenceMatches::compare_ahead`]).
@@ -245,16 +264,11 @@ impl Silences {
         self.matches.compare(ids, &self.table, now, share)
     }
 
-    /// What is known of the alerts ([`SilenceMatches::matching`]).
-    pub(super) fn matching(&self) -> impl FnMut(AlertId) -> Option<Vec<u32>> {
-        self.matches.matching(&self.table)
-    }
-
     /// The ids of the active silences that match `labels` ([`SilenceTable::muting`]).
     #[cfg(test)]
     #[must_use]
     pub fn muting(&self, labels: &LabelSet, now: Timestamp) -> Vec<SmolStr> {
-        self.table.muting(labels, now)
+        self.table.muting(labels, &Default::default(), now)
     }
 
     /// The silences that `query` asks for ([`SilenceTable::query`]).

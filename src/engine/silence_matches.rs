@@ -6,20 +6,25 @@
 //! ([`SilenceMatches::compare_ahead`]); a new alert usually has a `group_wait` for that. A group that is due before waits
 //! for it ([`LocalDelivery::waits_for_silences`](super::LocalDelivery)).
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::share::Share;
-use super::silence_table::{MOST_WORK, SilenceTable};
+use super::silence_table::{MOST_WORK, SilenceTable, Stored};
 use crate::model::{AlertId, LabelSet, Silence, SilenceState, Timestamp};
 
 /// What a comparison costs that needs no regular expression, in steps of an automaton.
 const LEAST_WORK: u64 = 10;
+/// An alert that so many silences match is compared with no more while one of them holds it: ten thousand copies of a
+/// silence would be remembered for each alert.
+const ENOUGH: usize = 16;
 
 /// What is known of the alerts.
 #[derive(Debug, Default)]
 pub(super) struct SilenceMatches {
-    alerts: BTreeMap<AlertId, Compared>,
+    /// Ascending by id, as they come. A tree would take 70 bytes more for each, 6 % of an alert.
+    alerts: Vec<Compared>,
+    /// How many of them have left.
+    left: usize,
     /// Alerts with lower numbers have been compared with all silences.
     next: AlertId,
     /// How many comparisons there were, and what they cost at most, in steps of an automaton.
@@ -31,29 +36,51 @@ pub(super) struct SilenceMatches {
 /// What is known of an alert.
 #[derive(Debug)]
 struct Compared {
-    labels: LabelSet,
+    id: AlertId,
+    /// `None` once it has left.
+    labels: Option<LabelSet>,
+    matching: Matching,
+}
+
+/// The silences that match an alert, whatever the time, as far as that is known; by default of none.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Matching {
     /// It has been compared with all silences that have lower numbers, but for those that were over.
-    next: u32,
-    /// Those that match, whatever the time.
-    matching: Vec<u32>,
+    pub(super) next: u32,
+    /// Shared with readers. Most alerts have none.
+    numbers: Option<Arc<Vec<u32>>>,
 }
 
 impl SilenceMatches {
-    /// Of alerts that have been compared with nothing yet. One by one, they would be a tenth of a start.
+    /// Of alerts that have been compared with nothing yet.
     pub(super) fn of<'a>(alerts: impl Iterator<Item = (AlertId, &'a LabelSet)>) -> Self {
-        Self { alerts: alerts.map(|(id, labels)| (id, Compared::new(labels))).collect(), ..Self::default() }
+        let mut alerts: Vec<_> = alerts.map(|(id, labels)| Compared::new(id, labels)).collect();
+        alerts.sort_unstable_by_key(|compared| compared.id);
+        Self { alerts, ..Self::default() }
+    }
+
+    fn place_of(&self, id: AlertId) -> Result<usize, usize> {
+        id.place_in(&self.alerts, |compared| compared.id)
     }
 
     /// Takes note of an alert.
     pub(super) fn alert_added(&mut self, id: AlertId, labels: &LabelSet) {
-        self.alerts.entry(id).or_insert_with(|| {
-            self.next = self.next.min(id);
-            Compared::new(labels)
-        });
+        match self.place_of(id) {
+            Ok(place) if self.alerts[place].labels.is_some() => return,
+            Ok(place) => self.alerts[place] = Compared::new(id, labels),
+            Err(place) => self.alerts.insert(place, Compared::new(id, labels)),
+        }
+        self.next = self.next.min(id);
     }
 
     pub(super) fn alert_removed(&mut self, id: AlertId) {
-        self.alerts.remove(&id);
+        let Ok(place) = self.place_of(id) else { return };
+        self.alerts[place] = Compared { id, labels: None, matching: Matching::default() };
+        self.left += 1;
+        if self.left > self.alerts.len() / 2 {
+            self.alerts.retain(|compared| compared.labels.is_some());
+            self.left = 0;
+        }
     }
 
     pub(super) fn silence_added(&mut self) {
@@ -63,7 +90,7 @@ impl SilenceMatches {
     /// The clock was set back: silences that were over hold again.
     pub(super) fn start_over(&mut self) {
         self.next = AlertId(0);
-        self.alerts.values_mut().for_each(|compared| *compared = Compared::new(&compared.labels));
+        self.alerts.iter_mut().for_each(|compared| compared.matching = Matching::default());
     }
 
     /// The first silence that is active at `now` and matches an alert.
@@ -74,39 +101,19 @@ impl SilenceMatches {
         table: &SilenceTable,
         now: Timestamp,
     ) -> Option<Arc<Silence>> {
-        let mut unknown = None;
-        let known = self.alerts.get_mut(&id);
-        let compared = known.unwrap_or_else(|| unknown.insert(Compared::new(labels)));
+        let mut unknown = Matching::default();
+        let matching = self.place_of(id).map_or(&mut unknown, |place| &mut self.alerts[place].matching);
         let mut share = Share::unlimited();
-        compared.catch_up(table, now, &mut share, &mut self.candidates);
-        let mut matching = compared.matching.iter().filter_map(|number| table.stored(*number));
-        let found = matching.find(|stored| stored.silences_at(now));
+        matching.catch_up(labels, table, now, &mut share, &mut self.candidates);
+        let found = matching.known(table).find(|stored| stored.silences_at(now));
         let found = found.map(|stored| Arc::clone(stored.silence()));
         self.done(&share);
         found
     }
 
-    /// For readers, who ask for alerts in the order of their numbers: the silences that match one, whatever the time.
-    /// `None` while it has not been compared with all.
-    pub(super) fn matching(&self, table: &SilenceTable) -> impl FnMut(AlertId) -> Option<Vec<u32>> {
-        let (next, mut known) = (table.next(), self.alerts.iter().peekable());
-        move |id| {
-            while known.next_if(|(other, _)| **other < id).is_some() {}
-            let (_, compared) = known.next_if(|(other, _)| **other == id)?;
-            (compared.next >= next).then(|| compared.matching.clone())
-        }
-    }
-
-    /// Whether somebody works on the alert, as far as it has been compared.
-    pub(super) fn is_acknowledged(
-        &self,
-        id: AlertId,
-        starts_at: Timestamp,
-        table: &SilenceTable,
-        now: Timestamp,
-    ) -> bool {
-        let matching = self.alerts.get(&id).into_iter().flat_map(|compared| &compared.matching);
-        matching.filter_map(|number| table.stored(*number)).any(|stored| stored.acknowledges(starts_at, now))
+    /// What is known of an alert.
+    pub(super) fn matching(&self, id: AlertId) -> Matching {
+        self.place_of(id).map(|place| self.alerts[place].matching.clone()).unwrap_or_default()
     }
 
     /// Compares alerts with the silences that are new to them, until `share` is used up: the last comparison may exceed it
@@ -119,7 +126,7 @@ impl SilenceMatches {
         share: &mut Share,
     ) -> bool {
         ids.all(|id| {
-            let compared = self.alerts.get_mut(&id);
+            let compared = self.place_of(id).ok().map(|place| &mut self.alerts[place]);
             compared.is_none_or(|compared| compared.catch_up(table, now, share, &mut self.candidates))
         })
     }
@@ -132,9 +139,10 @@ impl SilenceMatches {
     /// Compares what has not been compared, as [`Self::compare`].
     pub(super) fn compare_ahead(&mut self, table: &SilenceTable, now: Timestamp, mut share: Share) {
         let mut next = AlertId(u64::MAX);
-        for (id, compared) in self.alerts.range_mut(self.next..) {
+        let (Ok(first) | Err(first)) = self.place_of(self.next);
+        for compared in &mut self.alerts[first..] {
             if share.is_used_up() || !compared.catch_up(table, now, &mut share, &mut self.candidates) {
-                next = *id;
+                next = compared.id;
                 break;
             }
             share.spend(LEAST_WORK);
@@ -151,11 +159,10 @@ impl SilenceMatches {
 }
 
 impl Compared {
-    fn new(labels: &LabelSet) -> Self {
-        Self { labels: labels.clone(), next: 0, matching: Vec::new() }
+    fn new(id: AlertId, labels: &LabelSet) -> Self {
+        Self { id, labels: Some(labels.clone()), matching: Matching::default() }
     }
 
-    /// Compares with the silences that are new to it. False if the share was used up before.
     fn catch_up(
         &mut self,
         table: &SilenceTable,
@@ -163,28 +170,59 @@ impl Compared {
         share: &mut Share,
         candidates: &mut Vec<u32>,
     ) -> bool {
-        if self.next >= table.next() {
+        self.labels.iter().all(|labels| self.matching.catch_up(labels, table, now, share, candidates))
+    }
+}
+
+impl Matching {
+    /// Those that are known to match.
+    pub(super) fn known<'a>(&self, table: &'a SilenceTable) -> impl Iterator<Item = &'a Stored> {
+        self.numbers.as_deref().into_iter().flatten().filter_map(|number| table.stored(*number))
+    }
+
+    fn has_enough(&self, table: &SilenceTable, now: Timestamp) -> bool {
+        self.numbers.as_ref().is_some_and(|numbers| numbers.len() >= ENOUGH)
+            && self.known(table).any(|stored| stored.silences_at(now))
+    }
+
+    /// Compares with the silences that are new to it. False if the share was used up before.
+    fn catch_up(
+        &mut self,
+        labels: &LabelSet,
+        table: &SilenceTable,
+        now: Timestamp,
+        share: &mut Share,
+        candidates: &mut Vec<u32>,
+    ) -> bool {
+        if self.next >= table.next() || self.has_enough(table, now) {
             return true;
         }
         if !share.allows(LEAST_WORK) {
             return false;
         }
-        table.candidates(&self.labels, self.next, candidates);
-        self.matching.retain(|number| table.stored(*number).is_some());
+        table.candidates(labels, self.next, candidates);
+        if let Some(numbers) = &mut self.numbers {
+            let holds = |stored: &Stored| stored.state_at(now) != SilenceState::Expired;
+            Arc::make_mut(numbers).retain(|number| table.stored(*number).is_some_and(holds));
+        }
         for number in &*candidates {
             let Some(stored) = table.stored(*number) else { continue };
             if stored.state_at(now) == SilenceState::Expired {
                 continue;
             }
-            let work = LEAST_WORK + stored.work(&self.labels).min(MOST_WORK);
+            let work = LEAST_WORK + stored.work(labels).min(MOST_WORK);
             if !share.allows(work) {
                 self.next = *number;
                 return false;
             }
             share.comparisons += 1;
             share.spend(work);
-            if stored.matches(&self.labels) {
-                self.matching.push(*number);
+            if stored.matches(labels) {
+                Arc::make_mut(self.numbers.get_or_insert_default()).push(*number);
+                if stored.silences_at(now) && self.has_enough(table, now) {
+                    self.next = number + 1;
+                    return true;
+                }
             }
         }
         self.next = table.next();
@@ -257,6 +295,34 @@ mod tests {
     }
 
     #[test]
+    fn copies_of_a_silence_are_compared_when_they_are_needed() {
+        let (mut silences, labels) = (Silences::default(), LabelSet::from_iter([("v", "one")]));
+        let later = |minutes| NOW + Duration::from_mins(minutes);
+        silences.matches.alert_added(AlertId(1), &labels);
+        for id in 0..100 {
+            silences.merge(Silence { ends_at: later(id as u64 + 1), ..silence(id, "one") }, later(600), NOW);
+        }
+        silences.compare_ahead(NOW);
+        assert_eq!(silences.compared(), ENOUGH as u64);
+        assert_eq!(silences.table().muting(&labels, &silences.matches.matching(AlertId(1)), NOW).len(), 100);
+        assert!(silences.muted_by(AlertId(1), &labels, later(99)).is_some());
+        assert!(silences.muted_by(AlertId(1), &labels, later(101)).is_none());
+    }
+
+    #[test]
+    fn silences_that_are_over_make_room_the_largest_first() {
+        let (mut silences, later) = (Silences::default(), NOW + Duration::from_hours(2));
+        let large = |id| Silence { comment: "x".repeat(50 << 20), ..silence(id, "one") };
+        for silence in [silence(0, "one"), large(1), large(2)] {
+            silences.merge(silence, Timestamp::MAX, NOW);
+        }
+        let new = Silence { ends_at: later + Duration::from_hours(1), ..large(3) };
+        assert!(silences.check_room(&new, NOW).is_err() && silences.check_room(&new, later).is_ok());
+        silences.merge(new, Timestamp::MAX, later);
+        assert_eq!(["0", "1", "2", "3"].map(|id| silences.get(id).is_some()), [true, false, true, true]);
+    }
+
+    #[test]
     fn what_is_remembered_changes_no_answer() {
         let mut silences = Silences::default();
         let labels = LabelSet::from_iter([("v", "one")]);
@@ -271,8 +337,8 @@ mod tests {
                 "{why}: an unknown alert"
             );
             assert_eq!(!silences.muting(&labels, now).is_empty(), expected, "{why}: as readers see it");
-            let known = silences.matching()(AlertId(1)).unwrap();
-            let mut known = known.iter().filter_map(|number| silences.table().stored(*number));
+            let known = silences.matches.matching(AlertId(1));
+            let mut known = known.known(silences.table());
             assert_eq!(known.any(|stored| stored.silences_at(now)), expected, "{why}: for readers");
         };
         let later = |minutes| NOW + Duration::from_mins(minutes);

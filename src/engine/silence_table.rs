@@ -1,12 +1,14 @@
 //! The silences as readers see them: by the order in which they were first heard of, by id, and by what they match.
 
-use std::collections::{BTreeMap, HashMap};
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BinaryHeap, HashMap};
 use std::sync::Arc;
 
 use smol_str::SmolStr;
 
 use super::matcher_index::MatcherIndex;
 use super::route::matches_all;
+use super::silence_matches::Matching;
 use crate::model::{LabelSet, Silence, SilenceMatcher, SilenceState, Timestamp, statepb};
 
 /// What a query asks for; the default is everything.
@@ -69,18 +71,26 @@ impl SilenceTable {
     }
 
     /// The ids of the active silences that match `labels`, in the order of the table.
-    #[must_use]
-    pub fn muting(&self, labels: &LabelSet, now: Timestamp) -> Vec<SmolStr> {
-        let muting = self.matching(labels, |stored| stored.silences_at(now)).into_iter();
+    pub(super) fn muting(&self, labels: &LabelSet, known: &Matching, now: Timestamp) -> Vec<SmolStr> {
+        let muting = self.matching(labels, known, |stored| stored.silences_at(now)).into_iter();
         muting.map(|stored| stored.silence.id.clone()).collect()
     }
 
-    /// Those of the `wanted` that match `labels`, in the order of the table.
-    pub(super) fn matching(&self, labels: &LabelSet, wanted: impl Fn(&Stored) -> bool) -> Vec<&Stored> {
-        let mut candidates = Vec::new();
-        self.index.candidates(labels, &mut candidates);
-        let stored = candidates.iter().filter_map(|number| self.stored.get(number));
-        stored.filter(|stored| wanted(stored) && stored.matches(labels)).collect()
+    /// Those of the `wanted` that match `labels`, in the order of the table. What is `known` is not compared again.
+    pub(super) fn matching(
+        &self,
+        labels: &LabelSet,
+        known: &Matching,
+        wanted: impl Fn(&Stored) -> bool,
+    ) -> Vec<&Stored> {
+        let mut found: Vec<_> = known.known(self).filter(|stored| wanted(stored)).collect();
+        if known.next < self.next {
+            let mut candidates = Vec::new();
+            self.candidates(labels, known.next, &mut candidates);
+            let stored = candidates.iter().filter_map(|number| self.stored.get(number));
+            found.extend(stored.filter(|stored| wanted(stored) && stored.matches(labels)));
+        }
+        found
     }
 
     /// The acknowledgements of an alert that began between two times, ended or not.
@@ -217,6 +227,27 @@ impl SilenceTable {
         let gone: Vec<u32> = gone.map(|(number, _)| *number).collect();
         gone.iter().for_each(|number| self.remove(*number));
         gone.len()
+    }
+
+    /// The bytes and the numbers of those that are over.
+    pub(super) fn expired(&self, now: Timestamp) -> impl Iterator<Item = (usize, u32)> {
+        let expired =
+            self.stored.iter().filter(move |(_, stored)| stored.state_at(now) == SilenceState::Expired);
+        expired.map(|(number, stored)| (stored.bytes, *number))
+    }
+
+    /// Forgets silences that are over while all take more than `most` bytes, the largest first.
+    pub(super) fn shrink_to(&mut self, most: usize, now: Timestamp) {
+        if self.bytes <= most {
+            return;
+        }
+        let mut expired: BinaryHeap<_> =
+            self.expired(now).map(|(bytes, number)| (bytes, Reverse(number))).collect();
+        while self.bytes > most
+            && let Some((_, Reverse(number))) = expired.pop()
+        {
+            self.remove(number);
+        }
     }
 
     fn remove(&mut self, number: u32) {

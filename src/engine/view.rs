@@ -7,12 +7,14 @@ use std::time::Duration;
 
 use smol_str::SmolStr;
 
+use super::engine::Engine;
 use super::inhibit::{Inhibitor, Target};
 use super::local_delivery::{AlertStatus, LocalDelivery};
 use super::plan::Plan;
 use super::route::RouteOptions;
+use super::silence_matches::Matching;
 use super::silence_table::SilenceTable;
-use crate::model::{Alert, LabelSet, Timestamp};
+use crate::model::{Alert, AlertId, Fingerprint, LabelSet, Timestamp};
 
 /// How far ahead the end of a muted time is looked for.
 const DAYS_AHEAD: u32 = 8;
@@ -23,6 +25,13 @@ pub struct DeliveryView {
     plan: Arc<Plan>,
     silences: Arc<SilenceTable>,
     inhibitor: Inhibitor,
+}
+
+/// An alert at one moment, with what is known of its silences.
+#[derive(Debug, Clone)]
+pub struct AlertView {
+    pub alert: Arc<Alert>,
+    matching: Matching,
 }
 
 /// An aggregation group at one moment.
@@ -37,9 +46,21 @@ pub struct GroupView {
     /// The labels of its route as configured: templates.
     pub route_labels: Arc<BTreeMap<SmolStr, String>>,
     /// Its alerts in the order of their arrival, resolved ones included.
-    pub alerts: Vec<Arc<Alert>>,
+    pub alerts: Vec<AlertView>,
     /// The names of the time intervals that muted it at its last flush.
     pub muted_by: Vec<Arc<str>>,
+}
+
+impl AlertView {
+    /// Which silences hold it at `now`, and which alerts inhibit it. `delivery` must not be older than this.
+    #[must_use]
+    pub fn status(&self, delivery: Option<&DeliveryView>, now: Timestamp) -> AlertStatus {
+        let Some(delivery) = delivery else { return AlertStatus::default() };
+        AlertStatus {
+            silenced_by: delivery.silences.muting(&self.alert.labels, &self.matching, now),
+            inhibited_by: delivery.inhibitors(&self.alert.labels, now),
+        }
+    }
 }
 
 impl DeliveryView {
@@ -49,13 +70,10 @@ impl DeliveryView {
         &self.silences
     }
 
-    /// Which silences hold an alert with `labels` at `now`, and which alerts inhibit it.
+    /// The alerts that inhibit one with `labels` at `now`.
     #[must_use]
-    pub fn status(&self, labels: &LabelSet, now: Timestamp) -> AlertStatus {
-        AlertStatus {
-            silenced_by: self.silences.muting(labels, now),
-            inhibited_by: self.inhibitor.inhibitors(&self.plan, labels, now),
-        }
+    pub fn inhibitors(&self, labels: &LabelSet, now: Timestamp) -> Vec<Fingerprint> {
+        self.inhibitor.inhibitors(&self.plan, labels, now)
     }
 
     /// The inhibition rules that an alert with `labels` is a target of: those in `before`, if that was said of the same
@@ -120,7 +138,20 @@ impl DeliveryView {
     }
 }
 
+impl Engine {
+    /// The alerts that fire, in no particular order.
+    #[must_use]
+    pub fn firing(&self, now: Timestamp) -> Vec<AlertView> {
+        let firing = self.alerts.iter().filter(|stored| self.delivery.memory.is_firing(&stored.alert, now));
+        firing.map(|stored| self.delivery.alert_view(stored.id, &stored.alert)).collect()
+    }
+}
+
 impl LocalDelivery {
+    fn alert_view(&self, id: AlertId, alert: &Arc<Alert>) -> AlertView {
+        AlertView { alert: self.memory.shown(alert), matching: self.silences.matches.matching(id) }
+    }
+
     /// Plan, silences and inhibition as they are now; `None` without a plan.
     #[must_use]
     pub fn view(&self) -> Option<DeliveryView> {
@@ -141,7 +172,9 @@ impl LocalDelivery {
                 receiver: Arc::clone(&group.options().receiver),
                 route_id: Arc::clone(group.route_id()),
                 route_labels: Arc::clone(&group.options().labels),
-                alerts: group.shown_alerts(self.memory),
+                alerts: (group.members.iter().filter(|member| !member.orphaned))
+                    .map(|member| self.alert_view(member.id, &member.alert))
+                    .collect(),
                 muted_by: group.marker().muted_by().to_vec(),
             })
             .collect()

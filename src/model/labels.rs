@@ -93,6 +93,18 @@ impl LabelSet {
         Self(Arc::from(packed))
     }
 
+    /// Each label with the value that `other` has for its name. Both are gone through once: a set may have thousands.
+    pub fn beside<'a>(
+        &'a self,
+        other: &'a Self,
+    ) -> impl Iterator<Item = (&'a str, &'a str, Option<&'a str>)> {
+        let mut others = other.iter().peekable();
+        self.iter().map(move |(name, value)| {
+            while others.next_if(|(other, _)| *other < name).is_some() {}
+            (name, value, others.next_if(|(other, _)| *other == name).map(|(_, value)| value))
+        })
+    }
+
     /// Alertmanager's order of label sets (its `LabelSet.Before`): fewer labels first; then, over the sorted
     /// union of names, a set that lacks a name comes before one that has it, and values are compared bytewise.
     #[must_use]

@@ -15,6 +15,8 @@ use serde::{Deserialize, Serialize};
 /// Go's zero time (January 1 of year 1) is [`Timestamp::ZERO`]; on the wire it means "not set".
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(from = "(i64, u32)", into = "(i64, u32)")]
+// Without padding: alerts, groups and timers have several each.
+#[repr(Rust, packed(4))]
 pub struct Timestamp {
     secs: i64,
     nanos: u32,

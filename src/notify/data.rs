@@ -99,16 +99,16 @@ fn route_labels(
 
 /// The labels of a group's route as a notification of these alerts would have them now.
 #[must_use]
-pub fn rendered_route_labels(
+pub fn rendered_route_labels<'a>(
     route: &GroupRoute<'_>,
-    alerts: &[Arc<Alert>],
+    alerts: impl Iterator<Item = &'a Alert>,
     context: &Context,
 ) -> BTreeMap<String, String> {
     if route.labels.is_empty() {
         return BTreeMap::new();
     }
     let now = (context.clock)();
-    let shown = alerts.iter().map(|alert| {
+    let shown = alerts.map(|alert| {
         let resolved = alert.is_resolved_at(now);
         template_alert(alert, resolved, if resolved { alert.ends_at } else { Timestamp::ZERO })
     });

@@ -155,7 +155,7 @@ fn check_alert(alert: &TestAlert, view: &DeliveryView, now: Timestamp) -> Vec<St
             fault(format!("goes to {}, not to {}", found.join(", "), expected.join(", ")));
         }
     }
-    let by = view.status(&alert.labels, now).inhibited_by;
+    let by = view.inhibitors(&alert.labels, now);
     match (alert.is_inhibited, by.is_empty()) {
         (Some(true), true) => fault("is not inhibited".to_owned()),
         (Some(false), false) => fault("is inhibited".to_owned()),

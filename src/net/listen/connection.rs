@@ -64,6 +64,17 @@ impl Connection {
         self.place.activity()
     }
 
+    /// Waits until the client sends something. Until then it is the first to give way.
+    pub async fn first_bytes(&self) -> io::Result<()> {
+        match &self.stream {
+            Stream::Tcp(stream) => stream.readable().await?,
+            Stream::Unix(stream) => stream.readable().await?,
+            Stream::Tls(_) => {}
+        }
+        self.place.first_bytes();
+        Ok(())
+    }
+
     /// Whether the bytes travel under TLS.
     #[cfg(test)]
     #[must_use]

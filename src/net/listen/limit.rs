@@ -17,11 +17,12 @@ const LONGEST_WORK: Duration = Duration::from_secs(10);
 
 /// Where no place has become free by itself for so long, others have to make room: a crowd is served quickly. From then on
 /// they make it at once, until nobody has had to for a while.
-const PATIENCE: Duration = Duration::from_millis(100);
+const PATIENCE: Duration = Duration::from_millis(50);
 const SIEGE: Duration = Duration::from_secs(10);
 
-/// Who has kept us waiting for less is no slower than a good client on a long line: for its first request, which comes
-/// right behind the connection, and for another.
+/// Who has kept us waiting for less is no slower than a good client on a long line: for its first byte, which comes right
+/// behind the connection, for its first request, and for another.
+const MUTE: Duration = Duration::from_millis(40);
 const SILENT: Duration = Duration::from_millis(250);
 const TARDY: Duration = Duration::from_secs(1);
 
@@ -66,13 +67,20 @@ struct Open {
     listener: usize,
     /// How many of its requests have arrived whole and are not answered yet.
     working: usize,
-    /// Whether a request has come at all.
-    has_asked: bool,
+    heard: Heard,
     /// When it last did something: came, sent the head or the end of a request, was answered.
     since: Instant,
     /// It is to give way if nothing has happened on it since this time.
     unwanted: Option<Instant>,
     wake: Arc<Notify>,
+}
+
+/// What has come over a connection so far.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Heard {
+    Nothing,
+    Bytes,
+    Request,
 }
 
 impl ConnectionLimit {
@@ -124,9 +132,10 @@ impl State {
         let reserved = self.reserved(most);
         let crowded: Vec<bool> = self.listeners.iter().map(|share| share.open > reserved).collect();
         let candidates = self.connections.values_mut().filter(|open| {
-            let allowed = match (open.working, open.has_asked) {
-                (0, false) => SILENT,
-                (0, true) => TARDY,
+            let allowed = match (open.working, open.heard) {
+                (0, Heard::Nothing) => MUTE,
+                (0, Heard::Bytes) => SILENT,
+                (0, Heard::Request) => TARDY,
                 _ => LONGEST_WORK,
             };
             crowded[open.listener] && now.duration_since(open.since) > allowed
@@ -186,7 +195,7 @@ impl ListenerShare {
         let open = Open {
             listener: self.listener,
             working: 0,
-            has_asked: false,
+            heard: Heard::Nothing,
             since: now,
             unwanted: None,
             wake: Arc::clone(&wake),
@@ -201,6 +210,10 @@ impl ListenerShare {
 pub(in crate::net) struct Place(Activity);
 
 impl Place {
+    pub(super) fn first_bytes(&self) {
+        self.0.shared.change(self.0.id, |open| open.heard = Heard::Bytes);
+    }
+
     pub(super) fn activity(&self) -> Activity {
         self.0.clone()
     }
@@ -230,14 +243,14 @@ impl Activity {
     /// The head of a request is there. The request lasts until what this gives is dropped.
     #[must_use]
     pub fn request(&self) -> Arc<Exchange> {
-        self.shared.change(self.id, |open| open.has_asked = true);
+        self.shared.change(self.id, |open| open.heard = Heard::Request);
         Arc::new(Exchange { activity: self.clone(), is_whole: AtomicBool::new(false) })
     }
 
     /// Whether a request has come at all.
     #[must_use]
     pub fn has_asked(&self) -> bool {
-        self.shared.lock().connections.get(&self.id).is_some_and(|open| open.has_asked)
+        self.shared.lock().connections.get(&self.id).is_some_and(|open| open.heard == Heard::Request)
     }
 
     /// Whether so many connections are open that none should be kept for later.
