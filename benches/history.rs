@@ -55,6 +55,7 @@ fn main() {
         println!("{name:<28} {:>8.1?} {:>8.1?}", times[0], times[3]);
     }
     println!("memory: {} KiB", server.resident_kib());
+    commands(&server, count);
     let copy = server.directory.join("copy.db");
     let began = Instant::now();
     let (mut rows, mut copied) = (history.rows(), Copied::create(&copy).expect("a copy"));
@@ -75,6 +76,41 @@ fn main() {
     }
 }
 
+/// `tocsin replay` of five days, which are 100,000 changes, and `tocsin test` of 200 cases.
+fn commands(server: &Server, count: u64) {
+    let write = |name: &str, text: &str| std::fs::write(server.directory.join(name), text).expect("a file");
+    let receivers = "receivers: [{name: team, webhook_configs: [url: 'http://team/']}]";
+    for (name, wait) in [("old.yml", "30s"), ("new.yml", "1m")] {
+        write(
+            name,
+            &format!("route: {{receiver: team, group_by: [alertname], group_wait: {wait}}}\n{receivers}"),
+        );
+    }
+    let case = |number| {
+        format!(
+            "- name: case {number}\n  alerts: [{{labels: {{alertname: A}}, from: 0m, until: 1h}}]\n  \
+             expected_notifications:\n  - {{at: 30s, receiver: team, firing: [alertname: A]}}\n  \
+             - {{at: 1h30s, receiver: team, resolved: [alertname: A]}}\n"
+        )
+    };
+    write("cases.yml", &format!("config_file: old.yml\ntests:\n{}", (0..200).map(case).collect::<String>()));
+    for (name, arguments) in [
+        (
+            &*format!("replay of {} changes", count / DAYS * 5 * 2),
+            "replay --since=5d --old.file=old.yml --config.file=new.yml",
+        ),
+        ("test of 200 cases", "test cases.yml"),
+    ] {
+        let began = Instant::now();
+        let output = Command::new(support::program())
+            .current_dir(&server.directory)
+            .args(arguments.split(' '))
+            .output();
+        assert!(output.as_ref().is_ok_and(|output| output.status.success()), "{output:?}");
+        println!("{name:<28} {:>8.1?}", began.elapsed());
+    }
+}
+
 /// How long an answer takes.
 fn ask(server: &Server, path: &str, count: u64) -> Duration {
     let began = Instant::now();
@@ -92,13 +128,14 @@ fn ask(server: &Server, path: &str, count: u64) -> Duration {
 
 fn record(directory: &Path, count: u64, instances: u64) -> History {
     let clock = || Timestamp::from_unix_millis(jiff::Timestamp::now().as_millisecond());
-    let settings = Settings { directory: directory.to_owned(), time: Duration::MAX, bytes: u64::MAX, clock };
-    let history = History::start(&settings).expect("a thread");
+    let settings =
+        Settings { directory: directory.to_owned(), time: Duration::MAX, bytes: u64::MAX, memory: 0, clock };
+    let history = History::start(&settings, Rules::default()).expect("a thread");
     let begin = clock() - Duration::from_hours(24 * DAYS);
     for number in 0..count {
         let at = begin + Duration::from_hours(24 * DAYS) * u32::try_from(number).unwrap_or(0) / count as u32;
         history.record(facts(number, at, instances));
-        // No faster than it is written. An empty history knows all until now.
+        // No faster than it is written. The server's own start is of now.
         let (before, after) = (at - Duration::from_hours(1), at + Duration::from_hours(24));
         let is_written = || recorded_until(directory).is_some_and(|until| (before..after).contains(&until));
         while number % 2000 == 0 && !is_written() {
@@ -140,7 +177,8 @@ fn facts(number: u64, at: Timestamp, instances: u64) -> [Fact; 6] {
     let fact = |seconds, report| Fact {
         at: at + Duration::from_secs(seconds),
         report,
-        receipt: Some(Receipt::new("200 OK".to_owned(), Duration::from_millis(7))),
+        receipt: Some(Box::new(Receipt::new("200 OK".to_owned(), Duration::from_millis(7)))),
+        push: None,
         rules: Rules::default(),
     };
     let changed = |alert: &Arc<Alert>, change| Report::Changed {

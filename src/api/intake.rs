@@ -8,7 +8,7 @@ use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use bytes::Bytes;
-use http::header::RETRY_AFTER;
+use http::header::{RETRY_AFTER, USER_AGENT};
 use http::{Request, StatusCode};
 use hyper::body::Body;
 use serde::Serialize;
@@ -18,11 +18,13 @@ use super::answer::{self, Answer};
 use super::{ApiMetrics, BodyLimits};
 use crate::daemon::{Handle, IntakeRules, Pushed, clock};
 use crate::forward::{leads_through, tocsin_path};
+use crate::history::Push;
 use crate::in_place::{LARGE, in_place};
 use crate::model::{
     Alert, Fingerprint, LabelSet, MatcherMode, Matchers, RequestError, Timestamp, decode_alerts,
     format_label_set,
 };
+use crate::net::Peer;
 
 /// How many dropped label sets are remembered.
 const DROPS_KEPT: usize = 1000;
@@ -126,6 +128,7 @@ impl Intake {
         }
         let not_acceptable = answer::refuse_accept(request.headers());
         let path = tocsin_path(request.headers());
+        let push = Push::by(&sender(&request));
         let looped = leads_through(&path, &self.id);
         let body = match limits.read(request).await {
             Ok(body) => body,
@@ -145,7 +148,7 @@ impl Intake {
         }
         let now = clock::now();
         let rules = Arc::clone(&self.rules.borrow());
-        let accept = || accept(body.as_ref(), &rules, now, metrics, &self.drops);
+        let accept = || accept(body.as_ref(), push, &rules, now, metrics, &self.drops);
         let batch = if body.as_ref().len() >= LARGE { in_place(accept) } else { accept() };
         let batch = match batch {
             Ok(batch) => batch,
@@ -156,14 +159,29 @@ impl Intake {
         };
         drop(body);
         daemon.record_dropped(batch.dropped, &rules, now);
-        let pushed =
-            if batch.alerts.is_empty() { Pushed::Accepted } else { daemon.push(batch.alerts, path).await };
+        let pushed = if batch.alerts.is_empty() {
+            Pushed::Accepted
+        } else {
+            daemon.push(batch.alerts, path, batch.push).await
+        };
         answer_push(pushed, &batch.invalid)
+    }
+}
+
+/// `Prometheus/3.5.3 at 127.0.0.1`
+fn sender<B>(request: &Request<B>) -> String {
+    let agent = request.headers().get(USER_AGENT).and_then(|agent| agent.to_str().ok()).unwrap_or("a client");
+    // However long its name is, the address is shown.
+    match request.extensions().get() {
+        Some(Peer::Tcp(address)) => format!("{agent:.100} at {}", address.ip().to_canonical()),
+        Some(peer) => format!("{agent:.100} at {peer}"),
+        None => String::new(),
     }
 }
 
 /// What a request brought.
 struct Batch {
+    push: Push,
     alerts: Vec<Alert>,
     /// The labels of those that a rule has dropped, each with its place.
     dropped: Vec<(LabelSet, usize)>,
@@ -172,6 +190,7 @@ struct Batch {
 
 fn accept(
     body: &[u8],
+    push: Push,
     rules: &IntakeRules,
     now: Timestamp,
     metrics: &ApiMetrics,
@@ -179,7 +198,7 @@ fn accept(
 ) -> Result<Batch, RequestError> {
     let posted = decode_alerts(body)?;
     let alerts = Vec::with_capacity(posted.len());
-    let mut batch = Batch { alerts, dropped: Vec::new(), invalid: Vec::new() };
+    let mut batch = Batch { push, alerts, dropped: Vec::new(), invalid: Vec::new() };
     let (mut firing, mut resolved) = (0, 0);
     for posted in posted {
         if posted.is_firing_at(now) {
@@ -194,8 +213,12 @@ fn accept(
                 continue;
             }
         };
+        let before = alert.labels.clone();
         match rules.relabel(&mut alert.labels) {
-            None => batch.alerts.push(alert),
+            None => {
+                batch.push.relabelled(before, &alert.labels);
+                batch.alerts.push(alert);
+            }
             Some(rule) => {
                 metrics.relabel_dropped.with_label_values(&[&rule.to_string()]).inc();
                 tracing::debug!(

@@ -323,6 +323,7 @@ async fn serve_requests(
                 exchange.is_whole();
             }
             request.extensions_mut().insert(Arc::clone(&exchange));
+            request.extensions_mut().insert(peer);
             let is_http1 = request.version() <= Version::HTTP_11;
             let mut answer = web.guard(&api, request, peer).await;
             if is_http1 && activity.is_crowded() {

@@ -1,6 +1,5 @@
-//! A day on a virtual clock: the engine that runs in earnest. Unless somebody says otherwise, receivers take everything at once.
+//! A day on a virtual clock: the engine that runs in earnest. Receivers take everything at once.
 
-use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,9 +8,7 @@ use crate::config::AlertmanagerFile;
 use crate::engine::{
     Action, Cluster, DeliveryEvent, Detail, Engine, Event, Options, Plan, PlanDefinition, Report, StoreLimits,
 };
-use crate::model::{
-    Alert, DeliveryId, DeliveryOutcome, LabelSet, MatcherMode, Notification, Silence, Timestamp,
-};
+use crate::model::{Alert, DeliveryOutcome, LabelSet, MatcherMode, Silence, Timestamp};
 
 /// When something ends of whose end nothing is known.
 pub(super) const LATER: Duration = Duration::from_hours(24 * 365);
@@ -31,41 +28,21 @@ pub(super) fn slowest(plan: &Plan) -> Duration {
     options.map(|options| options.group_wait + options.group_interval).max().unwrap_or_default()
 }
 
-/// When a request is answered, and how; `None` if it never is.
-pub(super) type Answers = Box<dyn FnMut(&Notification, Timestamp) -> Option<(Timestamp, DeliveryOutcome)>>;
-
 pub(super) struct Day {
     pub(super) engine: Engine,
     pub(super) now: Timestamp,
-    pub(super) answers: Answers,
-    /// Answers that are still to come, by their times.
-    awaited: BTreeMap<(Timestamp, u64), DeliveryOutcome>,
 }
 
 impl Day {
     pub(super) fn new(plan: &Arc<Plan>, start: Timestamp) -> Self {
-        let mut day = Self {
-            engine: Engine::new(StoreLimits::default()),
-            now: start,
-            answers: Box::new(|_, now| Some((now, DeliveryOutcome::Delivered(None)))),
-            awaited: BTreeMap::new(),
-        };
+        let mut day = Self { engine: Engine::new(StoreLimits::default()), now: start };
         day.engine.report(Detail::Changes);
-        day.apply(plan);
-        day.start(start);
+        day.handle(Event::PlanApplied(Arc::clone(plan)));
+        day.handle(Event::Delivery(DeliveryEvent::Started {
+            cluster: Cluster::default(),
+            stopped_at: start,
+        }));
         day
-    }
-
-    /// It is decided by this plan from now on.
-    pub(super) fn apply(&mut self, plan: &Arc<Plan>) {
-        self.handle(Event::PlanApplied(Arc::clone(plan)));
-    }
-
-    /// We start; of the time since `stopped_at` nothing is known.
-    pub(super) fn start(&mut self, stopped_at: Timestamp) {
-        self.awaited.clear();
-        let started = DeliveryEvent::Started { cluster: Cluster::default(), stopped_at };
-        self.handle(Event::Delivery(started));
     }
 
     /// Alerts are pushed: each with when it started to fire, and when it ends.
@@ -94,19 +71,8 @@ impl Day {
 
     /// Goes on to `end`, with all that is due until then.
     pub(super) fn advance(&mut self, end: Timestamp) {
-        loop {
-            let answered = self.awaited.first_key_value().map(|((at, _), _)| *at);
-            let Some(next) = answered.into_iter().chain(self.engine.next_timeout()).min() else { break };
-            if next > end {
-                break;
-            }
+        while let Some(next) = self.engine.next_timeout().filter(|next| *next <= end) {
             self.now = self.now.max(next);
-            // An answer in the last moment is one.
-            if answered == Some(next)
-                && let Some(((_, delivery), outcome)) = self.awaited.pop_first()
-            {
-                self.finish(DeliveryId(delivery), outcome);
-            }
             self.engine.poll(self.now);
             self.act();
         }
@@ -130,16 +96,9 @@ impl Day {
         }
         while let Some(action) = self.engine.next_action() {
             if let Action::Deliver(notification) = action {
-                match (self.answers)(&notification, self.now) {
-                    Some((at, outcome)) if at <= self.now => self.finish(notification.delivery, outcome),
-                    Some((at, outcome)) => drop(self.awaited.insert((at, notification.delivery.0), outcome)),
-                    None => {}
-                }
+                let (delivery, outcome) = (notification.delivery, DeliveryOutcome::Delivered(None));
+                self.engine.handle(self.now, Event::Delivery(DeliveryEvent::Finished { delivery, outcome }));
             }
         }
-    }
-
-    fn finish(&mut self, delivery: DeliveryId, outcome: DeliveryOutcome) {
-        self.engine.handle(self.now, Event::Delivery(DeliveryEvent::Finished { delivery, outcome }));
     }
 }

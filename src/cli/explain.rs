@@ -30,6 +30,9 @@ pub(super) struct Explain {
     /// As it was then: 03:12, -3h or 2026-12-17T03:12:00Z.
     #[arg(long, value_name = "TIME", value_parser = parse_moment, allow_hyphen_values = true)]
     at: Option<Timestamp>,
+    /// Also show the routes and inhibition rules that do not match, and the first matcher that fails.
+    #[arg(short, long)]
+    verbose: bool,
     /// Print the answer as JSON.
     #[arg(long)]
     json: bool,
@@ -40,6 +43,7 @@ impl Explain {
         let mut query = vec![("filter", selector(&self.matchers)?.to_string())];
         query.extend(self.receiver.clone().map(|receiver| ("receiver", receiver)));
         query.extend(self.at.map(|at| ("at", at.to_string())));
+        query.extend(self.verbose.then(|| ("verbose", "true".to_owned())));
         let (status, answer) = self.running.get("/api/v1/explain", &query)?;
         if status != StatusCode::OK && status != StatusCode::NOT_FOUND {
             bail!("{} answered {status}: {}", self.running.shown(), text(&answer["error"]));
@@ -94,6 +98,9 @@ fn page(answer: &Value) -> String {
     let receivers: Vec<&str> = list(&answer["receivers"]).map(text).collect();
     if !receivers.is_empty() {
         fact("route", format!("{} → {}", route.join(" → "), receivers.join(", ")));
+    }
+    for rule in list(&answer["unmatched"]) {
+        fact("passes by", placed(&format!("{}: {}", text(&rule["kind"]), text(&rule["why"])), rule));
     }
     for next in list(&answer["next"]) {
         fact("next", format!("{}  {}", local(text(&next["at"])), text(&next["text"])));

@@ -64,8 +64,7 @@ fn tempfile_in(directory: &Path) -> std::io::Result<PathBuf> {
 }
 
 fn host_name() -> String {
-    let name = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
-    if name.trim().is_empty() { "localhost".to_owned() } else { name.trim().to_owned() }
+    crate::net::host_name().unwrap_or_else(|| "localhost".to_owned())
 }
 
 /// The names under which browsers find us, for all we know.

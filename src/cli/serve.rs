@@ -26,7 +26,7 @@ const REQUESTS_DEADLINE: Duration = Duration::from_secs(5);
 pub(super) fn run(options: Options) -> anyhow::Result<ExitCode> {
     start_logging(options.log_level, options.log_format);
     until_signalled(async |stop| {
-        let files = Disk::new(options.storage_path.join("journal"));
+        let files = Disk::in_storage(&options.storage_path);
         serve_until(options, files, stop).await.map(|()| ExitCode::SUCCESS)
     })
 }

@@ -16,6 +16,8 @@ pub struct Config {
     pub prometheus: Option<Arc<PrometheusConfig>>,
     /// From an `alertmanager.yml`: alerts are routed and notified here.
     pub alertmanager: Option<Arc<AlertmanagerFile>>,
+    /// What it was read from, with the MD5 of each.
+    pub files: Vec<(FileKind, PathBuf, String)>,
 }
 
 /// Where environment variables come from: their value by name, if they are set.
@@ -206,6 +208,7 @@ fn load(
                 return Err(ConfigError::TwoOfOneKind { kind: kind.name(), first, second: path.clone() });
             }
             seen.push((kind, path));
+            config.files.push((kind, path.clone(), format!("{:x}", md5::compute(&text))));
             match kind {
                 FileKind::Prometheus => PrometheusConfig::parse(path, &text, environment)
                     .map(|prometheus| config.prometheus = Some(Arc::new(prometheus))),

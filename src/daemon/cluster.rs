@@ -24,7 +24,7 @@ use crate::gossip::{
     self, Channel, ClusterCollector, ClusterView, Context, Entry, Metrics, Peer, StateKey, Status,
 };
 use crate::model::{LogEntry, LogKey, NotifiedBy, Silence, Timestamp, statepb};
-use crate::net::PeerTls;
+use crate::net::{PeerTls, host_name};
 
 /// How long it may take to announce that we leave.
 const LEAVE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -37,6 +37,8 @@ const CONTACT: &str = "cluster-contact";
 pub(super) struct Announcer {
     silences: Channel,
     log: Channel,
+    /// What the others call us when they say who has notified.
+    name: Arc<str>,
 }
 
 impl Announcer {
@@ -46,8 +48,11 @@ impl Announcer {
     }
 
     /// Sends a new entry of the notification log to the peers.
-    pub(super) fn log_entry(&self, key: &LogKey, entry: &LogEntry) {
-        broadcast(&self.log, statepb::encode_log_entry(key, entry));
+    pub(super) fn log_entry(&self, key: &LogKey, mut entry: LogEntry) {
+        if entry.by == NotifiedBy::Us {
+            entry.peer = Some(Arc::clone(&self.name));
+        }
+        broadcast(&self.log, statepb::encode_log_entry(key, &entry));
     }
 }
 
@@ -103,8 +108,15 @@ impl ClusterMember {
             );
         }
         registry.register(Box::new(ClusterCollector::new(peer.clone())?))?;
-        let announcer =
-            Announcer { silences: peer.add_state(StateKey::Silences), log: peer.add_state(StateKey::Log) };
+        let view = peer.view();
+        let address = view.members.iter().find(|(name, _)| *name == view.name);
+        let address = address.map_or_else(|| peer.listening(), |(_, address)| *address);
+        let name = format!("{} at {address}", host_name().unwrap_or(view.name)).into();
+        let announcer = Announcer {
+            name,
+            silences: peer.add_state(StateKey::Silences),
+            log: peer.add_state(StateKey::Log),
+        };
         Ok(Some(Self { peer, announcer, contact }))
     }
 

@@ -40,13 +40,13 @@ pub(super) fn subscribe(
     let (publish, prepared) = watch::channel(Arc::default());
     coordinator.subscribe(move |config: &Arc<Config>| {
         let prepared = match &config.alertmanager {
-            None => PreparedDelivery { rules: Rules::of(config), ..PreparedDelivery::default() },
+            None => PreparedDelivery { rules: Rules::of(config, None), ..PreparedDelivery::default() },
             Some(file) => {
                 // Without anybody to forward to there is nothing to fall back from.
                 let fallback_after = options.fallback_after.filter(|_after| config.forwards());
                 let options = engine::Options { fallback_after, ..options.clone() };
-                let rules = Rules::of(config);
-                PreparedDelivery { rules, ..prepare(file, &options, &external_url, may_execute)? }
+                let prepared = prepare(file, &options, &external_url, may_execute)?;
+                PreparedDelivery { rules: Rules::of(config, prepared.plan.clone()), ..prepared }
             }
         };
         let (prepared, publish) = (Arc::new(prepared), publish.clone());

@@ -21,11 +21,12 @@ use super::notices;
 use super::queues::{ForwardingView, Unheard};
 use super::state_files::SharedState;
 use crate::engine::{
-    Action, Cluster, DeliveryEvent, Detail, Engine, Event, Handled, Notifying, SilenceError, SilentRuleEngine,
+    Action, Cluster, DeliveryEvent, Detail, Engine, Event, Handled, Notifying, Report, SilenceError,
+    SilentRuleEngine,
 };
 use crate::events::Recorder;
 use crate::forward::Manager;
-use crate::history::{Fact, History, Rules};
+use crate::history::{Fact, History, Push, Rules};
 use crate::journal::{Durability, Journal};
 use crate::model::{Alert, DeliveryId, Receipt, Silence, Timestamp};
 use crate::notify::Runner;
@@ -75,6 +76,7 @@ pub(super) fn start(parts: Parts, commands: Commands) {
         silent: commands.silent,
         notifying: commands.notifying,
         receipt: None,
+        push: None,
         decided_by: Rules::default(),
         changes: commands.changes,
     };
@@ -106,6 +108,8 @@ struct EngineTask {
     notifying: watch::Sender<Notifying>,
     /// What a service has just said, until the engine has decided what follows.
     receipt: Option<(DeliveryId, Receipt)>,
+    /// The request that has just brought alerts, in the same way.
+    push: Option<Arc<Push>>,
     /// The rules by which the engine decides, with their lines.
     decided_by: Rules,
     /// By which readers see that what they have is old.
@@ -186,11 +190,9 @@ impl EngineTask {
     /// Passes on what the history lacks of the last run, which was killed.
     fn report_recovered(&mut self) {
         let reports = self.parts.engine.take_reports();
-        let prepared = self.parts.prepared.borrow();
-        let is_same = prepared.plan.as_ref() == self.parts.engine.delivery().plan();
-        let rules = if is_same { prepared.rules.clone() } else { Rules::default() };
+        let rules = self.parts.prepared.borrow().rules.under(self.parts.engine.delivery().plan());
         if let Some(history) = &self.parts.history {
-            history.record_recovered(reports, &rules);
+            history.record(reports.into_iter().map(|(at, report)| Fact::new(at, report, &rules)));
         }
     }
 
@@ -210,6 +212,9 @@ impl EngineTask {
         // What was decided until now was decided by the old ones.
         self.report();
         self.decided_by = prepared.rules.clone();
+        if let Some(history) = &self.parts.history {
+            history.record([Fact::new(now, Report::Configured, &self.decided_by)]);
+        }
         let event_recorder = prepared.file.as_ref().and_then(|file| file.event_recorder.as_ref());
         match &self.parts.events {
             Some(events) => events.apply_config(event_recorder),
@@ -251,7 +256,9 @@ impl EngineTask {
                     self.parts.announcer.iter().for_each(|peers| peers.silence(&silence, expires_at));
                 }
                 Action::GossipEntry(key, entry) => {
-                    self.parts.announcer.iter().for_each(|peers| peers.log_entry(&key, &entry));
+                    if let Some(peers) = &self.parts.announcer {
+                        peers.log_entry(&key, entry);
+                    }
                 }
                 Action::Raise(alert) => self.raise(*alert),
                 Action::Notice(notice) => notices::log(&notice),
@@ -268,7 +275,7 @@ impl EngineTask {
 
     /// Passes on what the engine has decided.
     fn report(&mut self) {
-        let receipt = self.receipt.take();
+        let (mut receipt, push) = (self.receipt.take(), self.push.take());
         let reports = self.parts.engine.take_reports();
         if reports.is_empty() {
             return;
@@ -278,10 +285,11 @@ impl EngineTask {
             events.record(&reports, plan, self.parts.cluster.borrow().position);
         }
         let facts = reports.into_iter().map(|(at, report)| {
-            let receipt = receipt.as_ref().filter(|(delivery, _)| report.is_answer_to(*delivery));
-            let receipt = receipt.map(|(_, receipt)| receipt.clone());
-            debug_log::decided(at, &report, receipt.as_ref());
-            Fact { at, report, receipt, rules: self.decided_by.clone() }
+            let receipt = receipt.take_if(|(delivery, _)| report.is_answer_to(*delivery));
+            let receipt = receipt.map(|(_, receipt)| Box::new(receipt));
+            debug_log::decided(at, &report, receipt.as_deref());
+            let push = push.as_ref().filter(|_| matches!(report, Report::Changed { .. })).cloned();
+            Fact { receipt, push, ..Fact::new(at, report, &self.decided_by) }
         });
         let facts: Vec<Fact> = facts.collect();
         if let Some(history) = &self.parts.history {
@@ -295,12 +303,12 @@ impl EngineTask {
         }
         // A reply that nobody waits for any longer is dropped: the client has gone.
         match command {
-            Command::Push { alerts, path, reply } => {
+            Command::Push { alerts, path, push, reply } => {
                 let now = self.now();
                 let result = if self.clock.is_stale() {
                     PushResult { position: None, refused: 0, is_stale: true }
                 } else {
-                    self.push(now, alerts, path)
+                    self.push(now, alerts, path, &push)
                 };
                 let _gone = reply.send(result);
             }
@@ -382,11 +390,17 @@ impl EngineTask {
         if self.parts.rules.borrow().relabel(&mut alert.labels).is_none()
             && let Some(alert) = self.parts.engine.raised(now, alert)
         {
-            self.push(now, vec![alert], None);
+            self.push(now, vec![alert], None, &Push::by("tocsin itself"));
         }
     }
 
-    fn push(&mut self, now: Timestamp, alerts: Vec<Alert>, path: Option<Arc<str>>) -> PushResult {
+    fn push(
+        &mut self,
+        now: Timestamp,
+        alerts: Vec<Alert>,
+        path: Option<Arc<str>>,
+        push: &Push,
+    ) -> PushResult {
         let began = Instant::now();
         let handled = self.parts.engine.handle(now, Event::Alerts { alerts, path });
         self.publish_changes();
@@ -399,6 +413,9 @@ impl EngineTask {
         let records = [handled.record, self.parts.engine.record_requests()].into_iter().flatten();
         let position = records.map(|record| self.parts.journal.append(record)).max();
         self.parts.manager.send(handled.accepted.iter().map(|state| state.id).collect());
+        let changed = handled.accepted.iter().filter(|state| state.change.is_some());
+        self.push = Some(Arc::new(push.of(changed.map(|state| &*state.alert))));
+        self.report();
         self.refused += handled.refused as u64;
         PushResult { position, refused: handled.refused, is_stale: false }
     }

@@ -25,7 +25,7 @@ use crate::engine::{AlertView, DeliveryView, GroupView, Live, Notifying, Report,
 use crate::events::Recorder;
 use crate::forward::Manager;
 use crate::gossip::ClusterView;
-use crate::history::{Fact, History, Rules};
+use crate::history::{Fact, History, Push, Rules};
 use crate::journal::{Journal, Status};
 use crate::model::{Alert, LabelSet, Silence, SilenceState, Timestamp};
 use crate::notify::{GroupRoute, rendered_route_labels};
@@ -133,11 +133,13 @@ impl Handle {
 
     /// Hands alerts to the engine and waits until they are durable. `path` has the ids of the tocsins that they came
     /// through, separated by commas; it is empty for a rule engine.
-    pub async fn push(&self, alerts: Vec<Alert>, path: Arc<str>) -> Pushed {
-        let path = (!path.is_empty()).then_some(path);
+    pub async fn push(&self, alerts: Vec<Alert>, path: Arc<str>, push: Push) -> Pushed {
+        let (path, push) = ((!path.is_empty()).then_some(path), Arc::new(push));
         let (mut last, mut refused) = (None, 0);
         for piece in pieces(alerts) {
-            let Some(result) = self.engine.push(piece, path.clone()).await else { return Pushed::Stopping };
+            let Some(result) = self.engine.push(piece, path.clone(), Arc::clone(&push)).await else {
+                return Pushed::Stopping;
+            };
             if result.is_stale {
                 return Pushed::Stale;
             }
@@ -154,9 +156,10 @@ impl Handle {
     /// Records which alerts were not accepted, each with the place of the rule that dropped it.
     pub fn record_dropped(&self, dropped: Vec<(LabelSet, usize)>, rules: &IntakeRules, at: Timestamp) {
         let Some(history) = self.history.as_ref().filter(|_| !dropped.is_empty()) else { return };
+        let unknown = Rules::default();
         history.record(dropped.into_iter().map(|(labels, rule)| {
             let report = Report::Dropped { labels, by: rules.name(rule) };
-            Fact { at, report, receipt: None, rules: Rules::default() }
+            Fact::new(at, report, &unknown)
         }));
     }
 

@@ -13,6 +13,7 @@ use super::state_files::SharedState;
 use crate::engine::{
     AlertView, DeliveryView, Event, GroupView, Live, Notifying, SilenceError, SilentRuleEngine,
 };
+use crate::history::Push;
 use crate::journal::{Durability, Position};
 use crate::model::{Accepted, Alert, AlertId, Destination, LabelSet, Owed, Silence, Timestamp};
 
@@ -45,6 +46,7 @@ pub(super) enum Command {
     Push {
         alerts: Vec<Alert>,
         path: Option<Arc<str>>,
+        push: Arc<Push>,
         reply: oneshot::Sender<PushResult>,
     },
     Happened(Event),
@@ -144,8 +146,13 @@ impl EngineHandle {
     }
 
     /// Accepts alerts; the record is on its way to the disk.
-    pub(super) async fn push(&self, alerts: Vec<Alert>, path: Option<Arc<str>>) -> Option<PushResult> {
-        self.ask(|reply| Command::Push { alerts, path, reply }).await
+    pub(super) async fn push(
+        &self,
+        alerts: Vec<Alert>,
+        path: Option<Arc<str>>,
+        push: Arc<Push>,
+    ) -> Option<PushResult> {
+        self.ask(|reply| Command::Push { alerts, path, push, reply }).await
     }
 
     /// Takes an event for which nobody waits.

@@ -287,6 +287,7 @@ impl Options {
             directory: self.storage_path.clone(),
             time: self.history_time,
             bytes: self.history_size,
+            memory: self.store().bytes_max / 4,
             clock: clock::now,
         })
     }

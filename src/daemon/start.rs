@@ -13,6 +13,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::cluster::ClusterMember;
+use super::delivery::PreparedDelivery;
 use super::delivery_metrics::DeliveryMetrics;
 use super::engine_task;
 use super::handle::Handle;
@@ -28,6 +29,7 @@ use crate::engine::{Cluster, Engine, Shares};
 use crate::events::Recorder;
 use crate::history::{self, History};
 use crate::journal::{Durability, Files, Journal, ask_disk};
+use crate::net::host_name;
 use crate::notify::{Metrics as NotifyMetrics, Runner};
 
 /// How long the last snapshot may take when we stop. Without it the next start replays the log.
@@ -76,6 +78,7 @@ impl Daemon {
         let (recovered, journal, state_files) = recover(options, files).await?;
         let comes_last = wiring.delivery.borrow().comes_last();
         let cluster = ClusterMember::start(options, comes_last, registry).await?;
+        let history = start_history(options, &wiring.delivery.borrow());
         let handle = Arc::new(Handle {
             id: wiring.id,
             rules: wiring.rules,
@@ -91,7 +94,7 @@ impl Daemon {
             engine,
             live: LiveState::new(),
             journal,
-            history: options.history().as_ref().and_then(start_history),
+            history,
             events: options.features.event_recorder.then(|| start_events(registry)).transpose()?,
             reloader,
             cluster,
@@ -179,16 +182,15 @@ impl Daemon {
 }
 
 /// Starts to write the history. Paging goes on without it.
-fn start_history(settings: &history::Settings) -> Option<History> {
-    History::start(settings)
+fn start_history(options: &Options, prepared: &PreparedDelivery) -> Option<History> {
+    History::start(&options.history()?, prepared.rules.clone())
         .inspect_err(|err| tracing::error!(component = "history", %err, "There is no history: its thread cannot start"))
         .ok()
 }
 
 /// Starts Alertmanager's event recorder, which names this machine in each event.
 fn start_events(registry: &Registry) -> anyhow::Result<Recorder> {
-    let name = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
-    Recorder::start(name.trim().to_owned(), registry)
+    Recorder::start(host_name().unwrap_or_default(), registry)
 }
 
 /// Starts the engine's task on the state that was recovered. Gives the task that keeps it informed of our place in the

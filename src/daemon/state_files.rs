@@ -188,6 +188,7 @@ mod tests {
             resolved: Arc::from([]),
             receiver_data: None,
             by: NotifiedBy::Us,
+            peer: None,
         };
         let silences = vec![(Arc::new(silence("one")), at(100)), (Arc::new(silence("two")), at(200))];
         SharedState { silences, log: vec![(key, entry)] }

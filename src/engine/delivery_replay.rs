@@ -8,6 +8,7 @@ use super::action::DeliveryEvent;
 use super::alerts::Alerts;
 use super::group::record_outcome;
 use super::local_delivery::LocalDelivery;
+use super::report::Report;
 use crate::model::{
     AlertId, DeliveryId, DeliveryOutcome, LabelSet, LogEntry, LogKey, Outcome, Silence, Timestamp,
 };
@@ -60,6 +61,7 @@ impl LocalDelivery {
             DeliveryFact::Plan(_) => false,
             DeliveryFact::Silences(versions) => {
                 versions.into_iter().fold(false, |changed, (silence, expires_at)| {
+                    self.outbox.reports.note(now, || Report::Silence(Arc::new(silence.clone())));
                     self.silences.merge(silence, expires_at, now) | changed
                 })
             }

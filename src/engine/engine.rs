@@ -291,9 +291,8 @@ impl Engine {
 
     /// What an event of local delivery means for the store and its Alertmanagers.
     pub(super) fn follow(&mut self, now: Timestamp, event: &DeliveryEvent) {
-        if let DeliveryEvent::Started { stopped_at, .. } = event {
-            let (stopped_at, plan) = (*stopped_at, self.delivery.plan().cloned());
-            self.delivery.outbox.reports.note(now, || Report::Started { stopped_at, plan });
+        if let DeliveryEvent::Started { .. } = event {
+            self.delivery.outbox.reports.note(now, || Report::Started);
         }
         match event {
             DeliveryEvent::Started { .. } | DeliveryEvent::Gap(_) => {
@@ -325,7 +324,12 @@ impl Engine {
         Handled { record, silence: Some(result), ..Handled::default() }
     }
 
-    fn report_forwarded(&mut self, now: Timestamp, destination: &Destination, recorded: &[RecordedOutcome]) {
+    pub(super) fn report_forwarded(
+        &mut self,
+        now: Timestamp,
+        destination: &Destination,
+        recorded: &[RecordedOutcome],
+    ) {
         if recorded.is_empty() {
             return;
         }
@@ -346,7 +350,7 @@ impl Engine {
         let mut alerts: Vec<(AlertId, Arc<Alert>)> =
             self.alerts.iter().map(|stored| (stored.id, Arc::clone(&stored.alert))).collect();
         alerts.sort_unstable_by_key(|(id, _)| *id);
-        self.delivery.outbox.reports.note(now, || Report::Planned(Arc::clone(&plan)));
+
         self.delivery.apply_plan(now, plan, &alerts);
     }
 

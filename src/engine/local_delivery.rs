@@ -75,12 +75,6 @@ impl LocalDelivery {
         &self.silences
     }
 
-    /// What counts of what we knew before a stop.
-    #[must_use]
-    pub fn memory(&self) -> Memory {
-        self.memory
-    }
-
     /// How many requests have been asked for.
     pub(super) fn requests(&self) -> u64 {
         self.outbox.asked

@@ -100,7 +100,9 @@ pub use local_delivery::{AlertStatus, LocalDelivery};
 pub use marker::{AlertState, GroupMarker};
 pub use nflog::alert_hash;
 pub use plan::{Options, Plan, PlanDefinition};
-pub use report::{Detail, GroupOrigin, MutedAlert, MutedBy, NotifyAnswer, NotifyRequest, Report};
+pub use report::{
+    Detail, GroupOrigin, MutedAlert, MutedBy, NotifyAnswer, NotifyRequest, PeerNotification, Report,
+};
 pub use route::{Route, RouteTree};
 pub use rule_engines::SilentRuleEngine;
 pub use share::Shares;

@@ -87,6 +87,7 @@ impl Nflog {
             resolved: notified.resolved,
             receiver_data: notified.receiver_data,
             by: notified.by,
+            peer: None,
         };
         self.put(key, entry.clone());
         entry

@@ -75,6 +75,7 @@ impl Engine {
                 }
                 self.ledger.forget_taken(&destination, &recorded, &self.alerts);
                 self.note_rejected(now, &recorded);
+                self.report_forwarded(now, &destination, &recorded);
             }
             Fact::Delivery(DeliveryFact::Plan(definition)) if definition.is_empty() => {
                 count(self.delivery.remove_plan());

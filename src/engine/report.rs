@@ -6,7 +6,6 @@ use std::sync::Arc;
 use xxhash_rust::xxh64::xxh64;
 
 use super::flush::{Content, Context, FlushAlert};
-use super::plan::Plan;
 use crate::model::{
     Alert, Change, DeliveryId, Destination, IntegrationId, LabelSet, NotificationReason, Outcome, Silence,
     Suppression, Timestamp,
@@ -27,37 +26,69 @@ pub enum Detail {
 #[derive(Debug, Clone, PartialEq)]
 pub enum Report {
     /// An alert fires, or is resolved. The hash is that of its labels ([`hash_labels`](crate::model::hash_labels)).
-    Changed { alert: Arc<Alert>, hash: u64, change: Change },
+    Changed {
+        alert: Arc<Alert>,
+        hash: u64,
+        change: Change,
+    },
     /// An alert that fired is resolved, since nobody has repeated it.
     TimedOut(Arc<Alert>),
     /// An alert is heard of for the first time. Only the event recorder wants to know, and of the next three.
     Created(Arc<Alert>),
     /// An alert comes into a group.
-    Grouped { group: GroupOrigin, alert: Arc<Alert> },
+    Grouped {
+        group: GroupOrigin,
+        alert: Arc<Alert>,
+    },
     /// Alerts leave their group: whoever is to be notified has heard that they are resolved.
-    Ungrouped { group: GroupOrigin, alerts: Vec<Arc<Alert>> },
+    Ungrouped {
+        group: GroupOrigin,
+        alerts: Vec<Arc<Alert>>,
+    },
     /// Somebody has made a silence here, or changed one.
-    SilenceSet { silence: Arc<Silence>, is_new: bool },
+    SilenceSet {
+        silence: Arc<Silence>,
+        is_new: bool,
+    },
     /// An alert was not accepted: this rule or limit dropped it.
-    Dropped { labels: LabelSet, by: String },
+    Dropped {
+        labels: LabelSet,
+        by: String,
+    },
     /// There is a new version of a silence.
     Silence(Arc<Silence>),
-    /// By what is decided from now on.
-    Planned(Arc<Plan>),
-    /// We start, know nothing of the time since then, and decide by this plan.
-    Started { stopped_at: Timestamp, plan: Option<Arc<Plan>> },
+    /// The configuration was read, at a start or a reload.
+    Configured,
+    /// We start: no answer comes any more to what was on its way.
+    Started,
     /// What became of changes at an Alertmanager.
-    Forwarded { to: Destination, outcomes: Vec<(Arc<Alert>, Change, Outcome)> },
+    Forwarded {
+        to: Destination,
+        outcomes: Vec<(Arc<Alert>, Change, Outcome)>,
+    },
     /// An Alertmanager refuses an alert for good.
-    Rejected { url: Arc<str>, alert: Arc<Alert>, reason: Arc<str> },
+    Rejected {
+        url: Arc<str>,
+        alert: Arc<Alert>,
+        reason: Arc<str>,
+    },
     /// A group's flush begins.
-    Flushing { group: Arc<str>, alerts: Vec<Arc<Alert>> },
+    Flushing {
+        group: Arc<str>,
+        alerts: Vec<Arc<Alert>>,
+    },
     /// Nobody is notified of these alerts by their group.
-    Muted { group: GroupOrigin, reason: Suppression, alerts: Vec<MutedAlert> },
-    /// A peer of the cluster has notified an integration of these alerts.
-    NotifiedByPeer { at: Timestamp, group: GroupOrigin, integration: IntegrationId, alerts: Vec<Arc<Alert>> },
+    Muted {
+        group: GroupOrigin,
+        reason: Suppression,
+        alerts: Vec<MutedAlert>,
+    },
+    NotifiedByPeer(Box<PeerNotification>),
     /// A request to notify somebody leaves, or has ended.
-    Notify { request: Box<NotifyRequest>, answer: NotifyAnswer },
+    Notify {
+        request: Box<NotifyRequest>,
+        answer: NotifyAnswer,
+    },
 }
 
 impl Report {
@@ -129,6 +160,17 @@ pub struct NotifyRequest {
     pub alerts: Vec<Arc<Alert>>,
     /// Those that this flush keeps from people, if the event recorder wants to know.
     pub muted: Vec<Arc<Alert>>,
+}
+
+/// A peer of the cluster has notified an integration of these alerts.
+#[derive(Debug, Clone, PartialEq)]
+pub struct PeerNotification {
+    pub at: Timestamp,
+    /// Which one, if it says so.
+    pub peer: Option<Arc<str>>,
+    pub group: GroupOrigin,
+    pub integration: IntegrationId,
+    pub alerts: Vec<Arc<Alert>>,
 }
 
 /// What is known of a request.

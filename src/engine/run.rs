@@ -13,7 +13,7 @@ use super::memory::LastNotified;
 use super::pipeline::dedup::{Candidate, dedup};
 use super::pipeline::retry::{next_attempt, room_again};
 use super::pipeline::set_notifies::{lifetime, set_notifies};
-use super::report::{NotifyAnswer, NotifyRequest, Report};
+use super::report::{NotifyAnswer, NotifyRequest, PeerNotification, Report};
 use crate::model::{
     Alert, DeliveryId, DeliveryOutcome, FailureReason, IntegrationId, LogEntry, LogKey, Notification,
     NotificationReason, NotifiedBy, Outcome, ReceiverData, Suppression, Timestamp,
@@ -383,7 +383,9 @@ impl Run {
             content.kept().filter(is_pending).map(|alert| Arc::clone(&alert.alert)).collect();
         if !alerts.is_empty() {
             let (group, integration) = (context.group.origin(), self.integration.clone());
-            let report = || Report::NotifiedByPeer { at: self.decided_by, group, integration, alerts };
+            let peer = context.nflog.get(&group.key, &integration).and_then(|entry| entry.peer.clone());
+            let notification = PeerNotification { at: self.decided_by, peer, group, integration, alerts };
+            let report = || Report::NotifiedByPeer(Box::new(notification));
             context.outbox.reports.note(context.now, report);
         }
     }

@@ -7,6 +7,7 @@
 
 use rusqlite::{Connection, params};
 
+use super::fact::Push;
 use super::past::Firing;
 use super::schema::{PAGE, from_nanos, millis, nanos, timestamp};
 use super::texts::{Place, TextsWriter};
@@ -68,6 +69,7 @@ impl Block {
         connection: &Connection,
         change: Change,
         alert: &Alert,
+        push: Option<&Push>,
     ) -> rusqlite::Result<()> {
         let mut bytes = [0; CHANGE];
         bytes[..8].copy_from_slice(&change.alert.to_le_bytes());
@@ -77,7 +79,7 @@ impl Block {
         self.changes.extend_from_slice(&bytes);
         self.until = self.until.max(millis(change.heard_at));
         if Kind::is_firing(change.kind as u8) {
-            self.texts.push(alert);
+            self.texts.push(alert, push);
         }
         if self.is_beyond(MOST) { self.write(connection) } else { Ok(()) }
     }
@@ -184,12 +186,11 @@ pub(super) fn firings(connection: &Connection, of: Option<u64>, until: i64) -> r
                 timed_out: false,
                 heard: [from_nanos(change.exactly), Timestamp::ZERO],
             };
-            let mut span = Span { alert: change.alert, times, texts: (id, number - 1) };
+            let span = Span { alert: change.alert, times, texts: (id, number - 1) };
             if let Some(known) = known {
                 let fires_on = change.kind == Kind::StillFiring as u8 || known.times.resolved_at.is_none();
                 if fires_on && span.times.starts_at <= known.times.starts_at {
-                    span.times = Firing { resolved_at: None, timed_out: false, ..known.times };
-                    *known = span;
+                    (known.times.resolved_at, known.times.timed_out) = (None, false);
                     continue;
                 }
                 // Nobody has heard how it ended.
@@ -267,7 +268,7 @@ mod tests {
         let at = Timestamp::from_unix(at, 0);
         let since = if Kind::is_firing(kind as u8) { alert.starts_at } else { at };
         let change = Change { alert: key, since, heard_at: at, kind };
-        block.push(file, change, alert).unwrap();
+        block.push(file, change, alert, None).unwrap();
     }
 
     #[test]

@@ -32,7 +32,9 @@ CREATE TABLE firings (
   annotations TEXT NOT NULL,
   generator_url TEXT NOT NULL,
   heard_at INTEGER NOT NULL,
-  heard_resolved_at INTEGER);
+  heard_resolved_at INTEGER,
+  pushed_by TEXT NOT NULL,
+  pushed_labels TEXT);
 CREATE TABLE forwarded (
   alert INTEGER NOT NULL,
   at INTEGER NOT NULL,
@@ -43,7 +45,8 @@ CREATE TABLE forwarded (
 CREATE TABLE alertmanagers AS SELECT * FROM history.alertmanagers;
 CREATE TABLE silences AS SELECT * FROM history.silences;
 CREATE TABLE gaps AS SELECT * FROM history.gaps;
-CREATE TABLE inputs AS SELECT * FROM history.inputs;
+CREATE TABLE configurations AS SELECT * FROM history.configurations;
+CREATE TABLE silence_versions AS SELECT * FROM history.silence_versions;
 CREATE TABLE dropped AS SELECT * FROM history.dropped;
 CREATE TABLE recorded AS SELECT * FROM history.recorded;
 CREATE TABLE notifications AS SELECT * FROM history.notifications;
@@ -116,7 +119,8 @@ fn copy_firings(transaction: &Transaction<'_>) -> rusqlite::Result<()> {
         "INSERT INTO alerts (id, fingerprint, name, labels, summary) VALUES (?, ?, ?, ?, ?) \
          ON CONFLICT DO UPDATE SET summary = excluded.summary",
     )?;
-    let mut put_firing = transaction.prepare("INSERT INTO firings VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)")?;
+    let mut put_firing =
+        transaction.prepare("INSERT INTO firings VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)")?;
     let mut texts = TextsReader::new(transaction);
     for span in blocks::firings(transaction, None, i64::MAX)? {
         let (said, times) = (texts.get(span.texts)?, span.times);
@@ -140,6 +144,8 @@ fn copy_firings(transaction: &Transaction<'_>) -> rusqlite::Result<()> {
             said.generator_url,
             nanos(times.heard[0]),
             times.resolved_at.filter(|_| !times.heard[1].is_zero()).map(|_| nanos(times.heard[1])),
+            said.origin.sender,
+            said.origin.labels.as_ref().map(json),
         ])?;
     }
     Ok(())

@@ -1,6 +1,5 @@
 //! The way into the file: facts wait in memory until the writer's thread takes them, half a second later.
 
-use std::collections::HashSet;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -11,15 +10,16 @@ use tokio::time::Instant;
 use super::fact::Fact;
 use super::rules::Rules;
 use super::schema::{self, FILE};
-use super::tables::UNANSWERED;
 use super::writer::Writer;
-use crate::engine::{NotifyAnswer, Report};
-use crate::model::{DeliveryId, Timestamp};
 
-/// How many facts may wait. More come only while the file cannot be written, or in a storm.
-const MOST: usize = 50_000;
+use crate::model::Timestamp;
+
+/// How many bytes of facts may wait. More come only while the file cannot be written.
+const MOST: usize = 64 << 20;
+/// After how long the writer is late.
+const LATE: Duration = Duration::from_secs(2);
 /// For how long facts are gathered before they are written together, and how many at most.
-const GATHERED: (Duration, usize) = (Duration::from_millis(500), 10_000);
+const GATHERED: (Duration, usize) = (Duration::from_millis(500), 2_000);
 /// How long a reader waits for a file that somebody has deleted.
 const REMADE: Duration = Duration::from_secs(2);
 /// How long the last facts may take when we stop.
@@ -34,6 +34,8 @@ pub struct Settings {
     pub time: Duration,
     /// `--history.retention.size`
     pub bytes: u64,
+    /// What alerts may take in memory while a lost history is made anew from the journal.
+    pub memory: usize,
     /// By which what is kept is too old.
     pub clock: fn() -> Timestamp,
 }
@@ -64,8 +66,10 @@ pub(super) struct Shared {
 struct State {
     /// As they were recorded: nothing is copied.
     waiting: Vec<Vec<Fact>>,
-    /// How many there are in `waiting`.
+    /// How many there are in `waiting`, what they hold, and when the first came.
     count: usize,
+    bytes: usize,
+    since: Option<Instant>,
     /// Those dropped since the writer was last here, beside all in `health`.
     dropped: u64,
     health: Health,
@@ -77,10 +81,10 @@ struct State {
 
 impl History {
     /// Starts the writer's thread, which opens the file. Nobody waits for the disk here.
-    pub fn start(settings: &Settings) -> std::io::Result<Self> {
+    pub fn start(settings: &Settings, rules: Rules) -> std::io::Result<Self> {
         let path: Arc<Path> = settings.directory.join(FILE).into();
         let shared = Arc::new(Shared::default());
-        let writer = Writer::new(Arc::clone(&path), settings, Arc::clone(&shared));
+        let writer = Writer::new(Arc::clone(&path), settings.clone(), rules, Arc::clone(&shared));
         std::thread::Builder::new().name("history".to_owned()).spawn(move || writer.run())?;
         Ok(Self { shared, path })
     }
@@ -89,41 +93,25 @@ impl History {
     pub fn record(&self, facts: impl IntoIterator<Item = Fact>) {
         let mut facts: Vec<Fact> = facts.into_iter().collect();
         let mut state = self.shared.lock();
-        let was_empty = state.count == 0;
-        let room = MOST - state.count;
+        let before = state.count;
+        let is_late = state.since.is_some_and(|since| since.elapsed() > LATE);
+        let mut room = 0;
+        while room < facts.len() && state.bytes < MOST {
+            state.bytes += facts[room].bytes(is_late);
+            room += 1;
+        }
         let dropped = facts.len().saturating_sub(room) as u64;
         facts.truncate(room);
         state.dropped += dropped;
         state.health.dropped += dropped;
         state.count += facts.len();
         if !facts.is_empty() {
+            state.since.get_or_insert_with(Instant::now);
             state.waiting.push(facts);
         }
-        if was_empty != (state.count == 0) || state.count >= GATHERED.1 {
+        if [1, GATHERED.1].iter().any(|count| before < *count && *count <= state.count) {
             self.shared.changed.notify_all();
         }
-    }
-
-    /// Records what was decided before a kill and is not in the file yet: the journal has it, but not what services said.
-    pub fn record_recovered(&self, reports: Vec<(Timestamp, Report)>, rules: &Rules) {
-        let answered: HashSet<(DeliveryId, u32)> = reports
-            .iter()
-            .filter_map(|(_, report)| match report {
-                Report::Notify { request, answer } if *answer != NotifyAnswer::Awaited => {
-                    Some((request.delivery, request.attempts))
-                }
-                _ => None,
-            })
-            .collect();
-        self.record(reports.into_iter().map(|(at, mut report)| {
-            if let Report::Notify { request, answer } = &mut report
-                && !answered.contains(&(request.delivery, request.attempts))
-            {
-                let error = UNANSWERED.to_owned();
-                *answer = NotifyAnswer::Failed { error, is_retried: false, unconfirmed: true };
-            }
-            Fact { at, report, receipt: None, rules: rules.clone() }
-        }));
     }
 
     /// How the writer is doing.
@@ -176,8 +164,13 @@ impl Shared {
         if state.count == 0 && state.is_stopping {
             return None;
         }
-        state.count = 0;
+        (state.count, state.bytes, state.since) = (0, 0, None);
         Some((std::mem::take(&mut state.waiting), std::mem::take(&mut state.dropped)))
+    }
+
+    /// When the first fact happened that waits.
+    pub(super) fn first_waiting(&self) -> Option<Timestamp> {
+        self.lock().waiting.iter().flatten().next().map(|fact| fact.at)
     }
 
     /// Waits for so long, or until we stop. Whether we do.

@@ -11,7 +11,7 @@ mod dropped;
 mod export;
 mod fact;
 mod forwarded;
-mod inputs;
+mod journal;
 mod keeper;
 mod labels;
 mod lists;
@@ -30,17 +30,17 @@ mod transfer;
 mod writer;
 
 pub use dropped::Dropped;
-pub use fact::Fact;
-pub use inputs::Input;
+pub use fact::{Fact, Push};
+pub use journal::replay_journal;
 pub use keeper::{Health, History, Settings};
 pub use muted::held_back;
 pub use past::{Event, Firing, Past};
-pub use recorded::{Failure, Recorded, Recording};
+pub use recorded::{Recorded, Recording};
 pub use rules::{Rule, Rules};
 pub use schema::recorded_until;
 pub use search::{Entry, HistoryError, Search};
 pub use story::Story;
-pub use texts::Texts;
+pub use texts::{Origin, Texts};
 pub use transfer::Copied;
 
 #[cfg(test)]

@@ -9,7 +9,7 @@ use super::fact::Fact;
 use super::notified;
 use super::rules::{Rule, Rules};
 use super::schema::millis;
-use super::tables::{Row, Tables};
+use super::tables::{Row, Tables, short};
 use crate::engine::{GroupOrigin, MutedAlert, MutedBy, Report};
 use crate::model::{Alert, HashedMap, Silence, Suppression, hash_labels};
 
@@ -112,14 +112,14 @@ fn row<'a>(rules: &Rules, group: &'a GroupOrigin, reason: Suppression, by: &Mute
     match by {
         MutedBy::Silence(silence) => Row {
             outcome: "silenced",
-            reason: format!("silenced by {}", silence.created_by),
+            reason: format!("silenced by {}", short(&silence.created_by)),
             cause: silence.id.to_string(),
-            rule: Cow::Owned(Rule { text: matchers(silence), ..Rule::default() }),
+            rule: Cow::Owned(Rule { text: short(&matchers(silence)).into_owned(), ..Rule::default() }),
             ..row
         },
         MutedBy::Inhibition { rule, source } => Row {
             outcome: "inhibited",
-            reason: format!("inhibited by {}", source.name()),
+            reason: format!("inhibited by {}", short(source.name())),
             cause: source.fingerprint().to_string(),
             rule: Cow::Owned(rules.inhibit_rule(*rule)),
             ..row

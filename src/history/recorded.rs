@@ -7,7 +7,8 @@ use std::time::Duration;
 use rusqlite::{Connection, OptionalExtension as _};
 
 use super::blocks;
-use super::inputs::{self, Input};
+use crate::config::FileKind;
+
 use super::notified;
 use super::past::Firing;
 use super::schema::{self, FILE, from_nanos, millis, timestamp};
@@ -25,8 +26,8 @@ pub struct Recorded {
     pub firings: Vec<(LabelSet, Firing)>,
     /// The last version of each.
     pub silences: Vec<Silence>,
-    /// What else happened, the oldest first, and some before `since`.
-    pub inputs: Vec<(Timestamp, Input)>,
+    /// Each version of a silence with when it came, the oldest first.
+    pub silence_versions: Vec<(Timestamp, Silence)>,
     /// The oldest first.
     pub notifications: Vec<RecordedNotification>,
 }
@@ -45,18 +46,10 @@ pub struct RecordedNotification {
     pub reason: String,
     /// The hashes of their labels ([`hash_labels`](crate::model::hash_labels)), each with whether it fired.
     pub alerts: Vec<(u64, bool)>,
-    /// When there was an answer that counts; `None` if there was none.
-    pub answered_at: Option<Timestamp>,
-    pub failed: Option<Failure>,
-}
-
-/// A notification that failed, so far.
-#[derive(Debug, Clone, Copy)]
-pub struct Failure {
-    /// Whether it may have arrived all the same.
-    pub unconfirmed: bool,
-    /// Whether another attempt was to follow.
-    pub retried: bool,
+    /// How many requests were made from here: none, if a peer has notified.
+    pub attempts: u32,
+    /// Whether the last of them has ended.
+    pub has_ended: bool,
 }
 
 /// A history that is open for reading: that of a `--storage.path`, or a copy of it.
@@ -81,8 +74,9 @@ impl Recording {
 
     /// The `alertmanager.yml` that has decided last.
     pub fn configuration(&self) -> Result<Option<PathBuf>, HistoryError> {
-        let last = "SELECT file FROM notifications WHERE file != '' ORDER BY id DESC LIMIT 1";
-        let file: Option<String> = self.connection.query_row(last, [], |row| row.get(0)).optional()?;
+        let last = "SELECT file FROM configurations WHERE kind = ? ORDER BY rowid DESC LIMIT 1";
+        let file: Option<String> =
+            self.connection.query_row(last, [FileKind::Alertmanager.name()], |row| row.get(0)).optional()?;
         Ok(file.map(PathBuf::from))
     }
 
@@ -96,12 +90,13 @@ impl Recording {
             until,
             firings: self.firings(since - before, until)?,
             silences: self.silences()?,
-            inputs: inputs::inputs(&self.connection)?,
+            silence_versions: self
+                .definitions("SELECT at, definition FROM silence_versions ORDER BY rowid")?,
             notifications: self.notifications_since(since)?,
         })
     }
 
-    /// The notification with this number. A decision not to notify is none.
+    /// The notification with this number, or the decision not to notify: that names no integration.
     pub(super) fn notification(&self, id: i64) -> Result<Option<RecordedNotification>, HistoryError> {
         Ok(self.notifications(i64::MIN, Some(id))?.pop())
     }
@@ -160,9 +155,16 @@ impl Recording {
 
     /// All silences.
     pub fn silences(&self) -> Result<Vec<Silence>, HistoryError> {
-        let mut query = self.connection.prepare("SELECT definition FROM silences ORDER BY starts_at")?;
-        let definitions = query.query_map([], |row| row.get::<_, String>(0))?;
-        let silences = definitions.map(|text| Ok(serde_json::from_str(&text?).ok()));
+        let silences = self.definitions("SELECT starts_at, definition FROM silences ORDER BY starts_at")?;
+        Ok(silences.into_iter().map(|(_, silence)| silence).collect())
+    }
+
+    fn definitions(&self, query: &str) -> rusqlite::Result<Vec<(Timestamp, Silence)>> {
+        let mut query = self.connection.prepare(query)?;
+        let silences = query.query_map([], |row| {
+            let at = timestamp(row.get(0)?);
+            Ok(serde_json::from_str(row.get_ref(1)?.as_str()?).ok().map(|silence| (at, silence)))
+        })?;
         silences.filter_map(Result::transpose).collect()
     }
 
@@ -170,14 +172,13 @@ impl Recording {
     fn notifications(&self, since: i64, id: Option<i64>) -> rusqlite::Result<Vec<RecordedNotification>> {
         let mut alerts = self.alerts_notified(since, id)?;
         let mut query = self.connection.prepare(
-            "SELECT id, at, receiver, integration, why, reason, answered_at, outcome = 'failed', \
-             unconfirmed, retried \
+            "SELECT id, at, receiver, integration, why, reason, attempts, answered_at IS NOT NULL \
              FROM notifications \
              WHERE id >= ?1 AND id <= ?2 AND at >= ?3 \
-             AND outcome IN ('notified', 'resolved', 'withheld', 'failed', 'pending') ORDER BY at, id",
+             AND (?4 OR integration != '') ORDER BY at, id",
         )?;
         let first = id.or_else(|| alerts.keys().copied().min()).unwrap_or(i64::MAX);
-        let rows = query.query_map([first, id.unwrap_or(i64::MAX), since], |row| {
+        let rows = query.query_map((first, id.unwrap_or(i64::MAX), since, id.is_some()), |row| {
             Ok(RecordedNotification {
                 id: row.get(0)?,
                 at: timestamp(row.get(1)?),
@@ -186,10 +187,8 @@ impl Recording {
                 why: row.get(4)?,
                 reason: row.get(5)?,
                 alerts: alerts.remove(&row.get(0)?).unwrap_or_default(),
-                answered_at: row.get::<_, Option<i64>>(6)?.map(timestamp),
-                failed: row
-                    .get::<_, bool>(7)?
-                    .then_some(Failure { unconfirmed: row.get(8)?, retried: row.get(9)? }),
+                attempts: row.get(6)?,
+                has_ended: row.get(7)?,
             })
         })?;
         rows.collect()

@@ -17,6 +17,7 @@ pub(super) struct Retention {
 const SLICES: i64 = 50;
 /// How often it is looked for what is too old in the time for which it is kept.
 const LOOKS: i64 = 500;
+const DAY: i64 = 86_400_000;
 
 impl Retention {
     /// Removes what is too old at `now`, and the oldest while the file is too large. Whether anything may have gone.
@@ -26,14 +27,14 @@ impl Retention {
         let is_due = now.saturating_sub(self.looked_at) >= kept / LOOKS;
         if is_due {
             self.looked_at = now;
-            remove_before(connection, cutoff)?;
+            remove_before(connection, cutoff, DAY)?;
         }
         let is_too_large = used_bytes(connection)? > self.bytes;
         if is_too_large {
             let mut cutoff = oldest(connection)?.unwrap_or(now);
             while cutoff < now && used_bytes(connection)? > self.bytes {
                 cutoff += (now - cutoff) / SLICES + 1;
-                remove_before(connection, cutoff)?;
+                remove_before(connection, cutoff, DAY.min((now - cutoff) / 10))?;
             }
         }
         // A statement that steps through all free pages.
@@ -47,7 +48,8 @@ impl Retention {
 fn oldest(connection: &Connection) -> rusqlite::Result<Option<i64>> {
     connection.query_row(
         "SELECT min(at) FROM (SELECT min(until) AS at FROM changes UNION ALL SELECT min(until) FROM notified \
-         UNION ALL SELECT min(until) FROM forwarded)",
+         UNION ALL SELECT min(until) FROM forwarded UNION ALL SELECT min(at) FROM dropped \
+         UNION ALL SELECT min(at) FROM silence_versions)",
         [],
         |row| row.get(0),
     )
@@ -60,7 +62,8 @@ fn used_bytes(connection: &Connection) -> rusqlite::Result<u64> {
     Ok(u64::try_from(pages * number("page_size")?).unwrap_or_default())
 }
 
-fn remove_before(connection: &Connection, cutoff: i64) -> rusqlite::Result<()> {
+/// What later rows may name stays for so much `longer`.
+fn remove_before(connection: &Connection, cutoff: i64, longer: i64) -> rusqlite::Result<()> {
     let transaction = connection.unchecked_transaction()?;
     for statement in [
         // All before the first that is young enough: there is no index by time. The last stays, or its number would be given
@@ -68,20 +71,24 @@ fn remove_before(connection: &Connection, cutoff: i64) -> rusqlite::Result<()> {
         "DELETE FROM notifications WHERE id < ifnull(\
          (SELECT id FROM notifications WHERE at >= ?1 ORDER BY id LIMIT 1), (SELECT max(id) FROM notifications))",
         "DELETE FROM forwarded WHERE until < ?1",
-        // Somebody may have been notified later that an alert is resolved.
-        "DELETE FROM texts WHERE id IN (SELECT id FROM changes WHERE until < ?1 - 86400000)",
-        "DELETE FROM changes WHERE until < ?1 - 86400000",
-        // The row of a relabelling rule may be younger than what it has dropped.
-        "DELETE FROM refusals WHERE at < ?1 - 86400000",
         "DELETE FROM notified WHERE until < ?1",
         "DELETE FROM silences WHERE ends_at < ?1",
         "DELETE FROM gaps WHERE at < ?1",
-        // The last plan is still in use.
-        "DELETE FROM inputs WHERE at < ?1 * 1000000 \
-         AND rowid != ifnull((SELECT max(rowid) FROM inputs WHERE kind = 0), 0)",
+        "DELETE FROM silence_versions WHERE at < ?1",
+        // The last before then was still in use.
+        "DELETE FROM configurations WHERE at < (SELECT max(at) FROM configurations WHERE at < ?1)",
         "DELETE FROM dropped WHERE at < ?1",
     ] {
         transaction.execute(statement, [cutoff])?;
+    }
+    for statement in [
+        // Somebody may have been notified later that an alert is resolved.
+        "DELETE FROM texts WHERE id IN (SELECT id FROM changes WHERE until < ?1)",
+        "DELETE FROM changes WHERE until < ?1",
+        // The row of a relabelling rule may be older than what it has dropped.
+        "DELETE FROM refusals WHERE at < ?1",
+    ] {
+        transaction.execute(statement, [cutoff.saturating_sub(longer)])?;
     }
     transaction.commit()
 }

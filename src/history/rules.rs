@@ -1,10 +1,12 @@
 //! The rules of the configuration with the lines where they stand: those of an `alertmanager.yml` by their places in the
 //! engine's plan.
 
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use crate::config::alertmanager::{Located, RouteConfig};
-use crate::config::{AlertmanagerConfig, AlertmanagerFile, Config, ConfigHash, Position};
+use crate::config::{AlertmanagerConfig, AlertmanagerFile, Config, ConfigHash, FileKind, Position};
+use crate::engine::Plan;
 use crate::model::{LabelSet, Matchers, Relabelled, relabel};
 
 /// A rule that has decided something.
@@ -36,16 +38,29 @@ struct Lists {
     inhibit_rules: Vec<Rule>,
     /// The entries of Alertmanagers, each with its hash.
     alertmanagers: Vec<(ConfigHash, AlertmanagerConfig)>,
+    /// Each with its MD5.
+    files: Vec<(FileKind, PathBuf, String)>,
+    plan: Option<Arc<Plan>>,
 }
 
 impl Rules {
     /// Those of the whole configuration.
     #[must_use]
-    pub fn of(config: &Config) -> Self {
+    pub fn of(config: &Config, plan: Option<Arc<Plan>>) -> Self {
         let mut lists = config.alertmanager.as_deref().map(Lists::new).unwrap_or_default();
         let alertmanagers = config.prometheus.iter().flat_map(|file| &file.alerting.alertmanagers);
         lists.alertmanagers = alertmanagers.map(|entry| (entry.hash(), entry.clone())).collect();
-        Self(Arc::new(lists))
+        Self(Arc::new(Lists { files: config.files.clone(), plan, ..lists }))
+    }
+
+    /// These, if an engine with this plan has decided by them. Else no line is known.
+    #[must_use]
+    pub fn under(&self, plan: Option<&Arc<Plan>>) -> Self {
+        if self.0.plan.as_ref() == plan { self.clone() } else { Self::default() }
+    }
+
+    pub(super) fn files(&self) -> &[(FileKind, PathBuf, String)] {
+        &self.0.files
     }
 
     #[must_use]
@@ -62,16 +77,19 @@ impl Rules {
     /// What the routes from the root to this one match, in short.
     #[must_use]
     pub fn path(&self, place: usize) -> Vec<String> {
-        let mut path = Vec::new();
-        let mut next = Some(place);
-        while let Some((place, (parent, rule, _))) =
-            next.and_then(|place| Some((place, self.0.routes.get(place)?)))
-        {
-            path.push(rule.text.clone());
-            next = (place > 0).then_some(*parent);
-        }
+        let mut path: Vec<_> = self
+            .ancestors(place)
+            .filter_map(|place| Some(self.0.routes.get(place)?.1.text.clone()))
+            .collect();
         path.reverse();
         path
+    }
+
+    /// The places from a route up to the root.
+    pub fn ancestors(&self, place: usize) -> impl Iterator<Item = usize> {
+        std::iter::successors(Some(place), |place| {
+            self.0.routes.get(*place).filter(|_| *place > 0).map(|(parent, ..)| *parent)
+        })
     }
 
     /// Where the route at a place names one of these time intervals.

@@ -7,13 +7,13 @@ use std::time::Duration;
 
 use rusqlite::{Connection, ErrorCode, OpenFlags};
 
-use super::tables::unfinished;
+use super::tables::UNFINISHED;
 use crate::model::{LabelSet, Timestamp, hash_labels};
 
 /// The name of the file in `--storage.path`.
 pub(super) const FILE: &str = "history.db";
 /// The version of the tables. A file of another version is set aside.
-pub(super) const VERSION: i64 = 7;
+pub(super) const VERSION: i64 = 8;
 /// How many bytes of a value fit into a page of the file with the rest of a short row: that is read at once.
 pub(super) const PAGE: usize = 8 * 1024 - 64;
 /// How long a statement waits for whoever has locked the file.
@@ -83,10 +83,15 @@ CREATE TABLE silences (
   ends_at INTEGER NOT NULL,
   updated_at INTEGER NOT NULL,
   definition TEXT NOT NULL);
-CREATE TABLE inputs (
+CREATE TABLE silence_versions (
   at INTEGER NOT NULL,
-  kind INTEGER NOT NULL,
-  content BLOB NOT NULL);
+  definition TEXT NOT NULL);
+CREATE TABLE configurations (
+  at INTEGER NOT NULL,
+  kind TEXT NOT NULL,
+  file TEXT NOT NULL,
+  md5 TEXT NOT NULL,
+  version TEXT NOT NULL);
 CREATE TABLE gaps (
   at INTEGER NOT NULL,
   facts INTEGER NOT NULL);
@@ -97,7 +102,7 @@ CREATE TABLE dropped (
   times INTEGER NOT NULL,
   PRIMARY KEY (labels, reason));
 CREATE TABLE recorded (until INTEGER NOT NULL);
-INSERT INTO recorded VALUES (CAST(unixepoch('subsec') * 1000 AS INTEGER) * 1000000);
+INSERT INTO recorded VALUES (0);
 ";
 
 /// Opens the file for writing. One that is damaged, or of another version, is set aside: gives its new name too.
@@ -116,7 +121,15 @@ pub(super) fn open(path: &Path) -> rusqlite::Result<(Connection, Option<PathBuf>
 #[must_use]
 pub fn recorded_until(directory: &Path) -> Option<Timestamp> {
     let connection = open_for_reading(&directory.join(FILE)).ok()?;
+    if version(&connection).ok()? != VERSION || is_empty(&connection).ok()? {
+        return None;
+    }
     connection.query_row("SELECT until FROM recorded", [], |row| row.get(0).map(from_nanos)).ok()
+}
+
+/// Whether nothing was ever recorded.
+pub(super) fn is_empty(connection: &Connection) -> rusqlite::Result<bool> {
+    connection.query_row("SELECT until = 0 FROM recorded", [], |row| row.get(0))
 }
 
 /// Opens the file for reading only.
@@ -143,9 +156,8 @@ fn version(connection: &Connection) -> rusqlite::Result<i64> {
 fn create(connection: &Connection) -> rusqlite::Result<()> {
     connection.execute_batch(&format!(
         "BEGIN IMMEDIATE; {TABLES} \
-         CREATE INDEX unfinished ON notifications (at, alert) WHERE {}; \
-         PRAGMA user_version = {VERSION}; COMMIT;",
-        unfinished()
+         CREATE INDEX unfinished ON notifications (at, alert) WHERE {UNFINISHED}; \
+         PRAGMA user_version = {VERSION}; COMMIT;"
     ))
 }
 
@@ -167,7 +179,7 @@ fn connect(path: &Path) -> rusqlite::Result<Connection> {
     // After a kill the last commits may be missing, never more.
     connection.pragma_update(None, "synchronous", "NORMAL")?;
     // In KiB: what the writer may keep of the file in memory.
-    connection.pragma_update(None, "cache_size", -1024)?;
+    connection.pragma_update(None, "cache_size", -256)?;
     connection.pragma_update(None, "journal_size_limit", 4 << 20)?;
     match version(&connection)? {
         VERSION => {}

@@ -24,7 +24,7 @@ pub struct Story {
 }
 
 impl History {
-    /// The notification with this number; a decision not to notify is none. Reads the disk.
+    /// The notification with this number, or the decision not to notify. Reads the disk.
     pub fn story(&self, id: i64) -> Result<Option<Story>, HistoryError> {
         let recording = Recording::of(self.open()?);
         let Some(notification) = recording.notification(id)? else { return Ok(None) };

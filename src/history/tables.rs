@@ -3,26 +3,35 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use rusqlite::{OptionalExtension as _, Transaction, params};
+use rusqlite::{Transaction, params};
 
 use super::blocks::{self, Kind};
-use super::fact::Fact;
+use super::fact::{Fact, Push};
 use super::muted::{LastKnown, matchers};
 use super::notified;
 use super::rules::Rule;
 use super::schema::{key, millis, nanos};
 use super::writer::Known;
-use crate::engine::{NotifyAnswer, NotifyRequest, Report};
+use crate::engine::{NotifyAnswer, NotifyRequest, PeerNotification, Report};
 use crate::model::{
     Alert, Change, HashedMap, IntegrationId, Receipt, Silence, Timestamp, format_label_set, hash_labels,
 };
 
 /// What became of a notification that was on its way when we were killed.
-pub(super) const UNANSWERED: &str = "sent; tocsin was stopped before the answer came";
+const UNANSWERED: &str = "sent; tocsin was stopped before the answer came";
 
 /// The notifications of which the journal may know more after a kill. SQLite finds its index of them by these very words.
-pub(super) fn unfinished() -> String {
-    format!("(outcome = 'pending' OR retried OR reason = '{UNANSWERED}')")
+pub(super) const UNFINISHED: &str = "(outcome = 'pending' OR retried)";
+
+/// How many bytes of a text from outside a row has. An alert has all of it once, but may be in thousands of rows.
+const SHORT: usize = 300;
+
+pub(super) fn short(text: &str) -> Cow<'_, str> {
+    if text.len() <= SHORT {
+        text.into()
+    } else {
+        format!("{}…", &text[..text.floor_char_boundary(SHORT)]).into()
+    }
 }
 
 /// The tables within a transaction.
@@ -59,7 +68,7 @@ impl<'a> Tables<'a> {
     fn put_one(&mut self, fact: &Fact) -> rusqlite::Result<()> {
         match &fact.report {
             Report::Changed { alert, hash, change: Change::Firing } => {
-                self.fires(*hash, alert, Kind::Firing, fact.at)
+                self.fires(*hash, alert, Kind::Firing, fact.at, fact.push.as_deref())
             }
             Report::Changed { alert, hash, change: Change::Resolved } => {
                 self.resolved(*hash, alert, Kind::Resolved, fact.at)
@@ -73,25 +82,13 @@ impl<'a> Tables<'a> {
             | Report::Ungrouped { .. }
             | Report::SilenceSet { .. } => Ok(()),
             Report::Notify { request, answer } => self.notification(fact, request, answer),
-            Report::NotifiedByPeer { at, group, integration, alerts } => {
-                let alerts: Vec<_> =
-                    alerts.iter().map(|alert| (&**alert, !alert.is_resolved_at(fact.at))).collect();
-                let row = Row {
-                    outcome: heard(alerts.iter().any(|(_, fires)| *fires)),
-                    receiver: &group.receiver,
-                    integration: format!("{}[{}]", integration.kind, integration.index),
-                    reason: "by a peer of the cluster".to_owned(),
-                    rule: Cow::Borrowed(fact.rules.route(group.route)),
-                    ..Row::default()
-                };
-                self.insert(*at, &row, &alerts).map(drop)
-            }
+            Report::NotifiedByPeer(notification) => self.notified_by_peer(fact, notification),
             Report::Muted { group, reason, alerts } => self.muted(fact, group, *reason, alerts),
             Report::Forwarded { to, outcomes } => self.forwarded(fact, to, outcomes),
             Report::Rejected { url, alert, reason } => self.rejected(fact.at, url, alert, reason),
             Report::Silence(silence) => self.silence(fact.at, silence),
-            Report::Planned(plan) => self.plan(fact.at, plan),
-            Report::Started { stopped_at, plan } => self.started(fact.at, *stopped_at, plan.as_deref()),
+            Report::Configured => self.configured(fact),
+            Report::Started => self.close_unanswered(fact.at),
             Report::Dropped { labels, by } => {
                 let mut insert = self.transaction.prepare_cached(
                     "INSERT INTO dropped (labels, reason, at, times) VALUES (?, ?, ?, 1) \
@@ -102,18 +99,25 @@ impl<'a> Tables<'a> {
         }
     }
 
-    fn fires(&mut self, key: u64, alert: &Alert, kind: Kind, at: Timestamp) -> rusqlite::Result<()> {
+    fn fires(
+        &mut self,
+        key: u64,
+        alert: &Alert,
+        kind: Kind,
+        at: Timestamp,
+        push: Option<&Push>,
+    ) -> rusqlite::Result<()> {
         self.known.alerts.insert(key, ());
         let change = blocks::Change { alert: key, since: alert.starts_at, heard_at: at, kind };
-        self.known.block.push(self.transaction, change, alert)
+        self.known.block.push(self.transaction, change, alert, push)
     }
 
     fn resolved(&mut self, key: u64, alert: &Alert, kind: Kind, at: Timestamp) -> rusqlite::Result<()> {
         if !self.known.alerts.contains_key(&key) {
-            self.fires(key, alert, Kind::StillFiring, at)?;
+            self.fires(key, alert, Kind::StillFiring, at, None)?;
         }
         let change = blocks::Change { alert: key, since: alert.ends_at, heard_at: at, kind };
-        self.known.block.push(self.transaction, change, alert)
+        self.known.block.push(self.transaction, change, alert, None)
     }
 
     /// Makes sure that something is known of an alert that somebody is notified of: the history may be younger than it.
@@ -121,8 +125,38 @@ impl<'a> Tables<'a> {
         match self.known.alerts.contains_key(&key) {
             true => Ok(()),
             false if alert.is_resolved_at(at) => self.resolved(key, alert, Kind::Resolved, at),
-            false => self.fires(key, alert, Kind::StillFiring, at),
+            false => self.fires(key, alert, Kind::StillFiring, at, None),
         }
+    }
+
+    fn notified_by_peer(&mut self, fact: &Fact, notification: &PeerNotification) -> rusqlite::Result<()> {
+        let PeerNotification { at, peer, group, integration, alerts } = notification;
+        let alerts: Vec<_> = alerts.iter().map(|alert| (&**alert, !alert.is_resolved_at(fact.at))).collect();
+        let which = peer.as_ref().map(|peer| format!(": {peer}")).unwrap_or_default();
+        let row = Row {
+            outcome: heard(alerts.iter().any(|(_, fires)| *fires)),
+            receiver: &group.receiver,
+            integration: format!("{}[{}]", integration.kind, integration.index),
+            reason: format!("by a peer of the cluster{which}"),
+            rule: Cow::Borrowed(fact.rules.route(group.route)),
+            ..Row::default()
+        };
+        self.insert(*at, &row, &alerts).map(drop)
+    }
+
+    fn configured(&self, fact: &Fact) -> rusqlite::Result<()> {
+        let mut insert = self.transaction.prepare("INSERT INTO configurations VALUES (?, ?, ?, ?, ?)")?;
+        for (kind, file, md5) in fact.rules.files() {
+            let file = std::path::absolute(file).unwrap_or_else(|_| file.clone());
+            insert.execute(params![
+                millis(fact.at),
+                kind.name(),
+                file.to_string_lossy(),
+                md5,
+                env!("CARGO_PKG_VERSION")
+            ])?;
+        }
+        Ok(())
     }
 
     /// Facts are missing.
@@ -132,16 +166,15 @@ impl<'a> Tables<'a> {
     }
 
     /// After a start: requests that were on their way when we stopped have no answer, and never will.
-    pub(super) fn close_unanswered(&mut self, now: Timestamp) -> rusqlite::Result<()> {
+    fn close_unanswered(&mut self, now: Timestamp) -> rusqlite::Result<()> {
         let mut pending = self.transaction.prepare(&format!(
             "UPDATE notifications SET outcome = 'failed', reason = ?1, unconfirmed = TRUE, retried = FALSE \
-             WHERE {} AND answered_at IS NULL AND reason != ?1 RETURNING id",
-            unfinished()
+             WHERE {UNFINISHED} AND answered_at IS NULL RETURNING id"
         ))?;
         let ids =
             pending.query_map([UNANSWERED], |row| row.get(0))?.collect::<rusqlite::Result<Vec<i64>>>()?;
-        ids.into_iter().try_for_each(|id| self.note(now, id, ("", "failed"), &[]))?;
-        self.known.notified.write(self.transaction)
+        self.known.open.clear();
+        ids.into_iter().try_for_each(|id| self.note(now, id, ("", "failed"), &[]))
     }
 
     fn notification(
@@ -150,10 +183,11 @@ impl<'a> Tables<'a> {
         request: &NotifyRequest,
         answer: &NotifyAnswer,
     ) -> rusqlite::Result<()> {
+        let is_first = request.attempts == 1 && *answer == NotifyAnswer::Awaited;
         let known = self.known.open.get(&request.delivery.0).copied();
         let known = match known {
             // Only the journal does not know what the service said.
-            None if fact.receipt.is_none() => self.unanswered(request)?,
+            None if fact.receipt.is_none() && !is_first => self.unanswered(request)?,
             known => known,
         };
         if let Some(id) = known.filter(|_| *answer == NotifyAnswer::Awaited) {
@@ -161,7 +195,7 @@ impl<'a> Tables<'a> {
         }
         let is_firing = |alert: &Arc<Alert>| !alert.is_resolved_at(request.flushed_at);
         let some_fire = request.alerts.iter().any(is_firing);
-        let receipt = fact.receipt.as_ref();
+        let receipt = fact.receipt.as_deref();
         let (outcome, reason) = match answer {
             NotifyAnswer::Awaited => ("pending", "on its way".to_owned()),
             NotifyAnswer::Withheld => ("withheld", "not sent: --delivery.local=shadow".to_owned()),
@@ -225,13 +259,17 @@ impl<'a> Tables<'a> {
         let IntegrationId { receiver, kind, index } = &request.integration;
         let mut find = self.transaction.prepare_cached(&format!(
             "SELECT id FROM notifications \
-             WHERE {} AND at = ? AND receiver = ? AND integration = ? AND alert = ?",
-            unfinished()
+             WHERE {UNFINISHED} AND at = ? AND receiver = ? AND integration = ? AND alert = ?"
         ))?;
         let alert = request.alerts.first().map_or(0, |alert| key(&alert.labels));
         let integration = format!("{kind}[{index}]");
-        find.query_row(params![millis(request.flushed_at), &**receiver, integration, alert], |row| row.get(0))
-            .optional()
+        let rows = find
+            .query_map(params![millis(request.flushed_at), &**receiver, integration, alert], |row| {
+                row.get(0)
+            })?;
+        // Two routes may lead an alert to one receiver at the same moment.
+        let is_anothers = |id: &i64| self.known.open.values().any(|other| other == id);
+        rows.filter(|id| !id.as_ref().is_ok_and(is_anothers)).last().transpose()
     }
 
     /// Writes a row, and what of its alerts is not known yet.
@@ -261,8 +299,8 @@ impl<'a> Tables<'a> {
             row.integration,
             keys.first().map_or(0, |(key, _)| key.cast_signed()),
             first.map(|alert| alert.fingerprint().to_string()).unwrap_or_default(),
-            first.map(|alert| alert.name()).unwrap_or_default(),
-            first.map(|alert| alert.summary()).unwrap_or_default(),
+            first.map(|alert| short(alert.name())).unwrap_or_default(),
+            first.map(|alert| short(alert.summary())).unwrap_or_default(),
             i64::try_from(alerts.len()).unwrap_or(i64::MAX),
             row.why,
             row.fallback,
@@ -303,7 +341,8 @@ impl<'a> Tables<'a> {
         // Texts and numbers: it cannot fail.
         let definition =
             serde_json::to_string(&Silence { wire: None, ..silence.clone() }).unwrap_or_default();
-        self.silence_version(at, &definition)?;
+        let mut version = self.transaction.prepare_cached("INSERT INTO silence_versions VALUES (?, ?)")?;
+        version.execute(params![millis(at), definition])?;
         insert
             .execute(params![
                 &*silence.id,
@@ -352,11 +391,11 @@ fn accepted(receipt: Option<&Receipt>) -> String {
     format!("{answer} in {} ms", receipt.duration.as_millis())
 }
 
-/// The places of the last answers, by delivery.
+/// The places of the last answers, by delivery. One from the journal, without a receipt, looks for its request's row.
 fn answered(facts: &[Vec<Fact>]) -> HashedMap<usize> {
     let answers = facts.iter().flatten().enumerate().filter_map(|(place, fact)| match &fact.report {
         Report::Notify { answer: NotifyAnswer::Awaited, .. } => None,
-        Report::Notify { request, .. } => Some((request.delivery.0, place)),
+        Report::Notify { request, .. } => fact.receipt.as_ref().map(|_| (request.delivery.0, place)),
         _ => None,
     });
     answers.collect()

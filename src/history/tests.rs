@@ -20,8 +20,17 @@ const NOW: Timestamp = Timestamp::from_unix(1_767_700_800, 0);
 
 fn start(directory: &Path) -> History {
     let time = Duration::from_hours(24 * 365 * 100);
-    History::start(&Settings { directory: directory.to_owned(), time, bytes: 1 << 30, clock: || NOW })
-        .unwrap()
+    History::start(
+        &Settings {
+            directory: directory.to_owned(),
+            time,
+            bytes: 1 << 30,
+            memory: usize::MAX,
+            clock: || NOW,
+        },
+        Rules::default(),
+    )
+    .unwrap()
 }
 
 fn later(seconds: u64) -> Timestamp {
@@ -41,7 +50,7 @@ fn alert(name: &str, ends_at: Timestamp) -> Arc<Alert> {
 }
 
 fn fact(seconds: u64, report: Report) -> Fact {
-    Fact { at: later(seconds), report, receipt: None, rules: Rules::default() }
+    Fact::new(later(seconds), report, &Rules::default())
 }
 
 fn fired(name: &str) -> Fact {
@@ -67,7 +76,7 @@ fn notified(delivery: u64, seconds: u64, name: &str, answer: NotifyAnswer) -> Fa
         muted: Vec::new(),
     };
     let report = Report::Notify { request: Box::new(request), answer };
-    Fact { receipt: Some(receipt), ..fact(seconds, report) }
+    Fact { receipt: Some(Box::new(receipt)), ..fact(seconds, report) }
 }
 
 /// What a search finds once everything is written: the outcomes and reasons, newest first.
@@ -177,6 +186,7 @@ fn a_request_without_an_answer_stays_visible() {
     assert_eq!(history.search(&Search::default()).unwrap().counts, [("failed", 1), ("pending", 1)].into());
     history.stop();
     let history = start(directory.path());
+    history.record([fact(40, Report::Started)]);
     let deadline = Instant::now() + Duration::from_secs(60);
     while outcomes(&history, &Search::default(), 2)[0].0 != "failed" {
         assert!(Instant::now() < deadline);
@@ -279,9 +289,9 @@ fn what_the_journal_has_is_recorded_after_a_kill() {
         notified(1, 31, "Disk", NotifyAnswer::Accepted),
         fired("Late"),
         notified(2, 32, "Late", NotifyAnswer::Awaited),
+        fact(40, Report::Started),
     ];
-    let reports = reports.into_iter().map(|fact| (fact.at, fact.report)).collect();
-    history.record_recovered(reports, &Rules::default());
+    history.record(reports.map(|fact| Fact { receipt: None, ..fact }));
     let found = outcomes(&history, &Search::default(), 2);
     let lost = "sent; tocsin was stopped before the answer came";
     assert_eq!(found, [entry("failed", lost), entry("notified", "accepted; the answer was not kept")]);
@@ -312,6 +322,25 @@ fn old_history_goes_and_the_disk_gets_its_room_back() {
     assert_eq!([count("changes"), count("texts"), count("notified")], [0; 3]);
     assert_eq!(count("notifications"), 1, "the last");
     assert!(pages() < before / 8, "{} of {before}", pages());
+}
+
+#[test]
+fn long_texts_fill_neither_the_file_nor_the_memory() {
+    let directory = tempfile::tempdir().unwrap();
+    let history = start(directory.path());
+    let long: String = (0..30_000).map(|_| fastrand::alphanumeric()).collect();
+    history.record((0..100).map(|number| notified(number, 30, &long, NotifyAnswer::Accepted)));
+    history.stop();
+    let connection = Connection::open(directory.path().join(FILE)).unwrap();
+    let pages: i64 = connection.pragma_query_value(None, "page_count", |row| row.get(0)).unwrap();
+    assert!(pages < 60, "{pages}");
+    Retention { time: Duration::MAX, bytes: 0, looked_at: 0 }
+        .enforce(&connection, millis(later(60)))
+        .unwrap();
+    assert_eq!(connection.query_row("SELECT count(*) FROM texts", [], |row| row.get(0)), Ok(0));
+    // Nobody writes these.
+    history.record(vec![fired(&long); 2000]);
+    assert!((500..1000).contains(&history.health().dropped), "{:?}", history.health());
 }
 
 #[test]

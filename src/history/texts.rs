@@ -1,12 +1,13 @@
-//! What alerts say: labels (`labels.rs`), annotations and generator URL. Those that fire together have nearly the same
-//! annotations, so that they are compressed together (LZ4).
+//! What alerts say: labels (`labels.rs`), annotations, generator URL and origin. Those that fire together have nearly the
+//! same annotations, so that they are compressed together (LZ4).
 
-use std::sync::Arc;
+use std::ops::Range;
 
 use memchr::memmem::Finder;
 use rusqlite::types::FromSql;
 use rusqlite::{Connection, OptionalExtension as _};
 
+use super::fact::Push;
 use super::labels::{Labels, LabelsWriter, NAME};
 use crate::lz4::{Compressor, expand};
 use crate::model::{Alert, LabelSet, MatchType, Matcher, Matchers};
@@ -17,6 +18,16 @@ pub struct Texts {
     pub labels: LabelSet,
     pub annotations: LabelSet,
     pub generator_url: String,
+    pub origin: Origin,
+}
+
+/// How an alert came, as far as that is known.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Origin {
+    /// The client's address and `User-Agent`.
+    pub sender: String,
+    /// Before external labels and relabelling, if these have changed them.
+    pub labels: Option<LabelSet>,
 }
 
 impl Texts {
@@ -26,40 +37,42 @@ impl Texts {
             labels: alert.labels.clone(),
             annotations: alert.annotations.clone(),
             generator_url: alert.generator_url.to_string(),
+            origin: Origin::default(),
         }
     }
 }
 
-/// In place of the length of a URL: it is the same as that of the alert before.
+/// How many texts an alert has beside its labels: annotations, URL, sender, and the labels with which it came.
+const TEXTS: usize = 4;
+/// In place of the length of a text: it is the same as that of the alert before.
 const SAME: u32 = u32::MAX;
 
 /// What the alerts of a block say.
 #[derive(Default)]
 pub(super) struct TextsWriter {
     labels: LabelsWriter,
-    /// Annotations and URLs, to be compressed.
+    /// To be compressed.
     texts: Vec<u8>,
-    /// The URL of the last alert.
-    url: Option<Arc<str>>,
+    /// Where those of the last alert are.
+    last: [Range<usize>; TEXTS],
     /// How much of `texts` was compressed before.
     done: usize,
     compressor: Compressor,
 }
 
 impl TextsWriter {
-    pub(super) fn push(&mut self, alert: &Alert) {
+    pub(super) fn push(&mut self, alert: &Alert, push: Option<&Push>) {
         self.labels.push(&alert.labels);
-        let mut put = |text: &str| {
-            self.texts.extend(u32::try_from(text.len()).unwrap_or(u32::MAX).to_le_bytes());
+        let (sender, before) = push.map(|push| (&*push.sender, push.before(alert))).unwrap_or_default();
+        let texts = [alert.annotations.as_packed(), &alert.generator_url, sender, before];
+        for (text, last) in texts.into_iter().zip(&mut self.last) {
+            if self.texts[last.clone()] == *text.as_bytes() {
+                self.texts.extend(SAME.to_le_bytes());
+                continue;
+            }
+            self.texts.extend((text.len() as u32).to_le_bytes());
+            *last = self.texts.len()..self.texts.len() + text.len();
             self.texts.extend(text.as_bytes());
-        };
-        put(alert.annotations.as_packed());
-        // Alerts of one rule come together and share it.
-        if self.url.as_ref().is_some_and(|last| Arc::ptr_eq(last, &alert.generator_url)) {
-            self.texts.extend(SAME.to_le_bytes());
-        } else {
-            put(&alert.generator_url);
-            self.url = Some(Arc::clone(&alert.generator_url));
         }
     }
 
@@ -71,7 +84,7 @@ impl TextsWriter {
     pub(super) fn clear(&mut self) {
         self.labels.clear();
         self.texts.clear();
-        (self.url, self.done) = (None, 0);
+        (self.last, self.done) = Default::default();
     }
 
     /// The labels, and the rest compressed with its length before it; `None` if there are no more than the last time.
@@ -119,8 +132,8 @@ pub(super) struct TextsReader<'a> {
     /// The block whose annotations and URLs these are.
     of_texts: i64,
     texts: Vec<u8>,
-    /// Where the annotations of each alert begin, and where its URL is.
-    starts: Vec<(usize, usize)>,
+    /// Where the texts of each alert are.
+    places: Vec<[Range<usize>; TEXTS]>,
 }
 
 impl<'a> TextsReader<'a> {
@@ -137,16 +150,22 @@ impl<'a> TextsReader<'a> {
             labels: Labels::default(),
             of_texts: 0,
             texts: Vec::new(),
-            starts: Vec::new(),
+            places: Vec::new(),
         }
     }
 
     /// What the alert at this place says; nothing if that is lost.
     pub(super) fn get(&mut self, place: Place) -> rusqlite::Result<Texts> {
         let labels = self.labels(place)?.and_then(LabelSet::from_packed).unwrap_or_default();
-        let (annotations, url) = self.others(place)?.unwrap_or_default();
+        let [annotations, url, sender, before] = self.others(place)?;
+        let before = LabelSet::from_packed(before).filter(|labels| !labels.is_empty());
         let annotations = LabelSet::from_packed(annotations).unwrap_or_default();
-        Ok(Texts { labels, annotations, generator_url: url.to_owned() })
+        Ok(Texts {
+            labels,
+            annotations,
+            generator_url: url.to_owned(),
+            origin: Origin { sender: sender.to_owned(), labels: before },
+        })
     }
 
     /// Its labels, packed.
@@ -164,18 +183,17 @@ impl<'a> TextsReader<'a> {
 
     /// Its annotations, packed.
     pub(super) fn annotations(&mut self, place: Place) -> rusqlite::Result<&str> {
-        Ok(self.others(place)?.unwrap_or_default().0)
+        Ok(self.others(place)?[0])
     }
 
-    /// Its packed annotations and its URL.
-    fn others(&mut self, (block, number): Place) -> rusqlite::Result<Option<(&str, &str)>> {
+    /// Its other texts.
+    fn others(&mut self, (block, number): Place) -> rusqlite::Result<[&str; TEXTS]> {
         if block != self.of_texts {
             self.open(block)?;
         }
-        let said = |(start, url): &(usize, usize)| {
-            Some((text(self.texts.get(*start..)?)?, text(self.texts.get(*url..)?)?))
-        };
-        Ok(self.starts.get(number as usize).and_then(said))
+        let places = self.places.get(number as usize).cloned().unwrap_or_default();
+        let text = |place| std::str::from_utf8(self.texts.get(place)?).ok();
+        Ok(places.map(|place| text(place).unwrap_or_default()))
     }
 
     fn column<T: FromSql>(&self, sql: &str, block: i64) -> rusqlite::Result<Option<T>> {
@@ -186,32 +204,21 @@ impl<'a> TextsReader<'a> {
         let packed: Option<Vec<u8>> = self.column("SELECT texts FROM texts WHERE id = ?", block)?;
         self.of_texts = block;
         self.texts = packed.and_then(|packed| expand(&packed)).unwrap_or_default();
-        self.starts.clear();
-        let (mut rest, mut url) = (&*self.texts, 0);
-        while !rest.is_empty() {
-            let start = self.texts.len() - rest.len();
-            if split(&mut rest).is_none() {
-                break;
+        self.places.clear();
+        let (mut next, mut places) = (0, <[Range<usize>; TEXTS]>::default());
+        loop {
+            for place in &mut places {
+                let Some(length) = self.texts.get(next..).and_then(<[u8]>::first_chunk) else {
+                    return Ok(());
+                };
+                next += length.len();
+                let length = u32::from_le_bytes(*length);
+                if length != SAME {
+                    *place = next..next.saturating_add(length as usize);
+                    next = place.end;
+                }
             }
-            if let Some(after) = rest.strip_prefix(&SAME.to_le_bytes()) {
-                rest = after;
-            } else {
-                url = self.texts.len() - rest.len();
-                split(&mut rest);
-            }
-            self.starts.push((start, url));
+            self.places.push(places.clone());
         }
-        Ok(())
     }
-}
-
-fn text(mut rest: &[u8]) -> Option<&str> {
-    std::str::from_utf8(split(&mut rest)?).ok()
-}
-
-fn split<'a>(rest: &mut &'a [u8]) -> Option<&'a [u8]> {
-    let (length, after) = rest.split_first_chunk()?;
-    let (text, after) = after.split_at_checked(u32::from_le_bytes(*length) as usize)?;
-    *rest = after;
-    Some(text)
 }

@@ -15,11 +15,12 @@ use super::schema::{self, VERSION};
 use super::search::HistoryError;
 
 /// In such an order that what a row names comes after it: more is written meanwhile.
-const TABLES: [&str; 12] = [
+const TABLES: [&str; 13] = [
     "recorded",
     "dropped",
     "gaps",
-    "inputs",
+    "configurations",
+    "silence_versions",
     "changes",
     "texts",
     "notified",

@@ -12,13 +12,15 @@ use tokio::time::Instant;
 use super::blocks::Block;
 use super::fact::Fact;
 use super::forwarded;
+use super::journal::replay_journal;
 use super::keeper::{Settings, Shared};
 use super::lists::List;
 use super::notified;
 use super::retention::Retention;
-use super::rules::Rule;
+use super::rules::{Rule, Rules};
 use super::schema::{self, millis};
 use super::tables::Tables;
+use crate::engine::Report;
 use crate::model::{HashedMap, Timestamp};
 
 /// How often old history is looked for.
@@ -27,6 +29,11 @@ const UPKEEP: Duration = Duration::from_mins(1);
 const PAUSE: Duration = Duration::from_secs(1);
 /// SQLite's own log grows while somebody else reads the file. Beyond this nothing more is written.
 const LONGEST_LOG: u64 = 64 << 20;
+
+/// How many facts of the journal are written together.
+const AT_ONCE: usize = 1000;
+/// Of more alerts it is not remembered that the file has them: what is still in use is written once more.
+const MOST_KNOWN: usize = 1_500_000;
 
 /// Why nothing could be written.
 #[derive(Debug, thiserror::Error)]
@@ -70,27 +77,31 @@ impl Known {
 pub(super) struct Writer {
     path: Arc<Path>,
     retention: Retention,
-    clock: fn() -> Timestamp,
+    settings: Settings,
+    /// The newest that have decided.
+    rules: Rules,
     shared: Arc<Shared>,
     connection: Option<Connection>,
     /// Which file is open; `None` if it was gone by then.
     file: Option<(u64, u64)>,
     known: Known,
-    is_first: bool,
+    /// Whether the file is new, and lacks what the journal has.
+    is_new: bool,
 }
 
 impl Writer {
-    pub(super) fn new(path: Arc<Path>, settings: &Settings, shared: Arc<Shared>) -> Self {
+    pub(super) fn new(path: Arc<Path>, settings: Settings, rules: Rules, shared: Arc<Shared>) -> Self {
         let retention = Retention { time: settings.time, bytes: settings.bytes, looked_at: 0 };
         Self {
             path,
             retention,
-            clock: settings.clock,
+            settings,
+            rules,
             shared,
             connection: None,
             file: None,
             known: Known::new(HashedMap::default()),
-            is_first: true,
+            is_new: false,
         }
     }
 
@@ -149,9 +160,46 @@ impl Writer {
     }
 
     fn write_once(&mut self, facts: &[Vec<Fact>], dropped: u64) -> Result<(), WriteError> {
+        self.open()?;
+        if let Some(fact) = facts.iter().flatten().rfind(|fact| matches!(fact.report, Report::Configured)) {
+            self.rules = fact.rules.clone();
+        }
+        if std::mem::take(&mut self.is_new) {
+            let now = (self.settings.clock)();
+            let first = facts.iter().flatten().next().map(|fact| fact.at);
+            self.recover(first.or_else(|| self.shared.first_waiting()).unwrap_or(now))?;
+        }
+        self.commit(facts, dropped)
+    }
+
+    /// Writes what the journal has of the time before `until`.
+    fn recover(&mut self, until: Timestamp) -> Result<(), WriteError> {
+        let Settings { directory, time, memory, .. } = self.settings.clone();
+        let (mut facts, mut written) = (Vec::new(), Ok(()));
+        // Without a journal the history begins empty.
+        drop(replay_journal(&directory, until - time, memory, |engine| {
+            let reports = engine.take_reports();
+            if !reports.is_empty() {
+                let rules = self.rules.under(engine.delivery().plan());
+                facts.extend(
+                    reports
+                        .into_iter()
+                        .filter(|(at, _)| *at < until)
+                        .map(|(at, report)| Fact::new(at, report, &rules)),
+                );
+            }
+            if facts.len() >= AT_ONCE {
+                written = self.commit(&[std::mem::take(&mut facts)], 0);
+            }
+            written.is_ok() && !self.shared.pause(Duration::ZERO)
+        }));
+        written.and_then(|()| self.commit(&[facts], 0))
+    }
+
+    fn open(&mut self) -> rusqlite::Result<()> {
         if self.connection.is_some() && (self.file.is_none() || self.file != identity(&self.path)) {
             // SQLite would go on writing what nobody can read.
-            tracing::warn!(component = "history", file = %self.path.display(), "The history was deleted: a new one begins");
+            tracing::warn!(component = "history", file = %self.path.display(), "The history was deleted: it is made anew from the journal");
             self.connection = None;
             self.known = Known::new(HashedMap::default());
         }
@@ -160,32 +208,37 @@ impl Writer {
             if let Some(aside) = damaged {
                 say_damaged(&aside);
             }
+            self.is_new = schema::is_empty(&connection)?;
             self.connection = Some(connection);
             self.file = identity(&self.path);
         }
+        Ok(())
+    }
+
+    fn commit(&mut self, facts: &[Vec<Fact>], dropped: u64) -> Result<(), WriteError> {
         let Some(connection) = &mut self.connection else { return Ok(()) };
         check_log(connection, &self.path)?;
-        if facts.is_empty() && dropped == 0 && !self.is_first {
+        if facts.iter().all(Vec::is_empty) && dropped == 0 {
             return Ok(());
         }
         let transaction = connection.transaction_with_behavior(TransactionBehavior::Immediate)?;
         let mut tables = Tables::new(&transaction, &mut self.known);
-        if self.is_first {
-            tables.close_unanswered((self.clock)())?;
-        }
+
         if dropped > 0 {
             let at = facts.iter().flatten().next().map_or(Timestamp::ZERO, |fact| fact.at);
             tables.gap(at, dropped)?;
         }
         tables.put(facts)?;
         transaction.commit()?;
-        self.is_first = false;
+        if self.known.alerts.len() > MOST_KNOWN {
+            self.known.alerts.clear();
+        }
         Ok(())
     }
 
     fn upkeep(&mut self) {
         let Some(connection) = &self.connection else { return };
-        match self.retention.enforce(connection, millis((self.clock)())) {
+        match self.retention.enforce(connection, millis((self.settings.clock)())) {
             // What is older and still in use is written once more.
             Ok(true) => {
                 self.known.alerts.clear();
@@ -221,6 +274,6 @@ fn say_damaged(aside: &Path) {
     tracing::error!(
         component = "history",
         file = %aside.display(),
-        "The history was damaged, or written by another version: it is set aside, and a new one begins"
+        "The history was damaged, or written by another version: it is set aside, and made anew from the journal"
     );
 }

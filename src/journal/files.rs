@@ -153,6 +153,12 @@ impl Disk {
         Self { directory: directory.into() }
     }
 
+    /// The directory of the journal in a `--storage.path`.
+    #[must_use]
+    pub fn in_storage(storage: &Path) -> Self {
+        Self::new(storage.join("journal"))
+    }
+
     fn lock_with(&self, options: &OpenOptions) -> Result<Lock, Error> {
         let path = self.directory.join("lock");
         let failed = |source| Error::Directory { place: path.display().to_string(), source };

@@ -74,6 +74,7 @@ mod simulated;
 mod snapshot;
 mod state;
 mod status;
+mod stretch;
 mod writer;
 
 #[cfg(test)]
@@ -87,5 +88,6 @@ pub use recovery::Recovery;
 #[cfg(feature = "internals")]
 pub use simulated::SimulatedDisk;
 pub use status::{Durability, Position, Stats, Status};
+pub use stretch::Stretch;
 #[cfg(test)]
 pub use {recovery::Recovered, snapshot::WriteSnapshot};

@@ -75,6 +75,9 @@ pub struct LogEntry {
     /// What the integration keeps.
     pub receiver_data: Option<Arc<ReceiverData>>,
     pub by: NotifiedBy,
+    /// Which member of the cluster that was, for people. Only tocsins say so.
+    #[serde(default)]
+    pub peer: Option<Arc<str>>,
 }
 
 impl LogEntry {

@@ -332,6 +332,9 @@ async fn members_of_a_cluster_explain_each_other() {
     assert_eq!(second.stop().await, Some(0));
     second.start().await;
     says(&second, "Notified", "team was notified by another member of the cluster after").await;
+    let page = explained(&second, "Notified").await;
+    assert!(page.contains(&format!(" at {}", members[0])), "which member: {page}");
+    second.assert_replayed().await;
 }
 
 /// What happens while somebody looks is one more line.
@@ -381,6 +384,50 @@ async fn a_kill_leaves_no_gap() {
     .await;
     let answer = explain(&tocsin, "Notified").await;
     assert_eq!(answer["firings"].as_array().map(Vec::len), Some(1), "{answer:#}");
+}
+
+#[tokio::test]
+async fn a_deleted_history_is_made_anew_from_the_journal() {
+    let sink = Sink::start().await;
+    let tocsin = TocsinBuilder::new(&alertmanager_yml(&sink)).flag("--cluster.listen-address=").start().await;
+    silence(&tocsin, "Silenced").await;
+    for name in ["Silenced", "Notified"] {
+        tocsin.push(&firing(name)).await.expect("an answer");
+    }
+    let both = || async {
+        let history: Value = serde_json::from_str(&tocsin.get("/api/v1/history").await?).ok()?;
+        (history["counts"] == json!({ "notified": 1, "silenced": 1 })).then_some(history)
+    };
+    let before = eventually("both are recorded", both).await;
+    // All before it is on disk with it.
+    tocsin.push(&firing("Notified")).await.expect("an answer");
+    std::fs::remove_file(tocsin.directory().join("data/history.db")).expect("the history");
+    let after = eventually("both are there again", both).await;
+    for name in ["at", "alertname", "file", "line"] {
+        assert_eq!(after["events"][0][name], before["events"][0][name], "{name}");
+    }
+    let page = tocsin.printed(&["history", "show", &after["events"][1]["id"].to_string()]).await;
+    assert!(page.contains("team  not notified: silenced by"), "{page}");
+    let page = tocsin.printed(&["explain", "--verbose", "Notified"]).await;
+    assert!(
+        page.contains("passes by  route: alertname=") && page.contains(r#"does not match "Notified""#),
+        "{page}"
+    );
+}
+
+#[tokio::test]
+async fn who_pushed_an_alert_and_its_labels_before_relabelling_are_kept() {
+    let yaml = "global: {external_labels: {cluster: eu1}}\n\
+                alerting: {alert_relabel_configs: [{regex: replica, action: labeldrop}]}\n";
+    let tocsin = TocsinBuilder::new(yaml).start().await;
+    let push =
+        tocsin.request(reqwest::Method::POST, "/api/v2/alerts").header("user-agent", "Prometheus/3.5.3");
+    push.json(&json!([{ "labels": { "alertname": "Disk", "replica": "a" } }]))
+        .send()
+        .await
+        .expect("an answer");
+    let arrival = r#"from Prometheus/3.5.3 at 127.0.0.1; cluster="eu1" added; replica="a" removed"#;
+    eventually(arrival, || async { explained(&tocsin, "Disk").await.contains(arrival).then_some(()) }).await;
 }
 
 /// Who notifies is an Alertmanager: what became of an alert on the way there is known, with a history and without.
@@ -514,6 +561,7 @@ async fn a_fallback_is_explained_before_and_after() {
             .await;
         }
     }
+    tocsin.assert_replayed().await;
 }
 
 #[tokio::test]

@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 use super::standing::{Now, receivers};
 use super::there::add_statuses;
 use super::verdict::verdict;
+use super::way::{arrival, path, unmatched};
 use super::which::{choose, find, unknown};
 use super::{add_rule, no_such_receiver, time, unreadable};
 use crate::api::answer::Answer;
@@ -52,6 +53,9 @@ pub(in crate::api) async fn explain(
         story.lacks_alertmanagers = lacks_alertmanagers;
         let mut answer = story.show(&live, &rules);
         answer["others"] = json!(others);
+        if query.switch("verbose", false) {
+            answer["unmatched"] = json!(unmatched(&live, &rules, &labels));
+        }
         let (alertmanagers, fired_at) = (story.alertmanagers(), story.starts_at());
         Ok((answer, story.texts.labels, alertmanagers, fired_at))
     });
@@ -112,7 +116,7 @@ impl Story {
         let is_it = |live: &LiveAlert| live.alert.labels == *labels;
         let mut now = Now::of(live, is_it).filter(|_| at.is_none());
         let texts = match &now {
-            Some(now) => Texts::of(&now.alert),
+            Some(now) => Texts { origin: past.alert.unwrap_or_default().origin, ..Texts::of(&now.alert) },
             None => past.alert?,
         };
         let (mut receivers, mut events, mut firings) =
@@ -280,7 +284,7 @@ impl Story {
                 let detail = if firing.timed_out { "Timed out: nobody has repeated it" } else { "" };
                 events.push((at, entry(at, "resolved", "Resolved", detail)));
             }
-            let accepted = entry(firing.accepted_at, "accepted", "Accepted by tocsin", "Saved on disk");
+            let accepted = entry(firing.accepted_at, "accepted", "Accepted by tocsin", &arrival(&self.texts));
             events.push((firing.accepted_at, accepted));
             let pushed = match host(&self.texts.generator_url) {
                 "" => String::new(),
@@ -310,18 +314,6 @@ fn awaited(live: &Live) -> &'static str {
         Some(_) if live.alertmanagers.is_empty() => "a notification of it was sent",
         Some(_) => "an Alertmanager had acknowledged it, or a notification of it was sent from here",
     }
-}
-
-/// The steps from the root to the routes that such an alert reaches, each once.
-fn path(live: &Live, rules: &Rules, labels: &LabelSet) -> Vec<String> {
-    let places = live.delivery.as_ref().map(|delivery| delivery.plan().routes.matching(labels));
-    let mut path: Vec<String> = Vec::new();
-    for step in places.unwrap_or_default().into_iter().flat_map(|place| rules.path(place)) {
-        if !path.contains(&step) {
-            path.push(step);
-        }
-    }
-    path
 }
 
 fn entry(at: Timestamp, kind: &str, text: &str, detail: &str) -> Value {

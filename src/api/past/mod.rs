@@ -10,6 +10,7 @@ mod standing;
 mod tests;
 mod there;
 mod verdict;
+mod way;
 mod which;
 
 pub(super) use copy::copy;

@@ -1,5 +1,7 @@
 //! `GET /api/v1/history/{id}`: one notification, with what happened to its alerts until then.
 
+use std::collections::HashSet;
+
 use http::{HeaderMap, StatusCode};
 use serde_json::{Value, json};
 
@@ -17,7 +19,7 @@ pub(in crate::api) async fn notification(daemon: &Handle, path: &str, headers: &
     let id = path.rsplit('/').next().unwrap_or_default().to_owned();
     let made = matching(move || {
         let unknown =
-            || refuse(StatusCode::NOT_FOUND, &format!("Nobody was notified under the number {id}."));
+            || refuse(StatusCode::NOT_FOUND, &format!("The history has nothing under the number {id}."));
         let number = id.parse().map_err(|_error| unknown())?;
         let story = history.ok_or_else(off)?.story(number).map_err(|error| unreadable(&error))?;
         Ok(show(&story.ok_or_else(unknown)?).to_string())
@@ -35,11 +37,11 @@ fn show(story: &Story) -> Value {
     });
     let notifications = story.notifications.iter().map(|notification| {
         // The places of those of the alerts that are in it.
+        let alerts: HashSet<_> = notification.alerts.iter().collect();
         let places = |fires: bool| -> Vec<usize> {
             let is_in = |place: &usize| {
                 let (labels, times) = &story.firings[*place];
-                times.accepted_at <= notification.at
-                    && notification.alerts.contains(&(hash_labels(labels), fires))
+                times.accepted_at <= notification.at && alerts.contains(&(hash_labels(labels), fires))
             };
             (0..story.firings.len()).filter(is_in).collect()
         };

@@ -86,7 +86,7 @@ async fn play(stop: CancellationToken) -> anyhow::Result<ExitCode> {
     let (listeners, tocsin) = listen(&mut options).await?;
     say(&what_to_try(tocsin, address, directory.path()));
 
-    let files = Disk::new(options.storage_path.join("journal"));
+    let files = Disk::in_storage(&options.storage_path);
     let serving = async {
         let served = serve_on(listeners, options, files, stop.clone()).await;
         stop.cancel();

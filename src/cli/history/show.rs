@@ -72,7 +72,9 @@ impl<'a> Story<'a> {
     fn page(&self) -> String {
         let [at, receiver, integration, why, reason] =
             ["at", "receiver", "integration", "why", "reason"].map(|name| text(&self.asked[name]));
-        let mut lines = vec![format!("{}  {receiver}/{integration}  {why}: {reason}", local(at))];
+        let what =
+            if is_sent(self.asked) { format!("/{integration}  {why}") } else { "  not notified".to_owned() };
+        let mut lines = vec![format!("{}  {receiver}{what}: {reason}", local(at))];
         for state in ["firing", "resolved"] {
             for labels in self.alerts_of(self.asked, state) {
                 lines.push(format!("  {state:<8}  {}", explain::labels(&json!(labels))));
@@ -95,7 +97,8 @@ impl<'a> Story<'a> {
         let until =
             |end: Timestamp| if end <= at { format!(", until: {}", since(end)) } else { String::new() };
         let name = self.alerts.first().and_then(|(labels, ..)| labels.get("alertname")).unwrap_or_default();
-        let name = quote(format!("{} is notified of {name}", text(&self.asked["receiver"])));
+        let not = if is_sent(self.asked) { "" } else { " not" };
+        let name = quote(format!("{} is{not} notified of {name}", text(&self.asked["receiver"])));
         let mut lines = vec!["tests:".to_owned(), format!("  - name: {name}")];
         lines.push(format!("    start_timestamp: {}", first.to_rfc3339_millis()));
         lines.push("    alerts:".to_owned());
@@ -112,7 +115,8 @@ impl<'a> Story<'a> {
             lines.push(format!("      - {{matchers: [{}], from: {from}{end}}}", matchers.join(", ")));
         }
         lines.push("    expected_notifications:".to_owned());
-        for (at, other) in &self.notifications {
+        let before = lines.len();
+        for (at, other) in self.notifications.iter().filter(|(_, other)| is_sent(other)) {
             let [firing, resolved] = ["firing", "resolved"].map(|state| self.alerts_of(other, state));
             let line = line(at.since(first), text(&other["receiver"]), &firing, &resolved);
             let line = format!("      - {line}");
@@ -122,8 +126,13 @@ impl<'a> Story<'a> {
                 lines.push(line);
             }
         }
-        lines.join("\n") + "\n"
+        lines.join("\n") + if lines.len() == before { " []\n" } else { "\n" }
     }
+}
+
+/// Otherwise it is a decision not to notify.
+fn is_sent(notification: &Value) -> bool {
+    notification["integration"] != ""
 }
 
 fn time(value: &Value) -> Option<Timestamp> {

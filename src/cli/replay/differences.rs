@@ -4,14 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::check::Sent;
-use super::life::{Fate, Finder, Life};
+use super::life::{Fate, Finder, Life, Sent};
 use crate::engine::{Plan, Route};
 use crate::history::{Recorded, Rule, Rules};
 use crate::model::{LabelSet, Timestamp, format_duration};
 
 /// What is within this is the same time: the history has milliseconds, and a request takes some.
-pub(super) const SAME: Duration = Duration::from_secs(1);
+const SAME: Duration = Duration::from_secs(1);
 
 /// In the order in which people want to hear of them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -198,7 +197,7 @@ impl Side {
 }
 
 /// `team/webhook[0]` is an integration of the receiver `team`.
-pub(super) fn receiver(integration: &str) -> &str {
+fn receiver(integration: &str) -> &str {
     integration.rsplit_once('/').map_or(integration, |(receiver, _)| receiver)
 }
 

@@ -4,10 +4,9 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::check::{Alerts, Sent};
-use crate::cli::day::{Answers, Day, LATER};
+use crate::cli::day::{Day, LATER};
 use crate::engine::{NotifyAnswer, Plan, Report};
-use crate::history::{Firing, Input, Recorded, Rule, Rules, held_back};
+use crate::history::{Firing, Recorded, Rule, Rules, held_back};
 use crate::model::{LabelSet, Silence, Timestamp, hash_labels};
 
 /// For how long the clock runs before the time that is asked about: who was notified before is notified in it.
@@ -20,8 +19,36 @@ pub(super) struct Life {
     pub(super) fates: Vec<Fate>,
     /// How many notifications each integration had: `receiver/webhook[0]`.
     pub(super) notifications: BTreeMap<Arc<str>, usize>,
-    /// All of them.
-    pub(super) sent: Vec<Sent>,
+}
+
+/// A notification.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Sent {
+    pub(super) at: Timestamp,
+    /// `team/webhook[0]`
+    pub(super) to: String,
+    /// The hashes of its alerts, and whether each fires; sorted.
+    pub(super) alerts: Vec<(u64, bool)>,
+}
+
+impl Sent {
+    pub(super) fn new(at: Timestamp, to: String, mut alerts: Vec<(u64, bool)>) -> Self {
+        alerts.sort_unstable();
+        Self { at, to, alerts }
+    }
+
+    /// That whose first request leaves, if the report says so.
+    pub(super) fn of(report: &Report) -> Option<Self> {
+        let Report::Notify { request, answer: NotifyAnswer::Awaited | NotifyAnswer::Withheld } = report
+        else {
+            return None;
+        };
+        let (id, at) = (&request.integration, request.flushed_at);
+        let alerts =
+            request.alerts.iter().map(|alert| (hash_labels(&alert.labels), !alert.is_resolved_at(at)));
+        (request.attempts == 1)
+            .then(|| Self::new(at, format!("{}/{}[{}]", id.receiver, id.kind, id.index), alerts.collect()))
+    }
 }
 
 /// What became of an alert while it fired.
@@ -72,54 +99,30 @@ impl<'a> Finder<'a> {
 impl Life {
     fn new(recorded: &Recorded) -> Self {
         let fates = vec![Fate::default(); recorded.firings.len()];
-        Self { fates, notifications: BTreeMap::new(), sent: Vec::new() }
+        Self { fates, notifications: BTreeMap::new() }
     }
 
-    /// As the history has it.
-    pub(super) fn recorded(finder: &Finder<'_>) -> Self {
+    /// That of these notifications.
+    pub(super) fn of(finder: &Finder<'_>, notifications: &[Sent]) -> Self {
         let mut life = Self::new(finder.recorded);
-        for notification in &finder.recorded.notifications {
-            let to = format!("{}/{}", notification.receiver, notification.integration);
-            life.notify(finder, notification.at, &to, notification.alerts.clone());
-        }
+        notifications.iter().for_each(|sent| life.notify(finder, sent));
         life
     }
 
-    /// As this plan would have it, until `end`. What comes after the recorded time is not counted. With the `answers` that
-    /// the services gave, all else happens too as it did: other plans follow, and tocsin is away.
-    pub(super) fn replayed(
-        finder: &Finder<'_>,
-        plan: &Arc<Plan>,
-        rules: &Rules,
-        answers: Option<Answers>,
-        end: Timestamp,
-    ) -> Self {
+    /// As this plan would have it, until `end`. What comes after the recorded time is not counted.
+    pub(super) fn replayed(finder: &Finder<'_>, plan: &Arc<Plan>, rules: &Rules, end: Timestamp) -> Self {
         let recorded = finder.recorded;
         let (mut life, start) = (Self::new(recorded), recorded.since - BEFORE);
-        let (mut day, is_check) = (Day::new(plan, start), answers.is_some());
-        if let Some(answers) = answers {
-            day.answers = answers;
-        }
+        let mut day = Day::new(plan, start);
         let known = recorded.silences.iter().filter(|silence| silence.updated_at <= start);
         known.for_each(|silence| day.silence(silence.clone()));
         let steps = steps(recorded, start);
         for together in steps.chunk_by(|(one, _), (next, _)| one == next) {
-            let at = together[0].0;
-            let inputs = || together.iter().filter_map(|(_, step)| step.input());
-            let is_start = |input: &Input| matches!(input, Input::Started(_));
-            day.advance(if is_check && inputs().any(is_start) { last_sign(recorded, at) } else { at });
-            day.now = day.now.max(at);
+            day.advance(together[0].0);
             life.take(finder, rules, &mut day);
-            for input in inputs() {
-                match input {
-                    Input::Silence(silence) => day.silence(Silence::clone(silence)),
-                    Input::Plan(plan) if is_check => day.apply(plan),
-                    Input::Started(stopped_at) if is_check => {
-                        day.start(*stopped_at);
-                        // Rule engines repeat what fires.
-                        day.push(firing(recorded, at));
-                    }
-                    Input::Plan(_) | Input::Started(_) => {}
+            for (_, step) in together {
+                if let Step::Silence(silence) = step {
+                    day.silence(Silence::clone(silence));
                 }
             }
             day.push(together.iter().filter_map(|(_, step)| step.pushed()));
@@ -131,32 +134,23 @@ impl Life {
 
     fn take(&mut self, finder: &Finder<'_>, rules: &Rules, day: &mut Day) {
         for (at, report) in day.take_reports() {
-            match report {
-                Report::Notify { request, answer: NotifyAnswer::Awaited | NotifyAnswer::Withheld }
-                    if request.attempts == 1 =>
-                {
-                    let (id, at) = (&request.integration, request.flushed_at);
-                    let to = format!("{}/{}[{}]", id.receiver, id.kind, id.index);
-                    let alerts = request.alerts.iter();
-                    let alerts = alerts.map(|alert| (hash_labels(&alert.labels), !alert.is_resolved_at(at)));
-                    self.notify(finder, at, &to, alerts.collect());
-                }
-                Report::Muted { group, reason, alerts } => {
-                    for muted in alerts {
-                        let place = finder.find(hash_labels(&muted.alert.labels), at);
-                        let fate = place.map(|place| &mut self.fates[place]);
-                        if let Some(fate) = fate.filter(|fate| fate.notified.is_empty()) {
-                            fate.held = Some(held_back(rules, &group, reason, &muted.by));
-                        }
+            if let Some(sent) = Sent::of(&report) {
+                self.notify(finder, &sent);
+            } else if let Report::Muted { group, reason, alerts } = report {
+                for muted in alerts {
+                    let place = finder.find(hash_labels(&muted.alert.labels), at);
+                    let fate = place.map(|place| &mut self.fates[place]);
+                    if let Some(fate) = fate.filter(|fate| fate.notified.is_empty()) {
+                        fate.held = Some(held_back(rules, &group, reason, &muted.by));
                     }
                 }
-                _ => {}
             }
         }
     }
 
     /// Somebody is notified of alerts.
-    fn notify(&mut self, finder: &Finder<'_>, at: Timestamp, to: &str, mut alerts: Alerts) {
+    fn notify(&mut self, finder: &Finder<'_>, sent: &Sent) {
+        let (at, to, alerts) = (sent.at, &*sent.to, &sent.alerts);
         let to = match self.notifications.get_key_value(to) {
             Some((known, _)) => Arc::clone(known),
             None => Arc::from(to),
@@ -168,24 +162,18 @@ impl Life {
         }
         if (finder.recorded.since..=finder.recorded.until).contains(&at) {
             *self.notifications.entry(Arc::clone(&to)).or_default() += 1;
-            alerts.sort_unstable();
-            self.sent.push(Sent { to, alerts, at });
         }
     }
 }
 
 /// Something that happens.
 enum Step<'a> {
-    Input(&'a Input),
+    Silence(&'a Silence),
     /// An alert is pushed, with when it started to fire and when it ends.
     Pushed(&'a LabelSet, Timestamp, Timestamp),
 }
 
 impl<'a> Step<'a> {
-    fn input(&self) -> Option<&'a Input> {
-        if let Self::Input(input) = self { Some(input) } else { None }
-    }
-
     fn pushed(&self) -> Option<(&'a LabelSet, Timestamp, Timestamp)> {
         if let Self::Pushed(labels, starts_at, ends_at) = self {
             Some((labels, *starts_at, *ends_at))
@@ -197,10 +185,9 @@ impl<'a> Step<'a> {
 
 /// In the order in which they happened. What was so before `start` begins then.
 fn steps(recorded: &Recorded, start: Timestamp) -> Vec<(Timestamp, Step<'_>)> {
-    let mut steps = Vec::with_capacity(recorded.firings.len() * 2 + recorded.inputs.len());
-    let is_so = |(at, input): &&(Timestamp, Input)| *at > start || matches!(input, Input::Silence(_));
-    let inputs = recorded.inputs.iter().filter(is_so);
-    steps.extend(inputs.map(|(at, input)| ((*at).max(start), Step::Input(input))));
+    let mut steps = Vec::with_capacity(recorded.firings.len() * 2 + recorded.silence_versions.len());
+    let versions = recorded.silence_versions.iter();
+    steps.extend(versions.map(|(at, silence)| ((*at).max(start), Step::Silence(silence))));
     for (labels, times) in &recorded.firings {
         let (at, starts_at) = (times.heard[0].max(start), times.starts_at);
         let (heard_at, ends_at) = end(times);
@@ -225,25 +212,4 @@ fn end(times: &Firing) -> (Timestamp, Timestamp) {
         _ if heard_at.unix_millis() <= ends_at.unix_millis() => (heard_at, heard_at),
         _ => (heard_at, ends_at),
     }
-}
-
-/// What fires, as it is pushed.
-fn firing(recorded: &Recorded, now: Timestamp) -> impl Iterator<Item = (&LabelSet, Timestamp, Timestamp)> {
-    recorded.firings.iter().filter_map(move |(labels, times)| {
-        let (heard_at, ends_at) = end(times);
-        let until = if heard_at == ends_at { ends_at } else { now + LATER };
-        (times.heard[0] < now && heard_at > now).then_some((labels, times.starts_at, until))
-    })
-}
-
-/// When tocsin last did something before a start.
-fn last_sign(recorded: &Recorded, start: Timestamp) -> Timestamp {
-    let before = recorded.notifications.partition_point(|notification| notification.at < start);
-    let notified_at = before.checked_sub(1).map(|last| recorded.notifications[last].at);
-    let is_of_start = |(at, _): &&(Timestamp, Input)| *at == start;
-    let stopped_at = recorded.inputs.iter().filter(is_of_start).find_map(|(_, input)| match input {
-        Input::Started(stopped_at) => Some(*stopped_at),
-        _ => None,
-    });
-    notified_at.into_iter().chain(stopped_at).max().unwrap_or(start)
 }

@@ -8,28 +8,29 @@ mod report;
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use std::sync::LazyLock;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
 use clap::{Args, ValueEnum};
 
-use self::check::{Check, OldGroups, Sent};
-use self::differences::{Difference, Kind, Side, differences, receiver};
+use self::check::Check;
+use self::differences::{Difference, Kind, Side, differences};
 use self::life::{BEFORE, Finder, Life};
 use self::report::Comparison;
 use super::day::{load, slowest};
 use super::when::parse_ago;
-use crate::history::{Input, Recorded, Recording, Rules};
-use crate::model::printable;
+use crate::history::{Recorded, Recording, Rules};
+use crate::model::{LabelSet, printable};
 
 /// Say what another alertmanager.yml would have changed in the recorded past.
 ///
-/// Without --config.file it checks itself: the replay must bring what really happened. Exit code 1 if nobody would be
+/// Without --config.file it checks itself: the journal must bring what the history says. Exit code 1 if nobody would be
 /// notified of an alert of which somebody was, or if a recorded notification is missing.
 #[derive(Debug, Args)]
 pub(super) struct Replay {
     /// A copy of the history (tocsin history export), instead of that in --storage.path.
-    #[arg(value_name = "FILE")]
+    #[arg(value_name = "FILE", requires = "new")]
     copy: Option<PathBuf>,
     /// The directory where tocsin keeps its data.
     #[arg(long = "storage.path", value_name = "DIR", default_value = "data/")]
@@ -49,6 +50,9 @@ pub(super) struct Replay {
     /// Print the result as JSON, with every alert.
     #[arg(long)]
     json: bool,
+    /// Print the result as Markdown, for a comment on a pull request.
+    #[arg(long, conflicts_with = "json")]
+    markdown: bool,
     /// What makes the exit code 1.
     #[arg(long, value_name = "WHAT", default_value = "lost")]
     fail_on: FailOn,
@@ -70,9 +74,13 @@ impl Replay {
         let recorded = recording.last(self.since, BEFORE).with_context(unreadable)?;
         let found = match &self.new {
             Some(new) => compare(&recorded, &self.old(&recording, new).with_context(unreadable)?, new)?,
-            None => check(&recorded)?,
+            None => check(&recorded, source)?,
         };
-        let shown = if self.json { format!("{}\n", found.json()) } else { found.text(self.all) };
+        let shown = if self.json {
+            format!("{}\n", found.json())
+        } else {
+            found.text(self.all, if self.markdown { report::markdown } else { report::plain })
+        };
         print!("{}", printable(&shown));
         let fails = self.fail_on == FailOn::Lost && found.has(Kind::Lost);
         Ok(if fails { ExitCode::FAILURE } else { ExitCode::SUCCESS })
@@ -104,7 +112,7 @@ fn compare<'a>(recorded: &'a Recorded, old: &Path, new: &Path) -> anyhow::Result
     let end = recorded.until + files.iter().map(|(_, plan)| slowest(plan)).max().unwrap_or_default();
     let sides = files.map(|(file, plan)| {
         let rules = Rules::new(&file);
-        let life = Life::replayed(&finder, &plan, &rules, None, end);
+        let life = Life::replayed(&finder, &plan, &rules, end);
         Side { plan, rules, life }
     });
     let causes = differences(recorded, &finder, sides.each_ref());
@@ -112,32 +120,19 @@ fn compare<'a>(recorded: &'a Recorded, old: &Path, new: &Path) -> anyhow::Result
 }
 
 /// What the replay brings otherwise than it was.
-fn check(recorded: &Recorded) -> anyhow::Result<Comparison<'_>> {
-    let (finder, start) = (Finder::new(recorded), recorded.since - BEFORE);
-    let plans = || {
-        recorded.inputs.iter().filter_map(|(at, input)| match input {
-            Input::Plan(plan) => Some((*at, plan)),
-            _ => None,
-        })
-    };
-    let plan = plans().take_while(|(at, _)| *at <= start).last().or_else(|| plans().next());
-    let (_, plan) = plan.context("nobody is notified from here: there is nothing to check")?;
-    let answers = Some(check::answers(recorded));
-    let replayed = Life::replayed(&finder, plan, &Rules::default(), answers, recorded.until);
-    let mut lives = [Life::recorded(&finder), replayed];
-    let old = OldGroups::new(plans().next_back().map_or(plan, |(_, last)| last), recorded, start);
-    let labels = |sent: &Sent| sent.alerts.first().and_then(|(alert, _)| finder.labels(*alert));
-    let is_old =
-        |sent: &Sent| labels(sent).is_none_or(|labels| old.notify(labels, receiver(&sent.to), sent.at));
-    let [recorded_ones, replayed_ones] = lives.each_mut().map(|life| std::mem::take(&mut life.sent));
-    let found = Check::of(recorded_ones, replayed_ones, is_old);
-    let unlike = found
-        .unlike
-        .iter()
-        .filter_map(|(sent, is_recorded)| Some(Difference::unlike(sent, *is_recorded, labels(sent)?)));
+fn check<'a>(recorded: &'a Recorded, storage: &Path) -> anyhow::Result<Comparison<'a>> {
+    static UNKNOWN: LazyLock<LabelSet> = LazyLock::new(LabelSet::default);
+    let found =
+        Check::of(recorded, storage).with_context(|| format!("no journal in {}", storage.display()))?;
+    let finder = Finder::new(recorded);
+    let lives = [&found.recorded, &found.replayed].map(|sent| Life::of(&finder, sent));
+    let unlike = found.unlike.iter().map(|(sent, is_recorded)| {
+        let labels = sent.alerts.iter().find_map(|(alert, _)| finder.labels(*alert));
+        Difference::unlike(sent, *is_recorded, labels.unwrap_or(&UNKNOWN))
+    });
     let (lost, new): (Vec<_>, Vec<_>) = unlike.partition(|difference| difference.kind == Kind::Lost);
     let causes = [lost, new].into_iter().filter(|of_one| !of_one.is_empty()).collect();
-    Ok(comparison(recorded, &finder, lives, causes, Some((found.same, found.older))))
+    Ok(comparison(recorded, &finder, lives, causes, Some((found.same, found.unknown))))
 }
 
 fn comparison<'a>(

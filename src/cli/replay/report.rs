@@ -10,7 +10,7 @@ use crate::cli::amtool::Table;
 use crate::cli::explain;
 use crate::cli::when::local;
 use crate::history::{Recorded, Rule};
-use crate::model::{LabelSet, Silence, format_duration};
+use crate::model::{LabelSet, Silence, format_duration, printable_line};
 
 /// Two lives of one recorded time.
 pub(super) struct Comparison<'a> {
@@ -33,41 +33,41 @@ impl Comparison<'_> {
         self.causes.iter().any(|of_one| of_one[0].kind == kind)
     }
 
-    pub(super) fn text(&self, all: bool) -> String {
+    pub(super) fn text(&self, all: bool, lay_out: LayOut) -> String {
         let length = format_duration(self.recorded.until.since(self.recorded.since));
         let heading = format!("{length}, alerts: {}, silences: {}", self.alerts, self.silences());
         let names = if self.checked.is_some() { ["RECORDED", "REPLAYED"] } else { ["NOW", "NEW"] };
-        let mut counts = Table::new(&[&heading, names[0], names[1]]);
-        for (to, numbers) in self.counts().chain([("notified nobody", self.nobody)]) {
-            counts.row([format!("  {to}"), numbers[0].to_string(), numbers[1].to_string()]);
-        }
+        let counts = self.counts().chain([("notified nobody", self.nobody)]);
+        let counts =
+            counts.map(|(to, [one, other])| vec![format!("  {to}"), one.to_string(), other.to_string()]);
+        let counts = lay_out(&[&heading, names[0], names[1]], counts.collect());
         let differ: usize = self.causes.iter().map(Vec::len).sum();
         let result = match (differ, self.checked) {
             (0, None) => "The same people are notified of the same alerts, at the same time.".to_owned(),
             (_, None) => format!("{differ} of {} alerts would be notified otherwise.", self.alerts),
-            (_, Some((same, older))) => {
-                let older = match older {
+            (_, Some((same, unknown))) => {
+                let unknown = match unknown {
                     0 => String::new(),
-                    _ => format!(" {older} are of groups that are too old to be replayed."),
+                    _ => format!(" {unknown} cannot be checked: the journal does not have their time."),
                 };
-                format!("{same} notifications are as recorded, {differ} are not.{older}")
+                format!("{same} notifications are as recorded, {differ} are not.{unknown}")
             }
         };
-        let table = if differ == 0 { String::new() } else { format!("{}\n", self.table(all)) };
+        let table = if differ == 0 { String::new() } else { format!("{}\n", lay_out(&[], self.rows(all))) };
         let taken = if self.checked.is_some() { "" } else { "Deliveries are taken to succeed.\n" };
-        format!("{}\n{table}{result}\n{taken}", counts.text())
+        format!("{counts}\n{table}{result}\n{taken}")
     }
 
     /// One alert for each reason, or all.
-    fn table(&self, all: bool) -> String {
-        let mut table = Table::new(&[]);
+    fn rows(&self, all: bool) -> Vec<Vec<String>> {
+        let mut rows = Vec::new();
         for of_one in &self.causes {
             let shown = if all { of_one.len() } else { 1 };
             for difference in &of_one[..shown] {
                 let was = place(&difference.was).filter(|was| Some(was) != place(&difference.rule).as_ref());
                 let was = was.map(|was| format!("(was {was})"));
                 let places: Vec<String> = place(&difference.rule).into_iter().chain(was).collect();
-                table.row([
+                rows.push(vec![
                     difference.kind.as_str().to_uppercase(),
                     local(&difference.at.to_rfc3339_millis()),
                     explain::labels(&json!(difference.labels)),
@@ -77,11 +77,10 @@ impl Comparison<'_> {
             }
             if of_one.len() > shown {
                 let more = format!("and {} more (--all)", of_one.len() - shown);
-                table.row([String::new(), String::new(), more]);
+                rows.push(vec![String::new(), String::new(), more]);
             }
         }
-        // There are no headings.
-        table.text().trim_start().to_owned()
+        rows
     }
 
     pub(super) fn json(&self) -> Value {
@@ -102,6 +101,7 @@ impl Comparison<'_> {
             "since": self.recorded.since.to_rfc3339_millis(),
             "until": self.recorded.until.to_rfc3339_millis(),
             "alerts": self.alerts,
+            "checked": self.checked.map(|(same, unknown)| json!({ "same": same, "unknown": unknown })),
             "silences": self.silences(),
             "notifications": notifications.collect::<Vec<_>>(),
             "nobody": { "now": self.nobody[0], "new": self.nobody[1] },
@@ -124,6 +124,30 @@ impl Comparison<'_> {
         let held = |silence: &&Silence| silence.starts_at <= until && silence.ends_at >= since;
         self.recorded.silences.iter().filter(held).filter(|silence| !silence.is_acknowledgement()).count()
     }
+}
+
+/// Makes a table of headings, if there are any, and rows.
+type LayOut = fn(&[&str], Vec<Vec<String>>) -> String;
+
+pub(super) fn plain(headings: &[&str], rows: Vec<Vec<String>>) -> String {
+    let mut table = Table::new(headings);
+    rows.into_iter().for_each(|row| table.row(row));
+    table.text().trim_start().to_owned()
+}
+
+/// Each cell is code: labels come from outside, and must make no link and mention nobody.
+pub(super) fn markdown(headings: &[&str], rows: Vec<Vec<String>>) -> String {
+    let width = rows.iter().map(Vec::len).max().unwrap_or_default();
+    let line = |mut cells: Vec<String>| {
+        cells.resize(width, String::new());
+        format!("| {} |\n", cells.join(" | "))
+    };
+    let code = |cell: &String| match printable_line(cell.trim()) {
+        cell if cell.is_empty() => cell,
+        cell => format!("`{}`", cell.replace('`', "'").replace('|', "\\|")),
+    };
+    let head = [headings.iter().map(ToString::to_string).collect(), vec!["---".to_owned(); width]];
+    head.into_iter().chain(rows.iter().map(|row| row.iter().map(code).collect())).map(line).collect()
 }
 
 fn place(rule: &Rule) -> Option<String> {

@@ -1,17 +1,8 @@
-use std::collections::BTreeMap;
-use std::ops::Range;
-use std::sync::Arc;
-
-use tokio::time::Instant;
-
 use super::*;
-use crate::cli::day::Day;
-use crate::config::AlertmanagerFile;
-use crate::engine::{Options, Plan, PlanDefinition};
-use crate::history::{Fact, Firing, History, Settings};
-use crate::model::{
-    DeliveryOutcome, FailureReason, LabelSet, MatchType, MatcherMode, Silence, SilenceMatcher, Timestamp,
-};
+use crate::history::Firing;
+use crate::model::{MatchType, Silence, SilenceMatcher, Timestamp};
+
+mod random_day;
 
 const NOON: Timestamp = Timestamp::from_unix(1_767_700_800, 0);
 
@@ -62,7 +53,7 @@ fn recorded(firings: Vec<(LabelSet, Firing)>) -> Recorded {
         until: at(24 * 60),
         firings,
         silences: Vec::new(),
-        inputs: Vec::new(),
+        silence_versions: Vec::new(),
         notifications: Vec::new(),
     }
 }
@@ -76,7 +67,7 @@ fn compared(recorded: &Recorded, old: &str, new: &str) -> (String, bool) {
         path
     };
     let found = compare(recorded, &file("old.yml", old), &file("new.yml", new)).unwrap();
-    let text = found.text(false).replace(&format!("{}/", directory.path().display()), "");
+    let text = found.text(false, report::plain).replace(&format!("{}/", directory.path().display()), "");
     let cells = |line: &str| {
         let cells = line.split("  ").map(str::trim).filter(|cell| !cell.is_empty());
         cells.collect::<Vec<_>>().join(" | ")
@@ -133,185 +124,8 @@ Deliveries are taken to succeed."
     assert!(!compared(&day, OLD, OLD).1);
 }
 
-/// `cargo test --release --lib cli::replay -- --ignored --nocapture`
 #[test]
-#[ignore = "measures"]
-fn a_day_of_a_hundred_thousand_changes() {
-    let alerts = (0..50_000_u64).map(|number| {
-        let labels = [
-            ("alertname", format!("Alert{}", number % 500)),
-            ("instance", format!("host-{}", number % 7919)),
-            ("severity", if number % 3 == 0 { "critical" } else { "warning" }.to_owned()),
-        ];
-        let labels: Vec<(&str, &str)> = labels.iter().map(|(name, value)| (*name, &**value)).collect();
-        let from = number * 24 * 60 / 50_000;
-        fired(&labels, from, Some(from + 1 + number % 30))
-    });
-    let day = recorded(alerts.collect());
-    let began = Instant::now();
-    let (text, _) = compared(&day, OLD, NEW);
-    println!("{text}\n{:?} for both configurations", began.elapsed());
-}
-
-/// What happens beside failures, ends that are heard late, and silences.
-#[derive(Debug, Clone, Copy, Default)]
-struct Chaos {
-    /// Alerts are not repeated for a while, or never again.
-    timeouts: bool,
-    reloads: bool,
-}
-
-/// What a rule engine says, and what else happens, minute by minute.
-struct Random {
-    what: Chaos,
-    random: fastrand::Rng,
-    day: Day,
-    /// Since when each alert fires, and whether it is repeated.
-    firing: BTreeMap<(usize, usize), (Timestamp, bool)>,
-    silences: Vec<Silence>,
-}
-
-impl Random {
-    fn new(seed: u64, what: Chaos, plan: &Arc<Plan>) -> Self {
-        let random = fastrand::Rng::with_seed(seed);
-        let mut services = random.clone();
-        let mut day = Day::new(plan, NOON);
-        day.answers = Box::new(move |_, now| {
-            let at = now + Duration::from_millis(services.u64(1..3000));
-            let (error, reason) = ("503".to_owned(), FailureReason::ServerError);
-            let unconfirmed = services.bool();
-            Some(match services.u8(..) {
-                0..25 => (at, DeliveryOutcome::Retry { error, reason, unconfirmed, after: None }),
-                25..40 => (at, DeliveryOutcome::Failed { error, reason, unconfirmed }),
-                _ => (at, DeliveryOutcome::Delivered(None)),
-            })
-        });
-        Self { what, random, day, firing: BTreeMap::new(), silences: Vec::new() }
-    }
-
-    fn minute(&mut self, plans: &[Arc<Plan>]) {
-        let now = self.day.now + Duration::from_nanos(self.random.u64(1..60_000_000_000));
-        self.day.advance(now);
-        match self.random.u16(..400) {
-            0 if self.what.reloads => self.day.apply(&plans[self.random.usize(..plans.len())]),
-            2..10 => self.silence(),
-            _ => {}
-        }
-        let now = self.day.now;
-        let mut pushed = Vec::new();
-        for name in 0..6 {
-            for instance in 0..3 {
-                let labels = labels((name, instance));
-                let known = self.firing.get(&(name, instance)).copied();
-                let ago = |random: &mut fastrand::Rng| now - Duration::from_millis(random.u64(..20_000));
-                let (starts_at, ends_at) = match (known, self.random.u16(..1000)) {
-                    (Some((since, _)), 0..30) => {
-                        self.firing.remove(&(name, instance));
-                        (since, ago(&mut self.random).max(since))
-                    }
-                    (Some((since, _)), 30..45) if self.what.timeouts => {
-                        self.firing.insert((name, instance), (since, false));
-                        continue;
-                    }
-                    // It may have timed out.
-                    (Some((since, false)), 100..300) => {
-                        self.firing.insert((name, instance), (since, true));
-                        (since, now + Duration::from_mins(4))
-                    }
-                    (Some((since, true)), _) => (since, now + Duration::from_mins(4)),
-                    (None, 0..10) => {
-                        let since = ago(&mut self.random);
-                        self.firing.insert((name, instance), (since, true));
-                        (since, now + Duration::from_mins(4))
-                    }
-                    _ => continue,
-                };
-                pushed.push((labels, starts_at, ends_at));
-            }
-        }
-        self.day.push(pushed.iter().map(|(labels, starts_at, ends_at)| (labels, *starts_at, *ends_at)));
-    }
-
-    /// Somebody makes a silence, or ends one.
-    fn silence(&mut self) {
-        let now = self.day.now;
-        if self.random.bool()
-            && let Some(mut known) = self.silences.pop().filter(|silence| silence.ends_at > now)
-        {
-            (known.ends_at, known.updated_at) = (now, now);
-            return self.day.silence(known);
-        }
-        let matcher = SilenceMatcher {
-            kind: MatchType::Equal,
-            name: "instance".into(),
-            value: self.random.u8(..3).to_string().into(),
-        };
-        let silence = Silence {
-            id: now.to_rfc3339_millis().into(),
-            matcher_sets: vec![vec![matcher]].into(),
-            starts_at: now,
-            ends_at: now + Duration::from_mins(self.random.u64(1..200)),
-            updated_at: now,
-            ..Silence::default()
-        };
-        self.silences.push(silence.clone());
-        self.day.silence(silence);
-    }
-}
-
-fn labels((name, instance): (usize, usize)) -> LabelSet {
-    let labels = [("alertname", format!("A{name}")), ("instance", instance.to_string())];
-    labels.iter().map(|(name, value)| (*name, value)).collect()
-}
-
-/// Services fail, ends are heard late, silences are made and ended.
-#[test]
-fn a_random_day_is_reproduced_to_the_letter() {
-    reproduces(Chaos::default(), 0..2);
-    reproduces(Chaos { timeouts: true, ..Chaos::default() }, 0..2);
-    reproduces(Chaos { reloads: true, ..Chaos::default() }, 0..4);
-}
-
-fn reproduces(what: Chaos, seeds: Range<u64>) {
-    let plan = |group_wait: &str, options: Options| {
-        let yaml = format!(
-            "route: {{receiver: a, group_by: [alertname], group_wait: {group_wait}, repeat_interval: 1h, routes: \
-             [{{matchers: [alertname=~A.], receiver: b, continue: true}}, {{matchers: [alertname=~A.]}}]}}\n\
-             inhibit_rules: [{{source_matchers: [alertname=A0], target_matchers: [alertname=A1], equal: [instance]}}]\n\
-             receivers: [{{name: a, webhook_configs: [{{url: 'http://a/'}}]}}, \
-             {{name: b, webhook_configs: [{{url: 'http://b/'}}, {{url: 'http://c/', send_resolved: false}}]}}]\n"
-        );
-        let file = AlertmanagerFile::parse(Path::new("a.yml"), &yaml, MatcherMode::default()).unwrap();
-        Arc::new(Plan::new(PlanDefinition::from_config(&file, options)).unwrap())
-    };
-    let when_muted = Options { resolve_when_muted: true, ..Options::default() };
-    let plans = [plan("30s", Options::default()), plan("1m", when_muted)];
-    for seed in seeds {
-        let directory = tempfile::tempdir().unwrap();
-        let settings = Settings {
-            directory: directory.path().to_owned(),
-            time: Duration::from_hours(24 * 365 * 100),
-            bytes: 1 << 30,
-            clock: || NOON,
-        };
-        let history = History::start(&settings).unwrap();
-        let mut truth = Random::new(seed, what, &plans[0]);
-        while truth.day.now < at(25 * 60) {
-            truth.minute(&plans);
-            let reports = truth.day.take_reports().into_iter();
-            history.record(reports.map(|(at, report)| Fact {
-                at,
-                report,
-                receipt: None,
-                rules: Rules::default(),
-            }));
-        }
-        history.stop();
-        let recording = Recording::open(None, directory.path()).unwrap();
-        let recorded = recording.last(Duration::from_hours(24), BEFORE).unwrap();
-        let found = check(&recorded).unwrap();
-        let text = found.text(true);
-        assert!(found.causes.is_empty(), "seed {seed}: {text}");
-        assert!(found.checked.is_some_and(|(same, older)| same > 100 && older == 0), "{text}");
-    }
+fn labels_are_no_markup() {
+    let table = report::markdown(&["a", "b"], vec![vec!["x|`@all\n".to_owned(), String::new()]]);
+    assert_eq!(table, "| a | b |\n| --- | --- |\n| `x\\|'@all` |  |\n");
 }

@@ -19,6 +19,7 @@ fn entry(timestamp: Timestamp, expires_at: Timestamp) -> LogEntry {
         resolved: Arc::from([]),
         receiver_data: None,
         by: NotifiedBy::Peer,
+        peer: None,
     }
 }
 

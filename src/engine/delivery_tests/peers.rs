@@ -28,6 +28,7 @@ pub(super) fn a_peer_notified(sim: &mut Sim, firing: &[&str], resolved: &[&str])
         resolved: hashes(resolved),
         receiver_data: None,
         by: NotifiedBy::Peer,
+        peer: None,
     };
     let integration = IntegrationId { receiver: Arc::from("team"), kind: Arc::from("webhook"), index: 0 };
     let key = LogKey { group_key: Arc::from("{}:{}"), integration };

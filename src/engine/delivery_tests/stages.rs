@@ -204,6 +204,7 @@ fn notified_by_a_peer(sim: &Sim, group_key: &str, index: u32, firing: &[&str]) -
         resolved: Arc::from([]),
         receiver_data: None,
         by: NotifiedBy::Peer,
+        peer: None,
     };
     (LogKey { group_key: Arc::from(group_key), integration }, entry)
 }

@@ -25,6 +25,7 @@ fn entry(firing: &[u64], resolved: &[u64], minutes_ago: u64) -> LogEntry {
         resolved: resolved.into(),
         receiver_data: None,
         by: NotifiedBy::Us,
+        peer: None,
     }
 }
 

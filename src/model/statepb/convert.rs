@@ -132,6 +132,8 @@ fn mesh_of(silence: &Silence, expires_at: Timestamp) -> MeshSilence {
 /// Marks the kind of the integration in an entry that says what an Alertmanager must have notified. Alertmanagers know no
 /// such kind: they keep the entry for the others, and do not take anybody for notified.
 const SUPPOSED: &str = "~";
+/// In bytes: a name and an address.
+const LONGEST_PEER: usize = 320;
 
 /// Reads a `MeshEntry` of the notification log, of what was notified `by` somebody.
 pub fn decode_log_entry(bytes: &Bytes, by: NotifiedBy) -> Result<(LogKey, LogEntry), StateError> {
@@ -154,6 +156,7 @@ pub fn decode_log_entry(bytes: &Bytes, by: NotifiedBy) -> Result<(LogKey, LogEnt
         resolved: pb.resolved_alerts.into(),
         receiver_data: (!data.is_empty()).then(|| Arc::new(data)),
         by,
+        peer: (1..=LONGEST_PEER).contains(&pb.peer.len()).then(|| pb.peer.into()),
     };
     Ok((key, entry))
 }
@@ -184,6 +187,7 @@ pub fn encode_log_entry(key: &LogKey, entry: &LogEntry) -> Bytes {
         firing_alerts: entry.firing.to_vec(),
         resolved_alerts: entry.resolved.to_vec(),
         receiver_data,
+        peer: entry.peer.as_deref().unwrap_or_default().to_owned(),
         ..Entry::default()
     };
     MeshEntry { entry: Some(pb), expires_at: Some(entry.expires_at.into()) }.encode_to_vec().into()
@@ -283,6 +287,7 @@ mod tests {
             resolved: Arc::from([]),
             receiver_data: Some(Arc::new(data)),
             by: NotifiedBy::Peer,
+            peer: Some("mon-2".into()),
         };
         let bytes = encode_log_entry(&key, &entry);
         assert_eq!(decode_log_entry(&bytes, NotifiedBy::Peer).unwrap(), (key.clone(), entry.clone()));

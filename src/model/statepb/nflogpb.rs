@@ -41,6 +41,9 @@ pub struct Entry {
     /// What the integration keeps between notifications (0.31 and later).
     #[prost(btree_map = "string, message", tag = "8")]
     pub receiver_data: BTreeMap<String, ReceiverDataValue>,
+    /// Our own: which member has notified. An Alertmanager does not look at it.
+    #[prost(string, tag = "1000")]
+    pub peer: String,
 }
 
 /// An entry and until when it counts.

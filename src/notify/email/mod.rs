@@ -16,7 +16,7 @@ use super::integration::{BoxFuture, Build, BuildError, Delivered, Notifier};
 use super::plain;
 use crate::config::Secret;
 use crate::config::alertmanager::{EmailConfig, ThreadByDate};
-use crate::net::{Credentials, Envelope, SmtpServer, deliver};
+use crate::net::{Credentials, Envelope, SmtpServer, deliver, host_name};
 
 #[derive(Debug)]
 pub(super) struct Email {
@@ -54,8 +54,8 @@ impl Email {
         let headers =
             headers.map(|(name, value)| (name.clone(), build.text(&format!("headers.{name}"), value)));
         let headers = headers.collect();
-        let hostname = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
-        let hostname = Some(hostname.trim()).filter(|name| !name.is_empty()).unwrap_or(NO_HOSTNAME);
+        let hostname = host_name();
+        let hostname = hostname.as_deref().unwrap_or(NO_HOSTNAME);
         Ok(Self {
             server,
             username: config.auth_username.clone(),

@@ -273,6 +273,15 @@ impl Tocsin {
         command.await.expect("the binary")
     }
 
+    /// `tocsin replay` brings each notification of the history once more, and no other.
+    pub(crate) async fn assert_replayed(&self) {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_tocsin"));
+        let output = command.current_dir(self.directory()).arg("replay").output().await.expect("the binary");
+        let page = String::from_utf8_lossy(&output.stdout);
+        println!("{page}");
+        assert!(page.contains("as recorded, 0 are not") && !page.contains("\n0 notifications"), "{output:?}");
+    }
+
     /// What such a command prints.
     pub(crate) async fn printed(&self, arguments: &[&str]) -> String {
         String::from_utf8(self.command(arguments).await.stdout).expect("text")

@@ -125,6 +125,7 @@ async fn killed_again_and_again_nobody_is_left_with_a_stale_incident() {
     tocsin.assert_balance().await;
     assert_eq!(tocsin.stop().await, Some(0));
     assert_history_agrees(&tocsin, &sink);
+    tocsin.assert_replayed().await;
 }
 
 /// Each request that came is in the history, and nothing else is, but for those at which tocsin was killed: they may have

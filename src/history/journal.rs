@@ -1,0 +1,56 @@
+//! What the journal still has, decided once more by an engine of its own. A history that was lost is made anew of that,
+//! and `tocsin replay` checks itself by it.
+
+use std::io::{self, BufReader};
+use std::ops::RangeInclusive;
+use std::path::Path;
+use std::time::{Duration, SystemTime};
+
+use crate::engine::{Detail, Engine, StoreLimits};
+use crate::journal::{Disk, Stretch};
+use crate::model::Timestamp;
+
+/// How much more room alerts take in memory than in a snapshot.
+const COMPRESSION: u64 = 16;
+
+/// Replays the journal in `storage` from `since` on, or earlier. After each record `decided` takes the engine's reports,
+/// and says whether it wants more. What cannot be read is left out, and times in which the alerts took more than
+/// `most_bytes`. Gives the times that were replayed.
+pub fn replay_journal(
+    storage: &Path,
+    since: Timestamp,
+    most_bytes: usize,
+    mut decided: impl FnMut(&mut Engine) -> bool,
+) -> io::Result<Vec<RangeInclusive<Timestamp>>> {
+    let since = SystemTime::UNIX_EPOCH + Duration::from_secs(since.unix_seconds().try_into().unwrap_or(0));
+    let (disk, mut replayed, mut wants_more) = (Disk::in_storage(storage), Vec::new(), true);
+    for stretch in Stretch::all(&disk)?.iter().filter(|stretch| stretch.written >= since) {
+        if !wants_more {
+            break;
+        }
+        let Some(mut engine) = restore(stretch, most_bytes) else { continue };
+        engine.report(Detail::Changes);
+        let mut from = engine.ran_until();
+        // Its owner may delete a file meanwhile: the stretch then ends there.
+        drop(stretch.records(|record| {
+            if engine.replay(record).is_err() {
+                return false;
+            }
+            if from.is_zero() {
+                from = engine.ran_until();
+            }
+            wants_more = decided(&mut engine);
+            wants_more && engine.alerts().bytes() <= most_bytes
+        }));
+        replayed.push(from..=engine.ran_until());
+    }
+    Ok(replayed)
+}
+
+fn restore(stretch: &Stretch<'_>, most_bytes: usize) -> Option<Engine> {
+    match stretch.snapshot().ok()? {
+        None => Some(Engine::new(StoreLimits::default())),
+        Some(_) if stretch.snapshot_bytes > most_bytes as u64 / COMPRESSION => None,
+        Some(snapshot) => Engine::restore(StoreLimits::default(), BufReader::new(snapshot)).ok(),
+    }
+}
