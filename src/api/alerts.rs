@@ -1,7 +1,6 @@
 //! `GET /api/v2/alerts`.
 
 use std::io::Write as _;
-use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use super::alert_filter::AlertFilter;
@@ -27,19 +26,12 @@ pub(super) async fn list(daemon: &Handle, query: Option<&str>, mode: MatcherMode
         Ok(selected) => selected,
         Err(refusal) => return *refusal,
     };
-    let (mut alerts, mut has_begun) = (alerts.into_iter(), false);
-    pieces::json(move |json| {
-        let Some(shown) = alerts.next() else {
-            json.extend_from_slice(if has_begun { b"]\n" } else { b"[]\n" });
-            return ControlFlow::Break(());
-        };
+    pieces::list(alerts.into_iter(), move |shown, json| {
         let receivers = delivery.as_ref().map(|delivery| delivery.receivers(&shown.view.alert.labels));
         let receivers = receivers.unwrap_or_default();
         if filter.wants_receivers(&receivers) {
-            json.push(if std::mem::replace(&mut has_begun, true) { b',' } else { b'[' });
             shown.push(&shown.view.status(delivery.as_ref(), now), &receivers, &[], json);
         }
-        ControlFlow::Continue(())
     })
 }
 

@@ -32,6 +32,10 @@ impl GetLimit {
         Some(Place { _permit: permit, in_flight: in_flight.clone() })
     }
 
+    pub(super) fn is_reached(&self) -> bool {
+        self.room.available_permits() == 0
+    }
+
     /// What is answered without a place.
     pub(super) fn refusal(&self) -> Answer {
         let text = format!("Limit of concurrent GET requests reached ({}), try again later.\n\n", self.most);

@@ -71,7 +71,7 @@ impl RelabelDrops {
         if drops.len() == DROPS_KEPT {
             drops.pop_front();
         }
-        let (labels, by) = (format_label_set(labels), rules.name(rule));
+        let (labels, by) = (format_label_set(&labels.shortened()), rules.name(rule));
         drops.push_back(RelabelDrop { fingerprint, labels, rule, by, at, count: 1 });
     }
 

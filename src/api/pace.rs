@@ -14,7 +14,7 @@ const GRACE: Duration = Duration::from_secs(10);
 /// How many bytes have to come or go in each second more.
 const LEAST_RATE: usize = 16 << 10;
 /// How often a connection is looked at.
-const LOOK: Duration = Duration::from_secs(5);
+const LOOK: Duration = Duration::from_secs(2);
 
 /// How long `bytes` may take on their way.
 pub(super) fn allowance(bytes: usize) -> Duration {
@@ -57,14 +57,18 @@ impl Outflow {
         Leaving(self.clone())
     }
 
-    /// Returns when the client takes its answers too slowly.
-    pub(super) async fn too_slow(&self) {
-        let is_slow = || {
-            let flow = self.lock();
-            flow.since.is_some_and(|since| since.elapsed() > allowance(flow.sent))
-        };
-        while !is_slow() {
+    /// Returns when the client takes its answers too slowly, or nothing from one look to the next while `others_wait`: what the
+    /// system has taken for it counts for minutes.
+    pub(super) async fn too_slow(&self, others_wait: impl Fn() -> bool) {
+        let mut before = None;
+        loop {
             tokio::time::sleep(LOOK).await;
+            let flow = self.lock();
+            let Some(since) = flow.since else { continue };
+            let stands = before.replace((since, flow.sent)) == Some((since, flow.sent));
+            if since.elapsed() > allowance(flow.sent) || (stands && others_wait()) {
+                return;
+            }
         }
     }
 
@@ -164,15 +168,18 @@ mod tests {
         let began = Instant::now();
         tokio::select! {
             () = writing => panic!("there was no room"),
-            () = flow.too_slow() => assert!(began.elapsed() >= GRACE),
+            () = flow.too_slow(|| false) => assert!(began.elapsed() >= GRACE),
         }
         far.read_exact(&mut [0; 1_000]).await.unwrap();
         near.flush().await.unwrap();
-        assert!(tokio::time::timeout(GRACE * 10, flow.too_slow()).await.is_err(), "nothing is on its way");
+        assert!(
+            tokio::time::timeout(GRACE * 10, flow.too_slow(|| false)).await.is_err(),
+            "nothing is on its way"
+        );
         let answer = flow.answer();
-        flow.too_slow().await;
+        flow.too_slow(|| false).await;
         drop(answer);
-        assert!(tokio::time::timeout(GRACE * 10, flow.too_slow()).await.is_err());
+        assert!(tokio::time::timeout(GRACE * 10, flow.too_slow(|| false)).await.is_err());
     }
 
     #[tokio::test(start_paused = true)]
@@ -194,7 +201,7 @@ mod tests {
         };
         tokio::select! {
             _ = async { tokio::join!(writing, reading) } => {}
-            () = flow.too_slow() => panic!("it was fast enough"),
+            () = flow.too_slow(|| false) => panic!("it was fast enough"),
         }
     }
 }

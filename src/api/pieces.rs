@@ -27,6 +27,29 @@ pub(super) fn json(write: impl FnMut(&mut Vec<u8>) -> ControlFlow<()> + Send + U
     answer::with_header(Response::new(body.boxed_unsync()), CONTENT_TYPE, "application/json")
 }
 
+/// A list with what `write` appends for each item, if anything.
+pub(super) fn list<T>(
+    mut items: impl Iterator<Item = T> + Send + Unpin + 'static,
+    write: impl Fn(T, &mut Vec<u8>) + Send + Unpin + 'static,
+) -> Answer {
+    let mut has_begun = false;
+    json(move |json| {
+        let Some(item) = items.next() else {
+            json.extend_from_slice(if has_begun { b"]\n" } else { b"[]\n" });
+            return ControlFlow::Break(());
+        };
+        json.push(if has_begun { b',' } else { b'[' });
+        let before = json.len();
+        write(item, json);
+        if json.len() == before {
+            json.pop();
+        } else {
+            has_begun = true;
+        }
+        ControlFlow::Continue(())
+    })
+}
+
 struct Pieces<W> {
     write: W,
     has_ended: bool,

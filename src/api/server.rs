@@ -276,7 +276,7 @@ pub async fn serve(mut listener: Listener, api: Arc<Api>, web: Arc<Web>, stop: C
 /// Serves one connection until either side ends it, or until it has kept us waiting for too long.
 async fn serve_connection(connection: Connection, api: Arc<Api>, web: Arc<Web>, stop: CancellationToken) {
     let (peer, activity, outflow) = (connection.peer(), connection.activity(), Outflow::default());
-    let metrics = api.config.metrics.clone();
+    let (metrics, get_limit) = (api.config.metrics.clone(), api.config.get_limit.clone());
     let silent = async {
         tokio::time::sleep(HEADER_PATIENCE).await;
         if activity.has_asked() {
@@ -292,7 +292,7 @@ async fn serve_connection(connection: Connection, api: Arc<Api>, web: Arc<Web>, 
             metrics.displaced.inc();
             Err("it made room for a new connection".into())
         }
-        () = outflow.too_slow() => Err("the client does not take its answer".into()),
+        () = outflow.too_slow(|| get_limit.is_reached()) => Err("the client does not take its answer".into()),
         () = silent => Err("no request came".into()),
     };
     metrics.connections.dec();

@@ -7,10 +7,12 @@ use serde_json::json;
 
 use super::answer::{self, Answer};
 use super::operations;
+use super::pieces;
 use super::query::{Query, matching};
 use super::request_body::BodyLimits;
 use crate::daemon::{Handle, SilenceRefusal, clock};
 use crate::engine::{SilenceError, SilenceQuery};
+use crate::in_place::in_place_if_large;
 use crate::model::{
     Allowance, GettableSilence, MatcherMode, Silence, SilenceMatcher, SilenceState, decode_silence, push_json,
 };
@@ -44,13 +46,9 @@ pub(super) async fn list(daemon: &Handle, query: Option<&str>, mode: MatcherMode
     if let Some(refusal) = silences.iter().find_map(|silence| refuse_sets(silence)) {
         return refusal;
     }
-    let mut json = Vec::new();
-    push_json(
-        &silences.iter().map(|silence| GettableSilence::new(silence, now)).collect::<Vec<_>>(),
-        &mut json,
-    );
-    json.push(b'\n');
-    answer::json(StatusCode::OK, json)
+    pieces::list(silences.into_iter(), move |silence, json| {
+        push_json(&GettableSilence::new(&silence, now), json)
+    })
 }
 
 /// A silence is refused for its own size long before.
@@ -78,7 +76,8 @@ where
     if daemon.alertmanager_config().is_none() {
         return operations::local_delivery();
     }
-    let silence = match decode_silence(body.as_ref()) {
+    let silence = match in_place_if_large(body.as_ref().len(), async { decode_silence(body.as_ref()) }).await
+    {
         Ok(silence) => silence,
         Err(error) => {
             let status = StatusCode::from_u16(error.status).unwrap_or(StatusCode::BAD_REQUEST);

@@ -203,7 +203,10 @@ impl Handle {
     /// silence that holds what was asked for. A zero start means now.
     pub async fn set_silence(&self, silence: Silence) -> Result<SmolStr, SilenceRefusal> {
         // Compiling its expressions may take a while, and the engine's task has no time for that.
+        static COMPILING: Semaphore = Semaphore::const_new(1);
+        let turn = COMPILING.acquire().await;
         let compiled = tokio::task::spawn_blocking(move || {
+            let _turn = turn;
             silence.matcher_sets.compiled();
             silence
         });

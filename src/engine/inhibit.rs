@@ -4,7 +4,8 @@
 //! not hide another that still fires. Both sides of the rules are indexed by their matchers: an alert costs what
 //! concerns it.
 
-use std::collections::{BTreeMap, HashMap};
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use smol_str::SmolStr;
@@ -14,7 +15,7 @@ use super::matcher_index::MatcherIndex;
 use super::memory::Memory;
 use super::plan::{InhibitRuleDefinition, Plan, PlanError, compile};
 use super::route::matches_all;
-use crate::model::{Alert, AlertId, Fingerprint, LabelSet, Matcher, Timestamp};
+use crate::model::{Alert, AlertId, Fingerprint, HashedMap, LabelSet, Matcher, Timestamp};
 
 /// Alertmanager shows one. With all of them, a list of alerts could be as long as the square of their number.
 const MOST_SHOWN: usize = 20;
@@ -68,15 +69,32 @@ pub struct Inhibitor {
 /// The sources of one rule.
 #[derive(Debug, Clone, Default)]
 struct Sources {
-    /// By the hash of the values of `equal`, then by id.
-    by_equal: HashMap<u64, BTreeMap<AlertId, Source>>,
+    /// Of those that may inhibit the same alerts, the ones that fire come first: in a storm no target looks at thousands that are
+    /// resolved.
+    by_end: BTreeMap<(Class, Reverse<Timestamp>, AlertId), Arc<Alert>>,
+    /// Under which end each is, by its id.
+    ends: HashedMap<Timestamp>,
 }
 
-#[derive(Debug, Clone)]
-struct Source {
-    alert: Arc<Alert>,
-    /// Whether the alert is a target of the rule as well.
-    two_sided: bool,
+/// The hash of an alert's values of `equal`, and whether it is two-sided: a target of the rule as well.
+type Class = (u64, bool);
+
+impl Sources {
+    fn set(&mut self, class: Class, id: AlertId, alert: Option<&Arc<Alert>>) {
+        if let Some(end) = self.ends.remove(&id.0) {
+            self.by_end.remove(&(class, Reverse(end), id));
+        }
+        if let Some(alert) = alert {
+            let end = if alert.ends_at.is_zero() { Timestamp::MAX } else { alert.ends_at };
+            self.ends.insert(id.0, end);
+            self.by_end.insert((class, Reverse(end), id), Arc::clone(alert));
+        }
+    }
+
+    fn firing(&self, class: Class, now: Timestamp) -> impl Iterator<Item = (AlertId, &Arc<Alert>)> {
+        let at = |end| (class, Reverse(end), AlertId(0));
+        self.by_end.range(at(Timestamp::MAX)..at(now)).map(|((.., id), alert)| (*id, alert))
+    }
 }
 
 /// That an alert is a target of a rule.
@@ -105,44 +123,32 @@ impl Inhibitor {
 
     /// Takes note of the newest state of an alert.
     pub fn update(&mut self, plan: &Plan, id: AlertId, alert: &Arc<Alert>) {
+        self.set(plan, id, &alert.labels, Some(alert));
+    }
+
+    /// Forgets an alert that left the store.
+    pub fn forget(&mut self, plan: &Plan, id: AlertId, labels: &LabelSet) {
+        self.set(plan, id, labels, None);
+    }
+
+    fn set(&mut self, plan: &Plan, id: AlertId, labels: &LabelSet, alert: Option<&Arc<Alert>>) {
         let mut candidates = Vec::new();
-        self.source_index.candidates(&alert.labels, &mut candidates);
-        for number in candidates {
-            let Some(rule) = plan.inhibit_rules.get(number as usize) else { continue };
-            if !matches_all(&rule.source_matchers, &alert.labels) {
-                continue;
+        self.source_index.candidates(labels, &mut candidates);
+        for place in candidates.into_iter().map(|number| number as usize) {
+            if let Some((rule, sources)) = plan.inhibit_rules.get(place).zip(self.rules.get_mut(place))
+                && matches_all(&rule.source_matchers, labels)
+            {
+                let class = (rule.equal_hash(labels), matches_all(&rule.target_matchers, labels));
+                Arc::make_mut(sources).set(class, id, alert);
             }
-            let two_sided = matches_all(&rule.target_matchers, &alert.labels);
-            let Some(sources) = self.rules.get_mut(number as usize) else { continue };
-            let by_equal = &mut Arc::make_mut(sources).by_equal;
-            let sources = by_equal.entry(rule.equal_hash(&alert.labels)).or_default();
-            sources.insert(id, Source { alert: Arc::clone(alert), two_sided });
         }
     }
 
     /// After a start: what fired when we stopped goes on for a while.
     pub fn remember(&mut self, memory: Memory) {
         for sources in self.rules.iter_mut().map(Arc::make_mut) {
-            for source in sources.by_equal.values_mut().flat_map(BTreeMap::values_mut) {
-                source.alert = memory.inhibiting(&source.alert);
-            }
-        }
-    }
-
-    /// Forgets an alert that left the store.
-    pub fn forget(&mut self, plan: &Plan, id: AlertId, labels: &LabelSet) {
-        let mut candidates = Vec::new();
-        self.source_index.candidates(labels, &mut candidates);
-        for number in candidates {
-            let Some(rule) = plan.inhibit_rules.get(number as usize) else { continue };
-            let Some(sources) = self.rules.get_mut(number as usize) else { continue };
-            let by_equal = &mut Arc::make_mut(sources).by_equal;
-            let hash = rule.equal_hash(labels);
-            if let Some(sources) = by_equal.get_mut(&hash) {
-                sources.remove(&id);
-                if sources.is_empty() {
-                    by_equal.remove(&hash);
-                }
+            for ((class, _, id), alert) in std::mem::take(sources).by_end {
+                sources.set(class, id, Some(&memory.inhibiting(&alert)));
             }
         }
     }
@@ -183,7 +189,7 @@ impl Inhibitor {
         now: Timestamp,
     ) -> Option<(usize, &'a Arc<Alert>)> {
         let source = self.inhibiting(plan, target, labels, now).next()?;
-        Some((target.rule as usize, &source.alert))
+        Some((target.rule as usize, source))
     }
 
     /// The fingerprints of firing alerts that inhibit one with `labels`: in the order of the rules, then of the alerts'
@@ -194,7 +200,7 @@ impl Inhibitor {
         let mut found: Vec<Fingerprint> = Vec::new();
         for target in self.targets(plan, labels, &mut scratch) {
             for source in self.inhibiting(plan, target, labels, now) {
-                let fingerprint = source.alert.fingerprint();
+                let fingerprint = source.fingerprint();
                 if !found.contains(&fingerprint) {
                     found.push(fingerprint);
                 }
@@ -214,16 +220,20 @@ impl Inhibitor {
         target: Target,
         labels: &'a LabelSet,
         now: Timestamp,
-    ) -> impl Iterator<Item = &'a Source> + 'a {
-        let sources = self.rules.get(target.rule as usize).and_then(|rule| rule.by_equal.get(&target.equal));
-        let rule = sources.and_then(|_| plan.inhibit_rules.get(target.rule as usize));
-        let two_sided = rule.is_some_and(|rule| matches_all(&rule.source_matchers, labels));
-        rule.into_iter().zip(sources).flat_map(move |(rule, sources)| {
-            sources.values().filter(move |source| {
-                (!two_sided || !source.two_sided)
-                    && !source.alert.is_resolved_at(now)
-                    && rule.has_equal(&source.alert.labels, labels)
-            })
-        })
+    ) -> impl Iterator<Item = &'a Arc<Alert>> + 'a {
+        let (rule, mut found) = (plan.inhibit_rules.get(target.rule as usize), Vec::new());
+        if let Some((rule, sources)) = rule.zip(self.rules.get(target.rule as usize)) {
+            let firing = |two_sided| sources.firing((target.equal, two_sided), now).take(MOST_SHOWN);
+            found.extend(firing(false));
+            let mut two_sided = firing(true).peekable();
+            if two_sided.peek().is_some() && !matches_all(&rule.source_matchers, labels) {
+                found.extend(two_sided);
+            }
+            found.sort_unstable_by_key(|(id, _)| *id);
+        }
+        found
+            .into_iter()
+            .map(|(_, source)| source)
+            .filter(move |source| rule.is_some_and(|rule| rule.has_equal(&source.labels, labels)))
     }
 }

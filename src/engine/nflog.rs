@@ -1,6 +1,7 @@
 //! The notification log: what every integration was last notified of every group. Deduplication asks it, peers
 //! share it, and it survives restarts.
 
+use std::cmp::Reverse;
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,6 +10,11 @@ use xxhash_rust::xxh64::xxh64;
 
 use super::stopwatch::Stopwatch;
 use crate::model::{IntegrationId, LabelSet, LogEntry, LogKey, NotifiedBy, ReceiverData, Timestamp};
+
+/// What the entries of groups in which nothing fires may take, in bytes: no limit of the store counts their keys.
+const MOST_RESOLVED: usize = 32 << 20;
+/// What an entry takes beside its key and its alerts.
+const ENTRY: usize = 250;
 
 /// The number by which the log knows an alert: XXH64 with seed 0 over its sorted labels, names and values each
 /// followed by the byte 0xff.
@@ -41,6 +47,8 @@ pub struct Nflog {
     /// The last entry of an integration counts.
     entries: HashMap<Arc<str>, Vec<(IntegrationId, LogEntry)>>,
     count: usize,
+    /// What counts against [`MOST_RESOLVED`].
+    resolved_bytes: usize,
     /// How often it was asked.
     pub queries: u64,
     /// How often there was no answer.
@@ -115,19 +123,21 @@ impl Nflog {
 
     /// Removes what has expired; how many there were.
     pub fn gc(&mut self, now: Timestamp) -> usize {
-        self.retain(|entry| entry.expires_at > now)
+        self.retain(|_, entry| entry.expires_at > now)
     }
 
     /// Forgets what a shadow would have sent: whoever notifies from now on has notified nobody of it.
     pub(super) fn forget_withheld(&mut self) {
-        self.retain(|entry| entry.by != NotifiedBy::Nobody);
+        self.retain(|_, entry| entry.by != NotifiedBy::Nobody);
     }
 
-    fn retain(&mut self, is_kept: impl Fn(&LogEntry) -> bool) -> usize {
+    fn retain(&mut self, is_kept: impl Fn(&str, &LogEntry) -> bool) -> usize {
         let before = self.count;
-        self.entries.retain(|_, entries| {
+        self.resolved_bytes = 0;
+        self.entries.retain(|key, entries| {
             let length = entries.len();
-            entries.retain(|(_, entry)| is_kept(entry));
+            entries.retain(|(_, entry)| is_kept(key, entry));
+            self.resolved_bytes += entries.iter().map(|(_, entry)| resolved_bytes(key, entry)).sum::<usize>();
             self.count -= length - entries.len();
             !entries.is_empty()
         });
@@ -166,11 +176,43 @@ impl Nflog {
     }
 
     fn put(&mut self, key: LogKey, entry: LogEntry) {
-        let entries = self.entries.entry(key.group_key).or_insert_with(|| Vec::with_capacity(1));
-        let before = entries.len();
+        let bytes = resolved_bytes(&key.group_key, &entry);
+        if self.resolved_bytes + bytes > MOST_RESOLVED {
+            self.make_room();
+        }
+        let entries = self.entries.entry(Arc::clone(&key.group_key)).or_insert_with(|| Vec::with_capacity(1));
         let is_kept = |old: &LogEntry| entry.by == NotifiedBy::Nobody && old.by != NotifiedBy::Nobody;
-        entries.retain(|(integration, old)| *integration != key.integration || is_kept(old));
+        for (_, old) in
+            entries.extract_if(.., |(integration, old)| *integration == key.integration && !is_kept(old))
+        {
+            self.count -= 1;
+            self.resolved_bytes -= resolved_bytes(&key.group_key, &old);
+        }
         entries.push((key.integration, entry));
-        self.count = self.count + entries.len() - before;
+        self.count += 1;
+        self.resolved_bytes += bytes;
     }
+
+    /// Forgets a quarter of what is resolved, which is notified as if there were no entry: the longest keys first, then the oldest.
+    fn make_room(&mut self) {
+        let rank = |key: &str, entry: &LogEntry| (Reverse(key.len() >> 10), entry.timestamp);
+        let all =
+            self.entries.iter().flat_map(|(key, entries)| entries.iter().map(move |(_, entry)| (key, entry)));
+        let mut resolved: Vec<_> = all
+            .filter(|(_, entry)| entry.firing.is_empty())
+            .map(|(key, entry)| (rank(key, entry), resolved_bytes(key, entry)))
+            .collect();
+        resolved.sort_unstable();
+        let mut freed = 0;
+        if let Some((last, _)) = resolved.into_iter().find(|(_, bytes)| {
+            freed += bytes;
+            freed >= MOST_RESOLVED / 4
+        }) {
+            self.retain(|key, entry| !entry.firing.is_empty() || rank(key, entry) > last);
+        }
+    }
+}
+
+fn resolved_bytes(group_key: &str, entry: &LogEntry) -> usize {
+    if entry.firing.is_empty() { ENTRY + group_key.len() + size_of_val(&*entry.resolved) } else { 0 }
 }

@@ -216,6 +216,8 @@ pub enum PlanError {
     /// A repeat interval of zero means nothing.
     #[error("repeat_interval cannot be zero")]
     ZeroRepeatInterval,
+    #[error("the routes take too much memory: each has the matchers, group_by and labels of all above it")]
+    TooLarge,
     /// A matcher that cannot be compiled.
     #[error("matcher on label {name:?}: {error}")]
     Matcher {

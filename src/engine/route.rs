@@ -73,6 +73,20 @@ pub struct Route {
     index: Option<MatcherIndex>,
 }
 
+impl Route {
+    /// About what it takes that each of its children has once more.
+    fn inherited_bytes(&self) -> usize {
+        let group_by = match &self.options.group_by {
+            GroupBy::All => 0,
+            GroupBy::Labels(names) => size_of_val(&names[..]),
+        };
+        let labels = self.options.labels.iter().map(|(name, value)| size_of_val(name) * 2 + value.len());
+        self.key.len() + self.id.len() + group_by + labels.sum::<usize>()
+    }
+}
+
+/// What all routes may take: a hundred thousand of the usual size.
+const MOST_BYTES: usize = 64 << 20;
 /// From how many children on an index is worth it.
 const INDEXED: usize = 9;
 
@@ -84,6 +98,7 @@ impl RouteTree {
     /// Builds the tree: inheritance, keys and ids, index.
     pub fn new(definitions: &[RouteDefinition]) -> Result<Self, PlanError> {
         let mut routes: Vec<Route> = Vec::with_capacity(definitions.len());
+        let mut bytes = 0;
         for (place, definition) in definitions.iter().enumerate() {
             let route = if place == 0 {
                 root(definition)?
@@ -97,6 +112,10 @@ impl RouteTree {
             }
             if route.options.repeat_interval.is_zero() {
                 return Err(PlanError::ZeroRepeatInterval);
+            }
+            bytes += route.inherited_bytes();
+            if bytes > MOST_BYTES {
+                return Err(PlanError::TooLarge);
             }
             routes.push(route);
         }

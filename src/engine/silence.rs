@@ -15,7 +15,7 @@ use super::silence_table::{SilenceCounts, SilenceTable, bytes_of};
 use super::stopwatch::Stopwatch;
 use crate::model::{AlertId, LabelSet, Silence, SilenceState, Timestamp, statepb};
 
-/// What all silences may take together, with their expressions: some 15,000 that look for a word anywhere.
+/// What all silences may take together, with their expressions: some 13,000 that look for a word anywhere.
 const MOST_BYTES: usize = 128 << 20;
 
 /// Why a silence was not taken. The texts are Alertmanager's.

@@ -44,6 +44,8 @@ pub(super) struct Stored {
 
 /// What a step of a compiled expression takes, in bytes.
 const STEP: usize = 100;
+/// The same of a matcher or an annotation beside its texts. A silence itself takes twice that.
+const PART: usize = 300;
 
 /// A silence whose expressions may take longer than this for an alert ([`Matcher::work`](crate::model::Matcher::work))
 /// does not hold it: some 40 milliseconds.
@@ -303,7 +305,8 @@ impl Stored {
 pub(super) fn bytes_of(silence: &Silence) -> usize {
     let steps = usize::try_from(silence.matcher_sets.compiled().steps).unwrap_or(usize::MAX);
     let wire = silence.wire.as_ref().map_or(0, |wire| wire.len());
-    wire + statepb::silence_len(silence, silence.ends_at) + steps.saturating_mul(STEP)
+    let parts = 2 + silence.matcher_sets.iter().flatten().count() + silence.annotations.len();
+    wire + parts * PART + statepb::silence_len(silence, silence.ends_at) + steps.saturating_mul(STEP)
 }
 
 fn has_matchers(silence: &Silence, wanted: &[SilenceMatcher]) -> bool {

@@ -287,10 +287,7 @@ fn check_matchers(bytes: &Bytes) -> Result<(), StateError> {
     if silence.matcher_sets.iter().all(Vec::is_empty) {
         return Err(refused("it has no matchers".to_owned()));
     }
-    for matcher in silence.matcher_sets.iter().flatten() {
-        matcher.check().map_err(|error| refused(error.to_string()))?;
-    }
-    Ok(())
+    silence.matcher_sets.check().map_err(refused)
 }
 
 #[cfg(test)]

@@ -9,9 +9,9 @@ use super::fact::Fact;
 use super::notified;
 use super::rules::{Rule, Rules};
 use super::schema::millis;
-use super::tables::{Row, Tables, short};
+use super::tables::{Row, Tables};
 use crate::engine::{GroupOrigin, MutedAlert, MutedBy, Report};
-use crate::model::{Alert, HashedMap, Silence, Suppression, hash_labels};
+use crate::model::{Alert, HashedMap, Silence, Suppression, hash_labels, short};
 
 /// Alerts, and whether they fire.
 type Members<'a> = Vec<(&'a Alert, bool)>;

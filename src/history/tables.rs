@@ -15,6 +15,7 @@ use super::writer::Known;
 use crate::engine::{NotifyAnswer, NotifyRequest, PeerNotification, Report};
 use crate::model::{
     Alert, Change, HashedMap, IntegrationId, Receipt, Silence, Timestamp, format_label_set, hash_labels,
+    short,
 };
 
 /// What became of a notification that was on its way when we were killed.
@@ -22,17 +23,6 @@ const UNANSWERED: &str = "sent; tocsin was stopped before the answer came";
 
 /// The notifications of which the journal may know more after a kill. SQLite finds its index of them by these very words.
 pub(super) const UNFINISHED: &str = "(outcome = 'pending' OR retried)";
-
-/// How many bytes of a text from outside a row has. An alert has all of it once, but may be in thousands of rows.
-const SHORT: usize = 300;
-
-pub(super) fn short(text: &str) -> Cow<'_, str> {
-    if text.len() <= SHORT {
-        text.into()
-    } else {
-        format!("{}…", &text[..text.floor_char_boundary(SHORT)]).into()
-    }
-}
 
 /// The tables within a transaction.
 pub(super) struct Tables<'a> {
@@ -94,7 +84,7 @@ impl<'a> Tables<'a> {
                     "INSERT INTO dropped (labels, reason, at, times) VALUES (?, ?, ?, 1) \
                      ON CONFLICT DO UPDATE SET at = excluded.at, times = times + 1",
                 )?;
-                insert.execute(params![format_label_set(labels), by, millis(fact.at)]).map(drop)
+                insert.execute(params![format_label_set(&labels.shortened()), by, millis(fact.at)]).map(drop)
             }
         }
     }

@@ -5,11 +5,14 @@
 //! character follows. Comparing, cloning and scanning need no second allocation, and equal sets are equal texts.
 
 use std::cmp::Ordering;
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
 use serde::{Serialize, Serializer};
 use smol_str::SmolStr;
+
+use super::short;
 
 /// Labels with distinct names in ascending byte order, shared cheaply.
 ///
@@ -91,6 +94,22 @@ impl LabelSet {
             rest = after;
         }
         Self(Arc::from(packed))
+    }
+
+    /// As much of it as people need to recognise it: the first labels, with the beginnings of long texts.
+    #[must_use]
+    pub fn shortened(&self) -> Self {
+        let mut room = 2 << 10;
+        if self.0.len() <= room {
+            return self.clone();
+        }
+        let labels = self.iter().map(|(name, value)| (short(name), short(value)));
+        labels
+            .take_while(|(name, value)| {
+                room = room.saturating_sub(2 + name.len() + value.len());
+                room > 0
+            })
+            .collect()
     }
 
     /// Each label with the value that `other` has for its name. Both are gone through once: a set may have thousands.
@@ -256,64 +275,58 @@ fn split_label(packed: &str) -> Option<(&str, &str, &str)> {
 #[derive(Debug, Clone)]
 pub struct LabelSetBuilder {
     base: LabelSet,
-    added: Vec<(SmolStr, SmolStr)>,
-    deleted: Vec<SmolStr>,
+    /// What was set, with its place in the order, and what was deleted. A rule may change thousands.
+    changes: BTreeMap<SmolStr, Option<(usize, SmolStr)>>,
+    next: usize,
 }
 
 impl LabelSetBuilder {
     /// Starts from `base`; labels of it with an empty value count as deleted.
     #[must_use]
     pub fn new(base: &LabelSet) -> Self {
-        let deleted =
-            base.iter().filter(|(_, value)| value.is_empty()).map(|(name, _)| SmolStr::new(name)).collect();
-        Self { base: base.clone(), added: Vec::new(), deleted }
+        let empty = base.iter().filter(|(_, value)| value.is_empty());
+        Self { base: base.clone(), changes: empty.map(|(name, _)| (name.into(), None)).collect(), next: 0 }
     }
 
     /// The value of `name` with all changes so far.
     #[must_use]
     pub fn get(&self, name: &str) -> Option<&str> {
-        if let Some((_, value)) = self.added.iter().find(|(added, _)| added == name) {
-            return Some(value);
+        match self.changes.get(name) {
+            Some(change) => change.as_ref().map(|(_, value)| &**value),
+            None => self.base.get(name),
         }
-        if self.deleted.iter().any(|deleted| deleted == name) {
-            return None;
-        }
-        self.base.get(name)
     }
 
     /// Sets a label; an empty value deletes it.
     pub fn set(&mut self, name: &str, value: &str) {
         if value.is_empty() {
             self.remove(name);
-        } else if let Some((_, old)) = self.added.iter_mut().find(|(added, _)| added == name) {
-            *old = SmolStr::new(value);
         } else {
-            self.added.push((SmolStr::new(name), SmolStr::new(value)));
+            self.next += 1;
+            let change = self.changes.entry(name.into()).or_default();
+            *change = Some((change.as_ref().map_or(self.next, |(place, _)| *place), value.into()));
         }
     }
 
     /// Deletes a label.
     pub fn remove(&mut self, name: &str) {
-        self.added.retain(|(added, _)| added != name);
-        if self.base.get(name).is_some() && !self.deleted.iter().any(|deleted| deleted == name) {
-            self.deleted.push(SmolStr::new(name));
-        }
+        self.changes.insert(name.into(), None);
     }
 
     /// The labels as they stand: those of the base that were neither deleted nor set, then those set.
     pub fn iter(&self) -> impl Iterator<Item = (&str, &str)> {
-        let base = self.base.iter().filter(|(name, _)| {
-            !self.deleted.iter().any(|deleted| deleted == name)
-                && !self.added.iter().any(|(added, _)| added == name)
-        });
-        base.chain(self.added.iter().map(|(name, value)| (name.as_str(), value.as_str())))
+        let added = self.changes.iter().filter_map(|(name, change)| Some((change.as_ref()?, name)));
+        let mut added: Vec<_> = added.collect();
+        added.sort_unstable_by_key(|((place, _), _)| *place);
+        let base = self.base.iter().filter(|(name, _)| !self.changes.contains_key(*name));
+        base.chain(added.into_iter().map(|((_, value), name)| (&**name, &**value)))
     }
 
     /// The changed set; the base itself, not a copy, when nothing changed.
     #[must_use]
     pub fn build(&self) -> LabelSet {
-        let unchanged =
-            self.added.is_empty() && !self.deleted.iter().any(|deleted| self.base.get(deleted).is_some());
+        let unchanged = self.changes.values().all(Option::is_none)
+            && !self.base.iter().any(|(name, _)| self.changes.contains_key(name));
         if unchanged { self.base.clone() } else { self.iter().collect() }
     }
 }

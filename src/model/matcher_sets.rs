@@ -8,7 +8,10 @@ use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
 
 use super::matcher::write_matcher;
-use super::{Allowance, MatchType, Matcher, Regex, RegexError, is_legacy_label_name, quote};
+use super::{Allowance, MatchType, Matcher, Regex, RegexError, is_legacy_label_name, quote, short};
+
+/// How many matchers a silence may have.
+const MOST: usize = 1000;
 
 /// A matcher as a silence carries it: a peer may send one whose regular expression does not compile, and it is
 /// kept and passed on all the same.
@@ -22,18 +25,13 @@ pub struct SilenceMatcher {
 }
 
 impl SilenceMatcher {
-    /// Whether its regular expression is one; without the cost of compiling it.
-    pub fn check(&self) -> Result<(), RegexError> {
-        if self.kind.is_regex() { Regex::check(&self.value) } else { Ok(()) }
-    }
-
     pub(super) fn validate(&self, classic_mode: bool) -> Result<(), String> {
         let name = self.name.as_str();
         let valid = if classic_mode { is_legacy_label_name(name) } else { !name.is_empty() };
         if !valid {
             return Err(format!("invalid label name {}", quote(name)));
         }
-        self.check().map_err(|error| format!("invalid regular expression {}: {error}", quote(&self.value)))
+        Ok(())
     }
 }
 
@@ -64,11 +62,31 @@ pub struct MatcherSets {
 pub struct CompiledSets {
     /// By place; an error for a set with a matcher that cannot be used.
     pub sets: Vec<Result<Vec<Matcher>, RegexError>>,
-    /// How many steps the automata of all have together.
+    /// What they have cost together ([`Allowance`]).
     pub steps: u64,
+    /// What [`MatcherSets::check`] says.
+    pub(super) checked: Result<(), String>,
 }
 
 impl MatcherSets {
+    /// Whether there are not too many, and each regular expression is one; without the cost of compiling them.
+    pub fn check(&self) -> Result<(), String> {
+        if self.sets.iter().map(|set| set.len().max(1)).sum::<usize>() > MOST {
+            return Err(format!("more than {MOST} matchers"));
+        }
+        let mut allowance = Allowance::default();
+        for (place, set) in self.sets.iter().enumerate() {
+            for (number, matcher) in set.iter().enumerate().filter(|(_, matcher)| matcher.kind.is_regex()) {
+                if let Err(error) = Regex::check(&matcher.value, &mut allowance) {
+                    let what =
+                        format!("invalid regular expression {}: {error}", quote(&*short(&matcher.value)));
+                    return Err(format!("invalid label matcher {number} in set {place}: {what}"));
+                }
+            }
+        }
+        Ok(())
+    }
+
     /// The matchers, ready to compare: as many as the [`Allowance`] of one silence lets in.
     pub fn compiled(&self) -> &CompiledSets {
         self.compiled.get_or_init(|| {
@@ -78,9 +96,7 @@ impl MatcherSets {
             };
             let sets: Vec<Result<Vec<_>, _>> =
                 self.sets.iter().map(|set| set.iter().map(&mut compile).collect()).collect();
-            let regexes = sets.iter().flatten().flatten().filter_map(Matcher::regex);
-            let steps = regexes.map(Regex::steps).sum();
-            Arc::new(CompiledSets { sets, steps })
+            Arc::new(CompiledSets { sets, steps: allowance.spent(), checked: self.check() })
         })
     }
 }

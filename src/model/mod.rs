@@ -40,9 +40,10 @@ pub use group_by::GroupBy;
 pub use hashed::{HashedMap, hash_labels};
 pub use json::{
     AlertStatus, AlertmanagerConfig, AlertmanagerStatus, ApiLabelSet, ApiMatcher, ApiTime, ClusterStatus,
-    GettableAlert, GettableSilence, PeerStatus, PostableAlert, PostableMatcher, PostableSilence,
-    ReceiverReference, RequestError, Rfc3339Error, SilenceStatus, VersionInfo, decode_alerts, decode_silence,
-    push_alert, push_alert_end, push_alerts, push_json, push_labels, write_json,
+    GettableAlert, GettableSilence, LONGEST_ESCAPE, PeerStatus, PostableAlert, PostableMatcher,
+    PostableSilence, ReceiverReference, RequestError, Rfc3339Error, SilenceStatus, VersionInfo,
+    decode_alerts, decode_silence, escaped_len, push_alert, push_alert_end, push_alerts, push_json,
+    push_labels, write_json,
 };
 pub use labels::{LabelSet, LabelSetBuilder, is_legacy_label_name, to_legacy_label_name};
 pub use log_entry::{IntegrationId, LogEntry, LogKey, NotifiedBy, ReceiverData, ReceiverValue};
@@ -51,7 +52,7 @@ pub use matcher_sets::{MatcherSets, SilenceMatcher};
 pub use notification::{
     DeliveryId, DeliveryOutcome, FailureReason, Notification, NotificationReason, Receipt,
 };
-pub use printable::{printable, printable_line};
+pub use printable::{printable, printable_line, short};
 pub use quote::{Unit, format_label_set, quote, quote_with, unquote, unquote_bytes, unquote_unit};
 pub use regex::{Allowance, Regex, RegexError, Replacement};
 pub use relabel::{

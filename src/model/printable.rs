@@ -22,6 +22,17 @@ pub fn printable(text: &str) -> Cow<'_, str> {
     Cow::Owned(shown)
 }
 
+/// The beginning of a long text, for where it is one of many: in a row of a list, or of the history.
+#[must_use]
+pub fn short(text: &str) -> Cow<'_, str> {
+    const BYTES: usize = 300;
+    if text.len() <= BYTES {
+        text.into()
+    } else {
+        format!("{}…", &text[..text.floor_char_boundary(BYTES)]).into()
+    }
+}
+
 /// As [`printable`], with line feeds written out too: what has to stay one line.
 #[must_use]
 pub fn printable_line(text: &str) -> String {

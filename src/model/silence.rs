@@ -67,10 +67,13 @@ impl Silence {
         if self.matcher_sets.is_empty() {
             return Err("invalid silence: at least one matcher set required".to_owned());
         }
+        let invalid = |what: &str| Err(format!("invalid silence: {what}"));
+        if let Err(error) = &self.matcher_sets.compiled().checked {
+            return invalid(error);
+        }
         for ((place, set), compiled) in
             self.matcher_sets.iter().enumerate().zip(&self.matcher_sets.compiled().sets)
         {
-            let invalid = |what: &str| Err(format!("invalid silence: {what}"));
             if set.is_empty() {
                 return invalid(&format!("matcher set {place} is empty"));
             }

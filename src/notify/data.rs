@@ -7,11 +7,16 @@ use aws_lc_rs::digest;
 use smol_str::SmolStr;
 
 use super::context::Context;
-use crate::model::{Alert, LabelSet, Notification, Timestamp};
+use crate::model::{Alert, LONGEST_ESCAPE, LabelSet, Notification, Timestamp, escaped_len};
 use crate::template::{self, Data, Environment, Kv, Text, Time, Zone};
 
 /// How notifications call the reason while route labels are rendered: they have to be the same whatever it is.
 const REASON_OF_ROUTE_LABELS: &str = "unknown";
+
+/// What the alerts of a notification may take as JSON, in bytes: 50,000 of the usual size. No service takes as much.
+const MOST_BYTES: usize = 64 << 20;
+/// What one takes there beside its texts.
+const FRAME: usize = 250;
 
 /// The data of a notification with the first `most` of its alerts (0: all).
 pub(super) fn data(
@@ -23,7 +28,7 @@ pub(super) fn data(
     let receiver = &notification.integration.receiver;
     let group_labels = kv(&notification.group_labels);
     let all: Vec<template::Alert> =
-        notification.alerts.iter().map(|alert| shown(notification, alert)).collect();
+        fitting(notification).into_iter().map(|alert| shown(notification, alert)).collect();
     let route = GroupRoute {
         id: &notification.route_id,
         labels: &notification.route_labels,
@@ -43,6 +48,44 @@ pub(super) fn data(
         route_labels,
         alerts,
     ))
+}
+
+/// The alerts in their order. Where all are too much, those that fire and are short: whoever writes long texts keeps nobody else
+/// out.
+fn fitting(notification: &Notification) -> Vec<&Alert> {
+    let alerts = notification.alerts.iter().map(Arc::as_ref);
+    if alerts.clone().map(|alert| FRAME + alert.text_bytes() * LONGEST_ESCAPE).sum::<usize>() <= MOST_BYTES {
+        return alerts.collect();
+    }
+    let bytes = |alert: &Alert| {
+        FRAME
+            + [alert.labels.as_packed(), alert.annotations.as_packed(), &alert.generator_url]
+                .map(escaped_len)
+                .iter()
+                .sum::<usize>()
+    };
+    let mut ranked: Vec<_> = alerts
+        .enumerate()
+        .map(|(place, alert)| (notification.is_resolved(alert), bytes(alert), place))
+        .collect();
+    ranked.sort_unstable();
+    let mut all = 0;
+    ranked.retain(|(_, bytes, _)| {
+        all += bytes;
+        all <= MOST_BYTES
+    });
+    if all > MOST_BYTES {
+        let (receiver, left_out) =
+            (&*notification.integration.receiver, notification.alerts.len() - ranked.len());
+        tracing::warn!(
+            component = "notify",
+            receiver,
+            left_out,
+            "A notification is too large for all of its alerts: group by more labels"
+        );
+    }
+    ranked.sort_unstable_by_key(|(.., place)| *place);
+    ranked.into_iter().map(|(.., place)| &*notification.alerts[place]).collect()
 }
 
 /// The route of a group, as far as its labels need it.

@@ -1,6 +1,7 @@
 //! Everything that may come from outside at its worst, beside alerts that have to arrive.
 
 mod attack;
+mod services;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -17,8 +18,10 @@ pub(crate) use attack::bomb;
 /// Within what somebody is notified at the latest, on a machine that is busy with the attackers and with other tests.
 const LATEST: Duration = Duration::from_secs(60);
 
-/// The alerts of the team `good` go to `good`, all others through many integrations to `other`.
-fn alertmanager_yml(good: &Sink, other: &Sink) -> String {
+/// The alerts of the team `good` go to `good`, all others through many integrations to `other`, or by `more` routes to
+/// more receivers.
+fn alertmanager_yml(good: &Sink, other: &Sink, more: (&str, &str)) -> String {
+    let (routes, receivers) = more;
     let (good, other) = (good.address(), other.address());
     let summary = "'{{ .CommonAnnotations.summary }}'";
     format!(
@@ -27,7 +30,7 @@ fn alertmanager_yml(good: &Sink, other: &Sink) -> String {
   group_by: [alertname, n]
   group_wait: 0s
   group_interval: 1s
-  routes: [{{receiver: good, matchers: [team=good]}}]
+  routes: [{{receiver: good, matchers: [team=good]}}, {routes}]
 receivers:
   - name: good
     webhook_configs: [{{url: 'http://{good}/'}}]
@@ -48,7 +51,7 @@ receivers:
     incidentio_configs: [{{alert_source_token: k, url: 'http://{other}/incidentio'}}]
     webex_configs:
       - {{room_id: r, api_url: 'http://{other}/webex', message: {summary}, http_config: {{bearer_token: k}}}}
-"
+{receivers}"
     )
 }
 
@@ -133,34 +136,48 @@ fn memory(id: u32) -> Option<(usize, usize)> {
     Some((value("VmRSS:")?, value("VmHWM:")?))
 }
 
+/// The median of each third of the time: large bodies come and go.
+async fn watch_memory(id: u32, length: Duration) -> [usize; 3] {
+    let mut thirds = [[0; 100]; 3];
+    for sample in thirds.iter_mut().flatten() {
+        tokio::time::sleep(length / 300).await;
+        *sample = memory(id).expect("it runs").0;
+    }
+    thirds.map(|mut samples| *samples.select_nth_unstable(50).1)
+}
+
 /// Ten seconds; a minute in a full run; `TOCSIN_ATTACK_SECONDS=1800` for as long as one likes.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn all_at_once_hold_up_nobody() {
     let asked = std::env::var("TOCSIN_ATTACK_SECONDS").ok().and_then(|seconds| seconds.parse().ok());
     let length = Duration::from_secs(asked.unwrap_or_else(|| if full() { 60 } else { 10 }));
     let (good, other) = (Sink::start().await, Sink::forgetful().await);
-    let tocsin = TocsinBuilder::new(&alertmanager_yml(&good, &other))
+    let mut attackers = JoinSet::new();
+    let receivers = services::receivers(other.address(), services::mail_server(&mut attackers).await);
+    let tocsin = TocsinBuilder::new(&alertmanager_yml(&good, &other, (services::ROUTES, &receivers)))
+        .flag("--notify.allow-exec")
         .environment("MALLOC_ARENA_MAX", "1")
         .launched_by(&["sh", "-c", r#"ulimit -v 1048576; exec "$@""#, "sh"])
         .flag("--alerts.max-bytes=50000000")
         .start()
         .await;
     let (port, id) = (tocsin.port(), tocsin.id());
-    let mut attackers = JoinSet::new();
     for attack in Attack::ALL {
         attackers.spawn(attack.run(tocsin.address()));
     }
-    let first = behave(port, &good, length / 3, LATEST).await;
-    let early = memory(id).expect("it runs").0;
-    let rest = behave(port, &good, length * 2 / 3, LATEST).await;
-    let late = memory(id).expect("it runs").0;
+    let (seen, thirds) = tokio::join!(behave(port, &good, length, LATEST), watch_memory(id, length));
+    eventually("requests of every kind of integration", || async {
+        let page = tocsin.get("/metrics").await?;
+        let requests =
+            page.lines().filter(|line| line.starts_with("alertmanager_notification_requests_total{"));
+        requests.map(|line| !line.ends_with(" 0")).min()?.then_some(())
+    })
+    .await;
     attackers.shutdown().await;
-    eprintln!("{length:?} of everything: {first:?}, {early} MB; then {rest:?}, {late} MB");
-    for seen in [first, rest] {
-        assert_eq!((seen.unanswered, seen.missing), (0, 0), "{seen:?}");
-        assert!(seen.notification < LATEST, "{seen:?}");
-    }
-    assert!(late < early + 200, "memory grows: {early} MB, then {late} MB");
+    eprintln!("{length:?} of everything: {seen:?}; {thirds:?} MB");
+    assert_eq!((seen.unanswered, seen.missing), (0, 0), "{seen:?}");
+    assert!(seen.notification < LATEST, "{seen:?}");
+    assert!(thirds[2] < thirds[0] + 200, "memory grows: {thirds:?} MB");
     eventually("all is as before", || async { tocsin.get("/-/ready").await.filter(|page| page == "OK") })
         .await;
 }
@@ -175,7 +192,7 @@ async fn side_by_side() {
     for attack in nobody.chain(Attack::ALL.map(Some)) {
         let mut row = Vec::new();
         let (good, other) = (Sink::start().await, Sink::start().await);
-        let yaml = alertmanager_yml(&good, &other);
+        let yaml = alertmanager_yml(&good, &other, ("", ""));
         let tocsin = TocsinBuilder::new(&yaml).start().await;
         row.push(measure(attack, tocsin.port(), tocsin.id(), &good).await);
         drop(tocsin);

@@ -12,6 +12,8 @@ use tokio::net::TcpStream;
 use crate::attacks::bomb;
 use crate::harness::{Api, Sink, Tocsin, TocsinBuilder, ago, eventually, firing, scaled};
 
+mod products;
+
 /// A tocsin that has 512 MiB of address space, and little use for more.
 fn bounded(yaml: &str) -> TocsinBuilder {
     let limit = r#"ulimit -v 524288; exec "$@""#;
@@ -160,6 +162,10 @@ async fn who_does_not_read_his_answers_holds_up_nobody() {
     })
     .await;
     assert_prompt(&tocsin, "Unread").await;
+    eventually("he has made room", || async {
+        tocsin.get("/api/v2/status").await.filter(|status| status.contains("uptime"))
+    })
+    .await;
 }
 
 #[tokio::test]
@@ -352,6 +358,8 @@ async fn an_expensive_silence_is_refused() {
     assert!(status == 400 && text.contains("expression too large"), "{status}: {text}");
     let (status, text) = set(json!([matcher(&"a".repeat(1_000_000))])).await;
     assert!(status == 400 && text.contains("expression too large"), "{status}");
+    let (status, text) = set(Value::Array(vec![matcher("a"); 1001])).await;
+    assert!(status == 400 && text.contains("more than 1000 matchers"), "{status}: {text}");
     let hosts: Vec<String> = (0..500).map(|number| format!("host-{number}.example.org:9100")).collect();
     assert_eq!(set(json!([matcher(&hosts.join("|")), matcher(".*disk.*")])).await.0, 200);
 }

@@ -559,9 +559,9 @@ async fn a_fallback_is_explained_before_and_after() {
                 listed.contains("first notification (fallback)").then_some(())
             })
             .await;
+            tocsin.assert_replayed().await;
         }
     }
-    tocsin.assert_replayed().await;
 }
 
 #[tokio::test]

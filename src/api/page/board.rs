@@ -13,6 +13,7 @@ use crate::model::{Alert, AlertId, LabelSet, Silence, Timestamp};
 
 /// How many answers are kept for other viewers.
 const ANSWERS: usize = 64;
+const ANSWER_BYTES: usize = 8 << 20;
 
 /// The newest board.
 #[derive(Debug, Default)]
@@ -234,7 +235,7 @@ impl Board {
         }
         let answer = make()?;
         let mut answers = answers();
-        if answers.len() >= ANSWERS {
+        if answers.len() >= ANSWERS || answers.values().map(Bytes::len).sum::<usize>() > ANSWER_BYTES {
             answers.clear();
         }
         answers.insert(question.to_owned(), answer.clone());

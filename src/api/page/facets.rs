@@ -15,6 +15,8 @@ const LABELS: usize = 7;
 /// How many values of a label are shown, and how many if somebody wants all.
 const VALUES: usize = 6;
 const ALL_VALUES: usize = 200;
+/// A longer value is not offered, in bytes.
+const LONGEST: usize = 1 << 10;
 /// So many alerts say which labels there are.
 const SAMPLE: usize = 200;
 const NONE: u32 = u32::MAX;
@@ -128,6 +130,9 @@ impl Column {
 
     /// The number of a value of the next alert. Alerts that came together have much in common.
     fn number(&mut self, value: &str) -> u32 {
+        if value.len() > LONGEST {
+            return NONE;
+        }
         let Values { names, numbers } = &*self.values;
         let last = self.of.last().copied().unwrap_or(NONE);
         if names.get(last as usize).is_some_and(|last| **last == *value) {

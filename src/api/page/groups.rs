@@ -1,7 +1,8 @@
 //! `GET /api/v1/groups`: the alerts in rows, the most urgent first, and counts over all that match.
 
+use std::borrow::Cow;
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use bytes::Bytes;
 use http::{HeaderMap, StatusCode};
@@ -16,11 +17,13 @@ use crate::api::answer::Answer;
 use crate::api::query::{Query, matching};
 use crate::daemon::Handle;
 use crate::engine::{AtAlertmanager, Live, Standing};
-use crate::model::{Alert, Fingerprint, LabelSet, MatcherMode, Timestamp, push_json};
+use crate::model::{Alert, Fingerprint, LabelSet, MatcherMode, Timestamp, push_json, short};
 
 /// How many rows there are without `limit`, and at most.
 const ROWS: usize = 50;
 const MOST_ROWS: usize = 1000;
+/// How many bytes the labels of all alerts that are listed may have.
+const MOST_LABELS: usize = 2 << 20;
 /// How many alerts of a row are listed.
 const MEMBERS: usize = 6;
 /// So many alerts of a row, and those that are listed, say which labels all have.
@@ -46,7 +49,7 @@ struct ShownRow<'a> {
     count: usize,
     severity: &'static str,
     since: String,
-    summary: &'a str,
+    summary: Cow<'a, str>,
     notifications: Vec<Notification>,
     alerts: Vec<ShownAlert<'a>>,
 }
@@ -56,7 +59,7 @@ struct ShownAlert<'a> {
     fingerprint: Fingerprint,
     state: &'static str,
     since: String,
-    summary: &'a str,
+    summary: Cow<'a, str>,
     labels: BTreeMap<&'a str, &'a str>,
 }
 
@@ -146,11 +149,18 @@ fn show(board: &Board, found: &[usize], wanted: &Wanted, failing: &Failing, dura
     }
     let rows = Rows::of(board, &listed, wanted.group.as_deref());
     let (rows, more) = rows.most_urgent(board, &listed, wanted.limit);
+    let mut bytes = 0;
+    let fit = rows.iter().take_while(|(_, alerts)| {
+        let shown = alerts.iter().take(MEMBERS).map(|place| &board.live.alerts[*place].alert.labels);
+        bytes += shown.map(|labels| labels.as_packed().len()).sum::<usize>();
+        bytes <= MOST_LABELS
+    });
+    let groups: Vec<_> = fit.map(|(labels, alerts)| show_row(board, labels.clone(), alerts)).collect();
     let shown = Shown {
         counts,
         facets: board.facets.count(&listed, wanted.expand.as_deref()),
-        groups: rows.iter().map(|(labels, alerts)| show_row(board, labels.clone(), alerts)).collect(),
-        more,
+        more: more + rows.len() - groups.len(),
+        groups,
         notifies: who_notifies(&board.live),
         problems: problems(board, failing),
         durable,
@@ -183,7 +193,7 @@ struct Rows {
 impl Rows {
     fn of(board: &Board, listed: &[usize], group: Option<&str>) -> Self {
         let Some(names) = group else { return Self::as_notified(board, listed) };
-        let names: Vec<&str> = names.split(',').collect();
+        let names: BTreeSet<&str> = names.split(',').collect();
         let (mut labels, mut places) = (Vec::new(), HashMap::new());
         let of = listed.iter().map(|place| {
             let alert = &board.live.alerts[*place].alert;
@@ -256,7 +266,7 @@ fn show_row<'a>(board: &'a Board, labels: LabelSet, places: &[usize]) -> ShownRo
         count: places.len(),
         severity: board.entries[first].severity.as_str(),
         since: since.to_rfc3339_millis(),
-        summary: board.live.alerts[first].alert.summary(),
+        summary: short(board.live.alerts[first].alert.summary()),
         notifications: notifications(board, places),
         alerts: places.iter().take(MEMBERS).map(|place| show_alert(board, *place, &shared)).collect(),
     }
@@ -281,8 +291,8 @@ fn show_alert<'a>(board: &'a Board, place: usize, shared: &[(&str, &str)]) -> Sh
         fingerprint: alert.fingerprint(),
         state: board.entries[place].state.as_str(),
         since: alert.starts_at.to_rfc3339_millis(),
-        summary: alert.summary(),
-        labels: alert.labels.iter().filter(|label| !shared.contains(label)).collect(),
+        summary: short(alert.summary()),
+        labels: alert.labels.iter().filter(|label| shared.binary_search(label).is_err()).collect(),
     }
 }
 

@@ -13,7 +13,7 @@ use super::{page_of, stopping, tagged_json};
 use crate::api::answer::Answer;
 use crate::api::query::{Query, matching};
 use crate::daemon::Handle;
-use crate::model::MatcherMode;
+use crate::model::{MatcherMode, short};
 
 /// How many alerts a preview lists.
 const SAMPLE: usize = 20;
@@ -58,7 +58,7 @@ pub(in crate::api) async fn preview(
             let alert = &board.live.alerts[*place].alert;
             json!({
                 "fingerprint": alert.fingerprint(),
-                "summary": alert.summary(),
+                "summary": short(alert.summary()),
                 "severity": board.entries[*place].severity.as_str(),
                 "labels": alert.labels,
             })

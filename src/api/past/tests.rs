@@ -207,8 +207,7 @@ fn an_alert_that_was_heard_of_late_fired_all_the_time() {
         resolved_at: Some(START - Duration::from_mins(5)),
         ..Firing::default()
     };
-    let alert =
-        Some(Texts { labels: labels("a"), annotations: LabelSet::default(), generator_url: String::new() });
+    let alert = Some(Texts { labels: labels("a"), ..Texts::default() });
     let verdict = rig.verdict("a", Past { alert, firings: vec![firing], events: Vec::new() });
     says(&verdict, "resolved", "resolved after 1h55m");
     says(&verdict, "resolved", "tocsin heard of it 2h after it began.");
@@ -239,7 +238,7 @@ fn a_resolve_that_nobody_takes_is_said_first() {
     };
     let firing =
         Firing { starts_at: START, accepted_at: START, resolved_at: Some(START), ..Firing::default() };
-    let alert = Texts { labels: labels("a"), annotations: LabelSet::default(), generator_url: String::new() };
+    let alert = Texts { labels: labels("a"), ..Texts::default() };
     let refused = Event { reason: "503 Service Unavailable".to_owned(), ..event("failed", false) };
     let events = vec![refused, event("notified", true)];
     let past = |events| Past { alert: Some(alert.clone()), firings: vec![firing], events };
@@ -271,7 +270,7 @@ fn a_receiver_that_goes_on_failing_does_not_fill_the_page() {
             ..Event::default()
         }
     };
-    let alert = Texts { labels: labels("a"), annotations: LabelSet::default(), generator_url: String::new() };
+    let alert = Texts { labels: labels("a"), ..Texts::default() };
     let firing = Firing { starts_at: START, accepted_at: START, ..Firing::default() };
     let past =
         Past { alert: Some(alert), firings: vec![firing], events: (0..12).rev().map(failed).collect() };

@@ -117,3 +117,17 @@ fn every_source_counts_and_one_that_ends_hides_no_other() {
     world.inhibitor.forget(&world.plan, AlertId(2), &set);
     assert_eq!(world.inhibitors(&target).len(), 1);
 }
+
+#[test]
+fn a_source_is_found_among_many_that_are_resolved_or_two_sided() {
+    let mut world = World::new(vec![rule(&["source=yes"], &["target=yes"], &[])]);
+    let both = [("source", "yes"), ("target", "yes")];
+    for _ in 0..100 {
+        world.fire(&both);
+        let id = world.fire(&both[..1]);
+        world.put(id, &both[..1], false);
+    }
+    assert_eq!(world.inhibitors(&both).len(), 0);
+    world.fire(&both[..1]);
+    assert_eq!(world.inhibitors(&both).len(), 1);
+}

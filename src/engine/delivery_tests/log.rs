@@ -62,3 +62,15 @@ fn hashes_are_those_of_upstream() {
     let by_hand = xxhash_rust::xxh64::xxh64(b"a\xffb\xffc\xffd\xff", 0);
     assert_eq!(alert_hash(&labels(&[("c", "d"), ("a", "b")])), by_hand);
 }
+
+#[test]
+fn long_keys_of_what_is_resolved_make_room() {
+    let (mut log, firing) = (Nflog::default(), entry(NOW, Timestamp::MAX));
+    let resolved = |second| LogEntry { firing: Arc::from([]), ..entry(NOW + secs(second), Timestamp::MAX) };
+    let long = |number: u64| key(&format!("{number:03}{}", "x".repeat(1 << 20)), 0);
+    log.merge(key("short", 0), resolved(0), NOW);
+    log.merge(long(0), firing, NOW);
+    (1..=40).for_each(|number| _ = log.merge(long(number), resolved(number), NOW));
+    let has = |key: LogKey| log.get(&key.group_key, &key.integration).is_some();
+    assert_eq!([key("short", 0), long(0), long(1), long(40)].map(has), [true, true, false, true]);
+}

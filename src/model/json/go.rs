@@ -32,12 +32,25 @@ pub fn push_labels(labels: &LabelSet, json: &mut Vec<u8>) {
         quotes += 4;
     }
     json.push(b'}');
-    let is_escaped = |byte: u8| (byte < b' ') | (byte == b'"') | (byte == b'\\') | is_escaped_by_go(byte);
-    let count = |bytes: &[u8]| usize::from(bytes.iter().map(|byte| u8::from(is_escaped(*byte))).sum::<u8>());
-    if quotes == 0 || json[begin..].chunks(128).map(count).sum::<usize>() != quotes {
+    if quotes == 0 || count_escaped(&json[begin..]) != quotes {
         json.truncate(begin);
         push_json(labels, json);
     }
+}
+
+/// How many bytes one may become.
+pub const LONGEST_ESCAPE: usize = 6;
+
+/// How long a text is in JSON at most.
+#[must_use]
+pub fn escaped_len(text: &str) -> usize {
+    text.len() + count_escaped(text.as_bytes()) * (LONGEST_ESCAPE - 1)
+}
+
+fn count_escaped(bytes: &[u8]) -> usize {
+    let is_escaped = |byte: u8| (byte < b' ') | (byte == b'"') | (byte == b'\\') | is_escaped_by_go(byte);
+    let count = |bytes: &[u8]| usize::from(bytes.iter().map(|byte| u8::from(is_escaped(*byte))).sum::<u8>());
+    bytes.chunks(128).map(count).sum()
 }
 
 /// U+2028 and U+2029 begin with 0xe2. Without branches many bytes are looked at at once.

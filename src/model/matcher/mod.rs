@@ -134,7 +134,10 @@ impl Matcher {
     /// What [`Self::matches`] may cost ([`Regex::work`]).
     #[must_use]
     pub fn work(&self, labels: &LabelSet) -> u64 {
-        self.regex.as_ref().map_or(0, |regex| regex.work(labels.get(&self.name).unwrap_or_default()))
+        let automaton = self.regex.as_ref().filter(|regex| regex.steps() > 0);
+        // To find the label all are gone through.
+        labels.as_packed().len() as u64 / 32
+            + automaton.map_or(0, |regex| regex.work(labels.get(&self.name).unwrap_or_default()))
     }
 
     /// Whether the label set passes this matcher as a filter of the API, where an empty value asks whether the

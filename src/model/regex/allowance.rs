@@ -4,12 +4,17 @@ use regex_syntax::ParserBuilder;
 use regex_syntax::hir::{Class, Hir, HirKind};
 use regex_syntax::utf8::Utf8Sequences;
 
-use super::translate::NEST_LIMIT;
+use super::RegexError;
+use super::translate::{NEST_LIMIT, Translation, translate};
 
 /// Some hundred host names, or a word that may stand anywhere; 20 letters of any script.
 const STEPS: u64 = 50_000;
 /// Thousands of short expressions: a whole configuration file.
 const STEPS_OF_FILE: u64 = 250_000;
+/// What the smallest automaton costs.
+const LEAST: u64 = 80;
+/// The longest expression, in bytes.
+const MOST_TEXT: usize = 64 << 10;
 
 /// What the expressions of one request, one silence or one message of a peer may cost together, in steps of the automaton
 /// that they become. An expression of a dozen characters can have millions, and each costs memory for good and time for
@@ -30,12 +35,34 @@ impl Allowance {
         Self(STEPS_OF_FILE)
     }
 
-    /// Takes the cost of an expression, in the crate's syntax, off; `None` if too little is left.
-    pub(super) fn take(&mut self, pattern: &str) -> Option<u64> {
-        let parsed = ParserBuilder::new().nest_limit(NEST_LIMIT).build().parse(pattern);
-        let steps = parsed.ok().map(|parsed| steps(&parsed)).filter(|steps| *steps <= self.0);
-        self.0 = steps.map_or(0, |steps| self.0 - steps);
-        steps
+    /// Reads an expression, and takes the effort off.
+    pub(super) fn read(&mut self, source: &str) -> Result<Translation, RegexError> {
+        // Who fails may have used all.
+        let left = std::mem::take(&mut self.0);
+        if source.len() > MOST_TEXT {
+            return Err(RegexError::too_large(source));
+        }
+        let translated = translate(source, left)?;
+        self.0 = left - translated.effort;
+        Ok(translated)
+    }
+
+    /// Takes off what the automaton of an expression costs beyond reading it, and gives its steps; `None` if too little is left.
+    pub(super) fn compile(&mut self, translated: &Translation) -> Option<u64> {
+        if translated.texts.is_some() {
+            return Some(0);
+        }
+        let left = std::mem::take(&mut self.0);
+        let steps =
+            steps(&ParserBuilder::new().nest_limit(NEST_LIMIT).build().parse(&translated.pattern).ok()?);
+        self.0 = left.checked_sub(steps.max(LEAST).saturating_sub(translated.effort))?;
+        Some(steps)
+    }
+
+    /// What is gone of one that began as the default.
+    #[must_use]
+    pub fn spent(&self) -> u64 {
+        STEPS.saturating_sub(self.0)
     }
 }
 
@@ -65,6 +92,26 @@ fn steps(expression: &Hir) -> u64 {
 mod tests {
     use super::super::Regex;
     use super::*;
+
+    #[test]
+    fn what_takes_long_to_read_is_too_large() {
+        let folded = |class: &str| format!("(?i){}", class.repeat(10));
+        let ranges: String = ('\u{1000}'..).step_by(2).take(10_000).collect();
+        let texts = format!("(?:{}{})", "(?:a|b)".repeat(8), "x".repeat(200));
+        for slow in [
+            r"\pL{0}".repeat(5000),
+            folded("[ -\u{10ffff}]"),
+            folded(r"\P{Any}"),
+            folded(r"[^\W]"),
+            format!("[{ranges}]"),
+            format!("[{}a]", "[:".repeat(20_000)),
+            texts.repeat(100),
+        ] {
+            let error = Regex::check(&slow, &mut Allowance::default()).unwrap_err();
+            assert!(error.to_string().contains("expression too large"), "{error}");
+        }
+        assert!(Regex::from_outside(r"(?i)[\s\S]*disk[^/]+\S\pL[\s\S]*", &mut Allowance::default()).is_ok());
+    }
 
     #[test]
     fn expressions_share_what_there_is() {

@@ -1,5 +1,7 @@
 //! Character classes: brackets, `\d`, `[:alpha:]` and `\p{Greek}`, written for the `regex` crate.
 
+use regex_syntax::hir::{Class, ClassUnicodeRange, Hir, HirKind};
+
 use super::RegexError;
 use super::translate::{Cursor, escape_into, parse_escape};
 
@@ -35,6 +37,8 @@ pub(super) fn parse_class(cursor: &mut Cursor<'_>) -> Result<String, RegexError>
     let mut first = true;
     while first || !cursor.rest().starts_with(']') {
         first = false;
+        // The crate sorts all ranges anew for each one more.
+        cursor.spend(class.len() / 200)?;
         if let Some(named) = parse_posix(cursor)? {
             class.push_str(&named);
         } else if let Some(named) = parse_unicode(cursor)? {
@@ -48,6 +52,18 @@ pub(super) fn parse_class(cursor: &mut Cursor<'_>) -> Result<String, RegexError>
     cursor.skip(1);
     class.push(']');
     Ok(class)
+}
+
+/// To ignore case, the crate goes through each character of a class, and of each class within it, before it negates them.
+pub(super) fn effort_of_folding(class: &str) -> usize {
+    let positive = class.strip_prefix("[^").map(|rest| format!("[{rest}"));
+    let characters: usize =
+        match regex_syntax::parse(positive.as_deref().unwrap_or(class)).map(Hir::into_kind) {
+            Ok(HirKind::Class(Class::Unicode(class))) => class.iter().map(ClassUnicodeRange::len).sum(),
+            _ => 1,
+        };
+    (characters * (1 + class.matches(r"\p").count()) + char::MAX as usize * class.matches(r"\P").count())
+        / 100
 }
 
 /// Reads `\d` and the like, if that is what comes.
@@ -82,6 +98,7 @@ pub(super) fn parse_unicode(cursor: &mut Cursor<'_>) -> Result<Option<String>, R
         name = positive;
     }
     cursor.skip(sequence.len());
+    cursor.spend(100)?;
     unicode_class(name, negated).map(Some).ok_or_else(|| bad(sequence))
 }
 
@@ -99,7 +116,7 @@ fn unicode_class(name: &str, negated: bool) -> Option<String> {
     ["gc", "sc"]
         .iter()
         .map(|property| format!("\\{letter}{{{property}={name}}}"))
-        .find(|class| ::regex::Regex::new(class).is_ok())
+        .find(|class| regex_syntax::parse(class).is_ok())
 }
 
 fn parse_posix(cursor: &mut Cursor<'_>) -> Result<Option<String>, RegexError> {
@@ -108,6 +125,7 @@ fn parse_posix(cursor: &mut Cursor<'_>) -> Result<Option<String>, RegexError> {
         return Ok(None);
     };
     let Some(end) = inner.find(":]") else {
+        cursor.spend(inner.len() / 200)?;
         return Ok(None);
     };
     let sequence = &start[..end + 4];

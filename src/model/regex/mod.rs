@@ -31,8 +31,12 @@ pub struct RegexError {
     part: String,
 }
 
-/// The longest expression that is taken from outside, in bytes: reading one takes time, too.
-const MOST_TEXT: usize = 64 << 10;
+impl RegexError {
+    fn too_large(source: &str) -> Self {
+        Self { code: "expression too large", part: source.chars().take(100).collect() }
+    }
+}
+
 /// The most memory that one compiled expression may take, in bytes.
 const SIZE_LIMIT: usize = 32 << 20;
 
@@ -66,13 +70,6 @@ enum Shortcut {
     None,
 }
 
-fn check_length(source: &str) -> Result<(), RegexError> {
-    if source.len() <= MOST_TEXT {
-        return Ok(());
-    }
-    Err(RegexError { code: "expression too large", part: source.chars().take(100).collect() })
-}
-
 impl Regex {
     /// The form of templates: as it stands, matching anywhere in a text.
     pub fn search(source: &str) -> Result<Self, RegexError> {
@@ -80,9 +77,8 @@ impl Regex {
     }
 
     /// Whether a text is an expression; without the cost of compiling it.
-    pub fn check(source: &str) -> Result<(), RegexError> {
-        check_length(source)?;
-        translate::translate(source).map(drop)
+    pub fn check(source: &str, allowance: &mut Allowance) -> Result<(), RegexError> {
+        allowance.read(source).map(drop)
     }
 
     /// The form of matchers: `^(?:…)$`, where a dot does not match a line feed.
@@ -108,19 +104,18 @@ impl Regex {
         suffix: &str,
         allowance: Option<&mut Allowance>,
     ) -> Result<Self, RegexError> {
-        if allowance.is_some() {
-            check_length(source)?;
-        }
         let anchored = [prefix, source, suffix].concat();
-        let too_large = || RegexError { code: "expression too large", part: anchored.clone() };
-        let translated = translate::translate(&anchored)?;
-        let steps = match allowance {
-            Some(allowance) => allowance.take(&translated.pattern).ok_or_else(too_large)?,
-            None => 0,
+        let too_large = || RegexError::too_large(&anchored);
+        let (steps, translated) = match allowance {
+            Some(allowance) => {
+                let translated = allowance.read(&anchored)?;
+                (allowance.compile(&translated).ok_or_else(too_large)?, translated)
+            }
+            None => (0, translate::translate(&anchored, u64::MAX)?),
         };
         let program = OnceLock::new();
         if translated.texts.is_none() {
-            let built = build(&translated.pattern).ok_or_else(too_large)?;
+            let built = build(&translated.pattern, steps).ok_or_else(too_large)?;
             program.get_or_init(|| Some(built));
         }
         let shortcut = match translated.texts {
@@ -181,11 +176,11 @@ impl Regex {
     /// How many steps the automaton has; none, if there is none or the expression did not come from outside.
     #[must_use]
     pub fn steps(&self) -> u64 {
-        if let Shortcut::None = self.0.shortcut { self.0.steps } else { 0 }
+        self.0.steps
     }
 
     fn program(&self) -> Option<&::regex::Regex> {
-        self.0.program.get_or_init(|| build(&self.0.pattern)).as_ref()
+        self.0.program.get_or_init(|| build(&self.0.pattern, self.0.steps)).as_ref()
     }
 
     /// The texts that this matches, when they are few and known (`a|b|c`); serves indexes.
@@ -234,8 +229,12 @@ impl Regex {
     }
 }
 
-fn build(pattern: &str) -> Option<::regex::Regex> {
+fn build(pattern: &str, steps: u64) -> Option<::regex::Regex> {
     let mut builder = ::regex::RegexBuilder::new(pattern);
+    if steps > 0 {
+        // What it remembers of texts is 2 MiB by default, and thousands may come from outside.
+        builder.dfa_size_limit((steps as usize * 100).clamp(16 << 10, 2 << 20));
+    }
     builder.size_limit(SIZE_LIMIT).nest_limit(translate::NEST_LIMIT).build().ok()
 }
 

@@ -2,6 +2,8 @@
 
 /// How many texts are listed for an expression that matches just these.
 const MAX_TEXTS: usize = 256;
+/// How long they are together, where each is put together of several.
+const MAX_BYTES: usize = 64 << 10;
 
 #[derive(Clone, Copy, PartialEq)]
 enum Shape {
@@ -35,6 +37,12 @@ impl Node {
     /// A character that means itself.
     pub(super) fn text(text: String, character: char) -> Self {
         Self { texts: Some(vec![character.to_string()]), ..Self::leaf(text) }
+    }
+
+    /// What it took to put it together ([`Cursor::spend`](super::translate::Cursor::spend)).
+    pub(super) fn effort(&self) -> usize {
+        let texts = self.texts.iter().chain(&self.whole_texts).flatten();
+        (self.text.len() + texts.map(|text| size_of_val(text) + text.len()).sum::<usize>()) / 100
     }
 
     pub(super) fn is_start(&self) -> bool {
@@ -160,11 +168,20 @@ fn push_part(text: &mut String, node: &Node, needed: Shape) {
 }
 
 fn joined_texts(nodes: &[Node]) -> Option<Vec<String>> {
-    let mut joined = vec![String::new()];
+    let (mut count, mut longest) = (1, 0);
     for node in nodes {
         let texts = node.texts.as_deref()?;
-        if joined.len() * texts.len() > MAX_TEXTS {
+        count *= texts.len();
+        longest += texts.iter().map(String::len).max().unwrap_or_default();
+        if count > MAX_TEXTS || count * longest > MAX_BYTES {
             return None;
+        }
+    }
+    let mut joined = vec![String::new()];
+    for texts in nodes.iter().filter_map(|node| node.texts.as_deref()) {
+        if let [text] = texts {
+            joined.iter_mut().for_each(|start| start.push_str(text));
+            continue;
         }
         joined = joined
             .iter()

@@ -4,7 +4,7 @@
 //! give it. Groups that only group vanish where they can, so that the result is nested no deeper than Go counts.
 
 use super::RegexError;
-use super::class::{NOTHING, parse_class, parse_perl, parse_unicode};
+use super::class::{NOTHING, effort_of_folding, parse_class, parse_perl, parse_unicode};
 use super::node::Node;
 
 /// What the crate may nest: groups, repetitions, concatenations and alternations each count there.
@@ -24,12 +24,14 @@ pub(super) struct Translation {
     pub(super) names: Vec<String>,
     /// The texts that it matches, if they can be listed.
     pub(super) texts: Option<Vec<String>>,
+    /// What it costs to read it, here and in the crate ([`Cursor::spend`]).
+    pub(super) effort: u64,
 }
 
-/// Translates a whole expression.
-pub(super) fn translate(source: &str) -> Result<Translation, RegexError> {
+/// Translates a whole expression, unless that takes more effort than `most`.
+pub(super) fn translate(source: &str, most: u64) -> Result<Translation, RegexError> {
     let mut translator = Translator {
-        cursor: Cursor { source, place: 0 },
+        cursor: Cursor { source, place: 0, effort: 0, most },
         flags: Flags::default(),
         names: vec![String::new()],
         frames: Vec::new(),
@@ -38,6 +40,7 @@ pub(super) fn translate(source: &str) -> Result<Translation, RegexError> {
     };
     while !translator.cursor.rest().is_empty() {
         let start = translator.cursor.place;
+        translator.cursor.spend(1)?;
         let repeated = translator.step()?;
         translator.last_repeat = repeated.then_some(start);
     }
@@ -49,11 +52,20 @@ pub(super) fn translate(source: &str) -> Result<Translation, RegexError> {
 pub(super) struct Cursor<'a> {
     source: &'a str,
     place: usize,
+    effort: u64,
+    most: u64,
 }
 
 impl<'a> Cursor<'a> {
     pub(super) fn rest(&self) -> &'a str {
         self.source.get(self.place..).unwrap_or_default()
+    }
+
+    /// Counts effort, in what a step of an automaton costs to make: half a microsecond, or 100 bytes. A short text can ask for
+    /// minutes.
+    pub(super) fn spend(&mut self, effort: usize) -> Result<(), RegexError> {
+        self.effort = self.effort.saturating_add(effort as u64);
+        if self.effort > self.most { Err(RegexError::too_large(self.source)) } else { Ok(()) }
     }
 
     pub(super) fn skip(&mut self, bytes: usize) {
@@ -121,7 +133,9 @@ impl Translator<'_> {
             b'|' => {
                 self.cursor.skip(1);
                 let sequence = std::mem::take(&mut self.top.sequence);
-                self.top.alternatives.push(Node::concat(sequence));
+                let node = Node::concat(sequence);
+                self.cursor.spend(node.effort())?;
+                self.top.alternatives.push(node);
             }
             b')' => self.close()?,
             b'^' => self.simple(1, if flags.multi_line { "(?m:^)" } else { r"\A" }),
@@ -129,7 +143,7 @@ impl Translator<'_> {
             b'.' => self.simple(1, if flags.dot_matches_newline { "(?s:.)" } else { r"[^\n]" }),
             b'[' => {
                 let class = parse_class(&mut self.cursor)?;
-                self.push_class(&class);
+                self.push_class(&class)?;
             }
             b'*' => return self.repeat("*", 0, None).map(|()| true),
             b'+' => return self.repeat("+", 1, None).map(|()| true),
@@ -149,9 +163,14 @@ impl Translator<'_> {
         self.top.sequence.push(Node::leaf(text.to_owned()));
     }
 
-    fn push_class(&mut self, class: &str) {
-        let text = if self.flags.fold_case { format!("(?i:{class})") } else { class.to_owned() };
+    fn push_class(&mut self, class: &str) -> Result<(), RegexError> {
+        let mut text = class.to_owned();
+        if self.flags.fold_case {
+            self.cursor.spend(effort_of_folding(class))?;
+            text = format!("(?i:{class})");
+        }
         self.top.sequence.push(Node::leaf(text));
+        Ok(())
     }
 
     fn push_next(&mut self) {
@@ -186,15 +205,16 @@ impl Translator<'_> {
                 let quoted = rest[2..].split(r"\E").next().unwrap_or_default();
                 let closed = rest.len() > 2 + quoted.len();
                 self.cursor.skip(2 + quoted.len() + if closed { 2 } else { 0 });
+                self.cursor.spend(quoted.len())?;
                 for character in quoted.chars() {
                     self.push_literal(u32::from(character));
                 }
             }
             _ => {
                 if let Some(class) = parse_unicode(&mut self.cursor)? {
-                    self.push_class(&class);
+                    self.push_class(&class)?;
                 } else if let Some(class) = parse_perl(&mut self.cursor) {
-                    self.push_class(class);
+                    self.push_class(class)?;
                 } else {
                     let code = parse_escape(&mut self.cursor)?;
                     self.push_literal(code);
@@ -316,7 +336,8 @@ impl Translator<'_> {
         Err(RegexError { code: "invalid or unsupported Perl syntax", part })
     }
 
-    fn check(&self, node: &Node) -> Result<(), RegexError> {
+    fn check(&mut self, node: &Node) -> Result<(), RegexError> {
+        self.cursor.spend(node.effort())?;
         if node.height > MAX_HEIGHT {
             return Err(self.whole("expression nests too deeply"));
         }
@@ -330,7 +351,7 @@ impl Translator<'_> {
         RegexError { code, part: self.cursor.source.to_owned() }
     }
 
-    fn finish(self) -> Result<Translation, RegexError> {
+    fn finish(mut self) -> Result<Translation, RegexError> {
         if !self.frames.is_empty() {
             return Err(self.whole("missing closing )"));
         }
@@ -339,7 +360,13 @@ impl Translator<'_> {
             && self.top.sequence.last().is_some_and(Node::is_end);
         let names = self.names;
         let node = self.top.node();
-        Ok(Translation { pattern: node.text, names, texts: node.whole_texts.filter(|_| anchored) })
+        self.cursor.spend(node.effort())?;
+        Ok(Translation {
+            pattern: node.text,
+            names,
+            texts: node.whole_texts.filter(|_| anchored),
+            effort: self.cursor.effort,
+        })
     }
 }
 

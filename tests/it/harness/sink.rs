@@ -196,7 +196,9 @@ async fn answer(
         state.replies.get(&path).unwrap_or(&state.reply).clone()
     };
     if matches!(reply, Reply::Forget) {
-        return Ok(Response::new(Full::new(Bytes::from_static(br#"{"ok":true,"success":true}"#))));
+        return Ok(Response::new(Full::new(Bytes::from_static(
+            br#"{"ok":true,"success":true,"access_token":"t0ken"}"#,
+        ))));
     }
     let body: Value = serde_json::from_slice(&body).unwrap_or_default();
     let alerts = body.as_array().cloned().unwrap_or_default();
