@@ -7,6 +7,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use crate::model::{Alert, AlertId, Change, HashedMap, LabelSet, Sequence, Timestamp, hash_labels};
 
@@ -177,12 +178,9 @@ impl Alerts {
         self.next_id = self.next_id.max(next_id);
     }
 
-    /// After the clock was set back: no state is from later than `now`, or it would seem newer than those that come.
-    pub(super) fn set_back(&mut self, now: Timestamp) {
-        for stored in self.slots.iter_mut().flatten().filter(|stored| stored.alert.updated_at > now) {
-            let alert = Alert { updated_at: now, ..Alert::clone(&stored.alert) };
-            stored.alert = Arc::new(alert);
-        }
+    /// The clock was set back.
+    pub(super) fn set_back(&mut self, now: Timestamp, by: Duration) {
+        self.slots.iter_mut().flatten().for_each(|stored| stored.alert = stored.alert.set_back(now, by));
     }
 
     fn slot_of(&self, labels: &LabelSet) -> Option<Slot> {

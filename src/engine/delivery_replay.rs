@@ -5,7 +5,6 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::action::DeliveryEvent;
-use super::alerts::Alerts;
 use super::group::record_outcome;
 use super::local_delivery::LocalDelivery;
 use super::report::Report;
@@ -78,16 +77,6 @@ impl LocalDelivery {
             DeliveryFact::Polled => true,
             DeliveryFact::Waits(serial, until) => self.wait(serial, until),
         }
-    }
-
-    /// Follows the store after the clock was set back.
-    pub(super) fn set_back(&mut self, alerts: &Alerts, now: Timestamp) {
-        if let Some(plan) = &self.plan {
-            for stored in alerts.iter().filter(|stored| stored.alert.updated_at == now) {
-                self.inhibitor.update(plan, stored.id, &stored.alert);
-            }
-        }
-        self.dispatcher.set_back(alerts, now);
     }
 
     /// Removes an alert everywhere; what is pending of it ends as `outcome`.

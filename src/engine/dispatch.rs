@@ -10,13 +10,12 @@
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
-use super::alerts::Alerts;
 use super::group::AggregationGroup;
 use super::marker::GroupMarker;
 use super::plan::Plan;
 use super::route::group_key;
 use super::timer::{Timer, TimerKind, flush_timers};
-use crate::model::{Alert, AlertId, LabelSet, Timestamp};
+use crate::model::{AlertId, LabelSet, Timestamp};
 
 /// The place of a group in the dispatcher's table; given again when the group is gone.
 pub(crate) type GroupSlot = u32;
@@ -174,21 +173,5 @@ impl Dispatcher {
         self.admitted += 1;
         self.group_mut(slot)?.admitted = true;
         Some(slot)
-    }
-
-    /// Follows the store after the clock was set back.
-    pub(crate) fn set_back(&mut self, alerts: &Alerts, now: Timestamp) {
-        for group in self.groups.iter_mut().flatten() {
-            for member in group.members.iter_mut().filter(|member| member.alert.updated_at > now) {
-                if let Some(stored) = alerts.get_by_id(member.id) {
-                    member.alert = Arc::clone(&stored.alert);
-                }
-            }
-            for alert in group.flush.iter_mut().flat_map(|flush| &mut flush.content.alerts) {
-                if alert.alert.updated_at > now {
-                    alert.alert = Arc::new(Alert { updated_at: now, ..Alert::clone(&alert.alert) });
-                }
-            }
-        }
     }
 }

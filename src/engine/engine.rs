@@ -303,10 +303,9 @@ impl Engine {
                 self.delivery.gate.await_only(is_owed);
             }
             DeliveryEvent::AlertmanagerRestarted(url) => self.find_lost(now, url),
-            DeliveryEvent::ClockSetBack(_) => {
+            DeliveryEvent::ClockSetBack(by) => {
                 self.rule_engines.forget();
-                self.alerts.set_back(now);
-                self.delivery.set_back(&self.alerts, now);
+                self.alerts.set_back(now, *by);
                 // Or a start would take the time until then for another step back.
                 (self.swept, self.polled) = (self.swept.min(now), now);
             }

@@ -248,12 +248,12 @@ impl Gate {
     }
 
     /// Opens the gate. Says of which alerts an Alertmanager had something that it may have notified or not, and since when:
-    /// the last change, or what was before that until it fell silent.
+    /// the last change, or what was before that until it fell silent. No start moves these times: a peer may have notified since.
     pub(super) fn open(&mut self) -> BTreeMap<AlertId, Timestamp> {
         self.open = true;
         // Nobody is unsure of what the log would say.
         let had = std::mem::take(&mut self.had).into_iter().filter(|_| !self.is_member);
-        had.map(|(id, had)| (id, had.since.unwrap_or(self.answered_at))).collect()
+        had.map(|(id, had)| (id, had.taken_at.unwrap_or(self.taken))).collect()
     }
 
     /// Whether an Alertmanager has had the last change of the alert for `time`, and answered after that.

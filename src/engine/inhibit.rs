@@ -146,9 +146,13 @@ impl Inhibitor {
 
     /// After a start: what fired when we stopped goes on for a while.
     pub fn remember(&mut self, memory: Memory) {
+        self.change(|alert| memory.inhibiting(alert));
+    }
+
+    pub(super) fn change(&mut self, change: impl Fn(&Arc<Alert>) -> Arc<Alert>) {
         for sources in self.rules.iter_mut().map(Arc::make_mut) {
             for ((class, _, id), alert) in std::mem::take(sources).by_end {
-                sources.set(class, id, Some(&memory.inhibiting(&alert)));
+                sources.set(class, id, Some(&change(&alert)));
             }
         }
     }

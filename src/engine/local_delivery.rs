@@ -309,7 +309,7 @@ impl LocalDelivery {
             DeliveryEvent::AlertmanagerRestarted(_) => self.gate.forgotten(now) | self.gate.heard(now),
             DeliveryEvent::AlertmanagerReceivers(receivers) => self.gate.set_receivers(receivers),
             DeliveryEvent::ClockSetBack(by) => {
-                self.set_clock_back(by);
+                self.set_clock_back(now, by);
                 true
             }
             DeliveryEvent::Gap(length) => {
@@ -332,7 +332,12 @@ impl LocalDelivery {
             let Some(group) = self.dispatcher.group_mut(slot) else { continue };
             let is_theirs = !self.gate.is_only_here(&group.receiver.name);
             for (id, pending) in group.pending().into_iter().filter(|_| is_theirs) {
-                if let Some((since, member)) = had.get(&id).zip(group.member_mut(id)) {
+                // What fires only because we remember it is no reason to notify.
+                let is_as_it_says =
+                    |alert: &Alert| alert.is_resolved_at(now) != self.memory.is_firing(alert, now);
+                if let Some((since, member)) = had.get(&id).zip(group.member_mut(id))
+                    && is_as_it_says(&member.alert)
+                {
                     member.unconfirmed |= pending;
                     // In a cluster the log tells what was notified since.
                     group.unconfirmed_at = group.unconfirmed_at.max(*since);
@@ -470,8 +475,9 @@ impl LocalDelivery {
         true
     }
 
-    fn set_clock_back(&mut self, by: Duration) {
-        self.dispatcher.set_clock_back(by);
+    fn set_clock_back(&mut self, now: Timestamp, by: Duration) {
+        self.dispatcher.set_clock_back(now, by);
+        self.inhibitor.change(|alert| alert.set_back(now, by));
         self.gate.set_clock_back(by);
         self.silences.matches.start_over();
         self.memory.stopped_at = self.memory.stopped_at - by;

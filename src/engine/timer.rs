@@ -86,12 +86,17 @@ impl Dispatcher {
     }
 
     /// Moves everything that waits back with the clock.
-    pub(crate) fn set_clock_back(&mut self, by: Duration) {
+    pub(crate) fn set_clock_back(&mut self, now: Timestamp, by: Duration) {
+        for member in self.groups.iter_mut().flatten().flat_map(|group| &mut group.members) {
+            member.alert = member.alert.set_back(now, by);
+        }
         for slot in self.slots() {
             let next = self.group(slot).and_then(|group| group.next_flush);
             self.schedule(slot, next.map(|at| at - by));
             self.change_flush(slot, |flush| {
-                flush.content.deadline = flush.content.deadline - by;
+                let content = &mut flush.content;
+                (content.at, content.deadline) = (content.at - by, content.deadline - by);
+                content.alerts.iter_mut().for_each(|alert| alert.alert = alert.alert.set_back(now, by));
                 if let Phase::Waiting(until) | Phase::Settled(until) = &mut flush.phase {
                     *until = *until - by;
                 }

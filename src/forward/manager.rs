@@ -26,7 +26,7 @@ use super::store::{Options, Prepared, Store};
 use super::view::{Discovered, QueueView};
 use crate::config::ConfigHash;
 use crate::discovery::TargetSets;
-use crate::model::{Accepted, AlertId, ForwardOutcome, Outcome, Suppression};
+use crate::model::{Accepted, AlertId, ForwardOutcome, Outcome, Suppression, Timestamp};
 
 /// How many alerts may wait for the manager's task. It takes them at once, whatever the Alertmanagers do; if more arrive
 /// before it runs, they are left to the store.
@@ -296,7 +296,7 @@ impl Manager {
         let path = through.map_or_else(|| Arc::clone(own), |through| Arc::from(format!("{through},{own}")));
         let body = self.body(&to, &states);
         let timeout = to.entry.config.timeout;
-        let sent = self.post(&to, body, Arc::clone(&path), timeout).await;
+        let sent = self.post(&to, body, Arc::clone(&path), timeout, first_timeout(&states)).await;
         let sent = self.find_fault(&to, sent, path).await;
         if let Sent::Answered { verdict, tocsin, .. } = &sent {
             let outcome = match verdict {
@@ -344,8 +344,20 @@ impl Manager {
     }
 
     /// Posts a body. Before a connection is opened the Alertmanager is asked since when it runs: one that has started
-    /// anew has to hear something else first.
-    async fn post(&self, to: &Recipient, body: Bytes, path: Arc<str>, timeout: Duration) -> Sent {
+    /// anew has to hear something else first. Such questions take seconds, or hours on a machine that sleeps: from `until` on
+    /// the body would say that an alert is resolved which fires.
+    async fn post(
+        &self,
+        to: &Recipient,
+        body: Bytes,
+        path: Arc<str>,
+        timeout: Duration,
+        until: Timestamp,
+    ) -> Sent {
+        let is_outdated = || (self.0.options.clock)() >= until;
+        if is_outdated() {
+            return Sent::Outdated;
+        }
         let client = &to.entry.client;
         let started = Instant::now();
         let mut request =
@@ -353,6 +365,7 @@ impl Manager {
         let mut answer = client.post(request.clone()).await;
         if answer.as_ref().is_err_and(|error| *error == PostError::NoConnection) {
             answer = match to.greet(&*self.0.store).await {
+                Sent::Met if is_outdated() => return Sent::Outdated,
                 Sent::Met => {
                     request.opens = true;
                     client.post(request).await
@@ -377,7 +390,7 @@ impl Manager {
             return sent;
         };
         let timeout = to.entry.config.timeout.min(NO_ALERTS_TIMEOUT);
-        let verdict = match self.post(to, Bytes::from_static(b"[]"), path, timeout).await {
+        let verdict = match self.post(to, Bytes::from_static(b"[]"), path, timeout, Timestamp::MAX).await {
             Sent::Answered { verdict: Verdict::Failed { is_its_fault, retry_after, .. }, .. } => {
                 Verdict::Failed { reason, is_its_fault, retry_after }
             }
@@ -391,6 +404,12 @@ impl Manager {
     fn inbox(&self) -> std::sync::MutexGuard<'_, Inbox> {
         self.0.inbox.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+/// When the first of those that fire times out.
+fn first_timeout(states: &[Accepted]) -> Timestamp {
+    let firing = states.iter().map(|state| &state.alert).filter(|alert| alert.ends_at > alert.updated_at);
+    firing.map(|alert| alert.ends_at).min().unwrap_or(Timestamp::MAX)
 }
 
 fn outcomes(states: &[Accepted], outcome: Outcome) -> Vec<ForwardOutcome> {

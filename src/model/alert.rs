@@ -1,6 +1,7 @@
 //! Alerts and the rule by which two states of one alert become one.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::{Fingerprint, LabelSet, Timestamp};
 
@@ -59,6 +60,19 @@ impl Alert {
     #[must_use]
     pub fn is_resolved_at(&self, now: Timestamp) -> bool {
         !self.ends_at.is_zero() && self.ends_at <= now
+    }
+
+    /// The state after the clock was set back to `now`: it is as old as it was, and what was over stays over. What fires keeps
+    /// its end, since the rule engine's clock may have been right all the time.
+    #[must_use]
+    pub fn set_back(&self, now: Timestamp, by: Duration) -> Arc<Self> {
+        let ends_at = if self.is_resolved_at(now + by) { self.ends_at - by } else { self.ends_at };
+        Arc::new(Self {
+            starts_at: self.starts_at.min(ends_at),
+            ends_at,
+            updated_at: self.updated_at - by,
+            ..self.clone()
+        })
     }
 
     /// Whether this state, arriving after `old`, continues it: their times overlap, so they are merged. States

@@ -427,7 +427,10 @@ async fn who_pushed_an_alert_and_its_labels_before_relabelling_are_kept() {
         .await
         .expect("an answer");
     let arrival = r#"from Prometheus/3.5.3 at 127.0.0.1; cluster="eu1" added; replica="a" removed"#;
-    eventually(arrival, || async { explained(&tocsin, "Disk").await.contains(arrival).then_some(()) }).await;
+    eventually(arrival, || async {
+        tocsin.printed(&["explain", "Disk"]).await.contains(arrival).then_some(())
+    })
+    .await;
 }
 
 /// Who notifies is an Alertmanager: what became of an alert on the way there is known, with a history and without.

@@ -104,6 +104,8 @@ impl Sent {
 pub(super) struct Sim {
     pub(super) engine: Engine,
     pub(super) now: Timestamp,
+    /// By how much the clock has been set back.
+    pub(super) slow: Duration,
     pub(super) sent: Vec<Sent>,
     pub(super) notices: Vec<Notice>,
     /// By receiver or by integration, such as `team/webhook/1`; those not named answer `Ok`.
@@ -131,6 +133,7 @@ impl Sim {
         let mut sim = Self {
             engine: Engine::new(StoreLimits::default()),
             now: START,
+            slow: Duration::ZERO,
             sent: Vec::new(),
             notices: Vec::new(),
             answers: BTreeMap::new(),
@@ -310,7 +313,7 @@ impl Sim {
 
     /// Sets the clock back.
     pub(super) fn set_clock_back(&mut self, by: Duration) {
-        self.now = self.now - by;
+        (self.now, self.slow) = (self.now - by, self.slow + by);
         for (at, ..) in &mut self.reports {
             *at = *at - by;
         }

@@ -40,6 +40,7 @@ impl Manager {
                 alertmanager.put_back(later, now, instant);
                 match sent {
                     Sent::Nothing => alertmanager.spared(&batch.ids),
+                    Sent::Outdated => alertmanager.put_back(batch.ids, now, instant),
                     Sent::Met => alertmanager.works(now),
                     Sent::Restarted(at) => alertmanager.restarted(at, now),
                     Sent::Unreachable(reason) => {

@@ -103,6 +103,8 @@ pub(super) enum Sent {
     Nothing,
     /// Nothing was sent: the Alertmanager has started anew, at this time.
     Restarted(Timestamp),
+    /// Nothing was sent: an alert has timed out since the batch was read.
+    Outdated,
     /// It answers, and has not started anew.
     Met,
     /// Nothing was sent: there is nobody.

@@ -9,11 +9,25 @@ use super::{ALERTS, NAMES};
 use crate::model::Timestamp;
 
 /// How people are misled.
-pub(super) const FAULTS: [&str; 3] =
-    ["resolved, of what fires", "firing, of what is over", "nothing that they did not know"];
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Fault {
+    /// Resolved, of what fires.
+    FalseResolve,
+    /// Firing, of what is over.
+    FalsePage,
+    /// Nothing that they did not know.
+    Repeat,
+    /// One of these, for a reason that `docs/differences.md` lists under "Prices".
+    Price(Price),
+}
 
-/// How often each happened.
-pub(super) type Faults = [usize; 3];
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Price {
+    RememberedAsFiring,
+    UnansweredOverAStop,
+    FiringUntilItsEnd,
+    TimeOutAfterTheFallback,
+}
 
 /// How old a true word may be: rule engines look once a minute.
 const LAG: u64 = 61;
@@ -35,48 +49,75 @@ fn minds(messages: &[Message], mut hears: impl FnMut(&Message, &Minds)) -> Minds
     minds
 }
 
-/// How often people were misled in a life.
-pub(super) fn judge(world: &World) -> Faults {
-    let [mut false_closes, mut false_pages, mut repeats] = Faults::default();
-    let was = |name: &str, fires: bool, since: Timestamp, until: Timestamp| {
-        let place = NAMES.iter().position(|known| *known == name).unwrap();
-        let ends = world.history.iter().skip(1).map(|(at, _)| *at).chain([until + secs(1)]);
-        let mut spans = world.history.iter().zip(ends);
-        spans.any(|((from, states), to)| states[place] == fires && *from <= until && to > since)
-    };
+/// What is wrong with a word of a message that changes what people think. They have heard the others `before` it.
+fn misleads(world: &World, before: &[Message], message: &Message, word: &(String, bool)) -> Option<Fault> {
+    let (place, fires) = (NAMES.iter().position(|name| *name == word.0).unwrap(), word.1);
+    let ends = world.history.iter().skip(1).map(|(at, _)| *at).chain([Timestamp::MAX]);
+    let was_so = world.history.iter().zip(ends).any(|((from, states), to)| {
+        states[place] == fires && *from <= message.at && to > message.as_of - secs(LAG)
+    });
     // What no rule engine has said for so long has timed out, whoever notifies.
-    let said_lately = |name: &str, message: &Message| {
-        let place = NAMES.iter().position(|known| *known == name).unwrap();
-        world.said[place].iter().any(|at| *at < message.as_of && *at + secs(240) > message.as_of)
+    let is_valid = world.said[place].iter().any(|at| *at < message.as_of && *at + secs(240) > message.as_of);
+    if was_so || !(fires || is_valid) {
+        return None;
+    }
+    let fired = world.said[place].iter().rfind(|at| **at <= message.at).copied().unwrap_or(START);
+    let mut absences = world.absences.iter().filter(|(_, to)| *to <= message.at);
+    let before = before
+        .iter()
+        .filter(|other| other.to == message.to && other.alerts.iter().any(|(name, _)| *name == word.0));
+    let is_sent_again = |(from, to): &(Timestamp, Timestamp)| {
+        message.as_of <= *to + secs(LAG)
+            && before
+                .clone()
+                .any(|other| !other.is_answered && other.at <= *from && other.alerts.contains(word))
     };
-    // A first page is owed over a stop while its alert may fire: that is the price of losing none.
-    let ended_during_an_absence = |name: &str, message: &Message| {
-        let place = NAMES.iter().position(|known| *known == name).unwrap();
-        let fired = world.said[place].iter().rfind(|at| **at <= message.at).copied().unwrap_or(START);
-        world.absences.iter().any(|(from, to)| *from <= fired + secs(60) && fired < *to && *to <= message.at)
-    };
+    let is_remembered = |(_, to): &(Timestamp, Timestamp)| fired < *to && message.as_of <= *to + secs(900);
+    // A peer has said since that it is resolved, and the log has that.
+    let is_logged = world.shown().is_none()
+        && !world.was_cluster_away()
+        && before.clone().any(|other| other.is_answered && other.at > fired && !other.alerts.contains(word));
+    Some(if !(fires && is_logged) && absences.clone().any(is_sent_again) {
+        Fault::Price(Price::UnansweredOverAStop)
+    } else if fires && !is_logged && absences.any(is_remembered) {
+        Fault::Price(Price::RememberedAsFiring)
+    } else if fires && is_valid && world.out_of_reach.iter().any(|at| (fired..=message.at).contains(at)) {
+        Fault::Price(Price::FiringUntilItsEnd)
+    } else if fires {
+        Fault::FalsePage
+    } else if !message.is_fallback && is_known_by_the_fallback(before, word) {
+        Fault::Price(Price::TimeOutAfterTheFallback)
+    } else {
+        Fault::FalseResolve
+    })
+}
+
+/// Whether only the fallback has said that the alert fires since people last heard this word.
+fn is_known_by_the_fallback<'a>(
+    before: impl DoubleEndedIterator<Item = &'a Message>,
+    resolved: &(String, bool),
+) -> bool {
+    before.rev().take_while(|other| !other.alerts.contains(resolved)).all(|other| other.is_fallback)
+}
+
+/// How people were misled in a life.
+pub(super) fn judge(world: &World) -> Vec<Fault> {
+    let (mut faults, mut heard) = (Vec::new(), 0);
     let mut unconfirmed = BTreeSet::new();
     // An Alertmanager that is back does not know what the fallback has notified, nor the fallback what an Alertmanager
     // notified just before it fell silent. Neither repeats itself.
     let (mut last_from, mut said) = (BTreeMap::new(), BTreeMap::new());
     minds(&world.messages, |message, minds| {
         let mut changed = false;
-        for (name, fires) in &message.alerts {
+        for word @ (name, fires) in &message.alerts {
             let known = minds.get(&(message.to.clone(), message.group.clone(), name.clone()));
             if known.copied().unwrap_or(false) == *fires {
                 continue;
             }
             changed = true;
-            let since = if message.as_of > START + secs(LAG) { message.as_of - secs(LAG) } else { START };
-            if was(name, *fires, since, message.at) {
-                continue;
-            }
-            if *fires {
-                false_pages += usize::from(!ended_during_an_absence(name, message));
-            } else if said_lately(name, message) {
-                false_closes += 1;
-            }
+            faults.extend(misleads(world, &world.messages[..heard], message, word));
         }
+        heard += 1;
         let incident = (message.to.clone(), message.group.clone());
         let was_confirmed = !unconfirmed.remove(&incident);
         let last = last_from.insert(incident.clone(), message.is_fallback);
@@ -85,12 +126,14 @@ pub(super) fn judge(world: &World) -> Faults {
             let last = said.insert((message.is_fallback, incident.clone(), name.clone()), *fires);
             repeats_itself &= last.unwrap_or(false) == *fires;
         }
-        repeats += usize::from(!changed && was_confirmed && repeats_itself && !message.to.ends_with("/1"));
+        if !changed && was_confirmed && repeats_itself && !message.to.ends_with("/1") {
+            faults.push(Fault::Repeat);
+        }
         if !message.is_answered {
             unconfirmed.insert(incident);
         }
     });
-    [false_closes, false_pages, repeats]
+    faults
 }
 
 /// The last words that are not true. Of what fires everybody knows to whom it is routed now; nobody believes that it
@@ -103,7 +146,8 @@ pub(super) fn last_words(world: &World) -> Vec<String> {
         message.alerts.retain(|(_, fires)| *fires);
     }
     let for_sure = minds(&answered, |_, _| {});
-    let mut untrue = Vec::new();
+    let mut untrue =
+        Vec::from_iter(world.has_taken_timeout().then(|| "the Alertmanager was sent a time-out".to_owned()));
     if let Some(shown) = world.shown() {
         let fires = (0..ALERTS).filter(|place| world.fires()[*place]).map(|place| NAMES[place].to_owned());
         let fires: Vec<String> = fires.collect();

@@ -12,12 +12,13 @@ mod sidecar;
 mod world;
 
 use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use proptest::prelude::*;
 use proptest::test_runner::{TestCaseError, TestRunner};
 
-use self::judge::{FAULTS, Faults, judge, last_words, story};
+use self::judge::{Fault, judge, last_words, story};
 use self::notifier::Absence;
 use self::world::World;
 use super::property::lives;
@@ -76,6 +77,10 @@ enum Step {
         which: usize,
         answer: Answer,
     },
+    /// The clocks are set back. One that is set ahead is [`Absence::Frozen`].
+    ClockBack {
+        seconds: u64,
+    },
     /// The Alertmanager behind is away.
     Alertmanager {
         how: Absence,
@@ -109,6 +114,7 @@ fn life() -> impl Strategy<Value = Life> {
         3 => (0..2_usize, absence(), length())
             .prop_map(|(which, how, seconds)| Step::Notifier { which, how, seconds }),
         1 => length().prop_map(|seconds| Step::Everybody { seconds }),
+        1 => (2_u64..400).prop_map(|seconds| Step::ClockBack { seconds }),
         // What it loses when it is killed is lost with us and without.
         1 => (prop_oneof![Just(Absence::Stop), Just(Absence::Frozen)], length())
             .prop_map(|(how, seconds)| Step::Alertmanager { how, seconds }),
@@ -151,37 +157,45 @@ fn live(life: &Life, setting: Setting, tocsin: bool) -> (World, Vec<String>) {
     (world, untrue)
 }
 
-/// What went wrong in all lives: ours, in the plain world, and a life in which ours was worse.
+/// What went wrong in all lives.
 #[derive(Default)]
-struct Total {
-    lives: usize,
-    ours: Faults,
-    plain: Faults,
-    worse: [Option<String>; FAULTS.len()],
+struct Total(BTreeMap<Fault, Count>);
+
+#[derive(Default)]
+struct Count {
+    ours: usize,
+    plain: usize,
+    /// The sum of the squares of what the two differ by in each life.
+    variance: usize,
+    /// A life in which ours was worse.
+    worse: Option<String>,
 }
 
 impl Total {
     fn add(&mut self, ours: &World, plain: &World) {
-        self.lives += 1;
-        for (kind, (faults, in_plain)) in judge(ours).into_iter().zip(judge(plain)).enumerate() {
-            self.ours[kind] += faults;
-            self.plain[kind] += in_plain;
-            if faults > in_plain {
-                self.worse[kind].get_or_insert_with(|| stories(ours, plain));
+        let faults = [ours, plain].map(judge);
+        for fault in faults.iter().flatten().collect::<BTreeSet<_>>() {
+            let [in_ours, in_plain] =
+                faults.each_ref().map(|all| all.iter().filter(|one| *one == fault).count());
+            let count = self.0.entry(*fault).or_default();
+            (count.ours, count.plain) = (count.ours + in_ours, count.plain + in_plain);
+            count.variance += in_ours.abs_diff(in_plain).pow(2);
+            if in_ours > in_plain {
+                count.worse.get_or_insert_with(|| stories(ours, plain));
             }
         }
     }
 
-    /// Single lives differ by luck.
+    /// Single lives differ by luck, since groups are due at other moments: up to three standard deviations count as that.
     fn check(&self, setting: Setting) {
-        println!("{setting:?}\n{} lives: {:?}, plain {:?}: {FAULTS:?}", self.lives, self.ours, self.plain);
-        for (kind, fault) in FAULTS.iter().enumerate() {
+        let counts = self.0.iter().map(|(fault, count)| format!("{fault:?} {}/{}", count.ours, count.plain));
+        println!("{setting:?}\nours/plain: {}", counts.collect::<Vec<_>>().join(", "));
+        for (fault, Count { ours, plain, variance, worse }) in &self.0 {
+            let is_luck = ours.saturating_sub(*plain).pow(2) <= 9 * variance;
             assert!(
-                self.ours[kind] <= self.plain[kind] + 2 + self.lives / 100,
-                "{fault}: {} times, plain {} times; for example\n{}",
-                self.ours[kind],
-                self.plain[kind],
-                self.worse[kind].as_deref().unwrap_or_default()
+                is_luck || matches!(fault, Fault::Price(_)),
+                "{fault:?}, for example\n{}",
+                worse.as_deref().unwrap_or_default()
             );
         }
     }
@@ -269,6 +283,19 @@ fn rare_lives() {
     let (fallback, pair) =
         (Setting { fallback: true, ..SIDECAR }, |one| Setting { rule_engines: 2, notifiers: 2, ..one });
     let is_true = |setting, life: Life| assert_eq!(live(&life, setting, true).1, [""; 0]);
+    // A request was ready when the process stood still, and the Alertmanager answers again when it goes on.
+    let (hangs, frozen) = (
+        Alertmanager { how: Absence::Frozen, seconds: 1149 },
+        Notifier { which: 1, how: Absence::Frozen, seconds: 894 },
+    );
+    is_true(pair(fallback), vec![(786, Fires(0)), (881, hangs), (703, frozen), (1452, Fires(0))]);
+    // What is over does not fire again because the clock is set back.
+    let life =
+        vec![(1286, Fires(5)), (40, Fires(4)), (1653, Resolves(5)), (740, Step::ClockBack { seconds: 1259 })];
+    assert_eq!(judge(&live(&life, pair(ALONE), true).0), []);
+    // A member that is back does not repeat what its peer has paged in place of the Alertmanager.
+    let life = vec![(295, Fires(3)), (36, stop(462)), (65, outage(735)), (823, Fires(3))];
+    assert_eq!(judge(&live(&life, pair(fallback), true).0), []);
     // A peer has paged in place of the Alertmanager while we were away.
     is_true(
         pair(fallback),

@@ -1,5 +1,7 @@
 //! Who notifies people in a life: a tocsin, or an Alertmanager.
 
+use std::time::Duration;
+
 use super::super::sim::{Answer, Sent, Sim};
 use crate::engine::{Action, Cluster, DeliveryEvent, Event, PlanDefinition};
 use crate::model::{Alert, LogEntry, LogKey, NotifiedBy, Timestamp};
@@ -36,6 +38,8 @@ pub(super) trait Notifier {
     fn push(&mut self, alerts: Vec<Alert>);
     fn leaves(&mut self, how: Absence);
     fn returns(&mut self, how: Absence, now: Timestamp);
+    /// Its clock, and that of the rule engines. The plain world is spared that.
+    fn clock_goes_back(&mut self, _by: Duration) {}
 
     // Where it notifies people: its configuration, how they answer, and what they got since the last call.
     fn apply(&mut self, _definition: PlanDefinition) {}
@@ -60,15 +64,25 @@ pub(super) trait Notifier {
 
 impl Notifier for Sim {
     fn next_due(&self) -> Option<Timestamp> {
-        Self::next_due(self)
+        Self::next_due(self).map(|due| due + self.slow)
     }
 
     fn advance(&mut self, to: Timestamp) {
-        Self::advance(self, to.since(self.now));
+        Self::advance(self, to.since(self.now + self.slow));
     }
 
     fn push(&mut self, alerts: Vec<Alert>) {
+        let by_our_clock = |alert: Alert| Alert {
+            starts_at: alert.starts_at - self.slow,
+            ends_at: alert.ends_at - self.slow,
+            ..alert
+        };
+        let alerts = alerts.into_iter().map(by_our_clock).collect();
         self.handle(Event::Alerts { alerts, path: None });
+    }
+
+    fn clock_goes_back(&mut self, by: Duration) {
+        self.set_clock_back(by);
     }
 
     fn apply(&mut self, definition: PlanDefinition) {
@@ -88,6 +102,7 @@ impl Notifier for Sim {
     }
 
     fn returns(&mut self, how: Absence, now: Timestamp) {
+        let now = now - self.slow;
         if how == Absence::Frozen {
             self.freeze(now.since(self.now));
             return;
@@ -129,8 +144,8 @@ impl Notifier for Sim {
 
     fn messages(&mut self) -> Vec<Message> {
         let message = |sent: &Sent| Message {
-            at: sent.at,
-            as_of: sent.notification.at,
+            at: sent.at + self.slow,
+            as_of: sent.notification.at + self.slow,
             to: sent.notification.integration.to_string(),
             group: sent.notification.group_key.to_string(),
             alerts: (sent.notification.alerts.iter())

@@ -53,7 +53,7 @@ pub(super) fn alert(place: usize, starts_at: Timestamp, ends_at: Timestamp, now:
             ("team", team),
             ("host", if place < 3 { "1" } else { "2" }),
         ]),
-        annotations: labels(&[]),
+        annotations: labels(if ends_at > now { &[("fires", "yes")] } else { &[] }),
         starts_at,
         ends_at,
         updated_at: now,

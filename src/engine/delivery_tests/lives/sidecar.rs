@@ -53,6 +53,8 @@ pub(super) struct Behind {
     pub(super) answer: Answer,
     /// The last that it has taken of each alert, whoever sent it: whether it fires.
     pub(super) taken: BTreeMap<String, bool>,
+    /// How many alerts it took that had timed out on the way.
+    pub(super) timeouts: usize,
     /// The processes to which a connection is open.
     connected: BTreeSet<usize>,
 }
@@ -61,7 +63,15 @@ impl Behind {
     pub(super) fn new(alertmanager: Alertmanager) -> Self {
         let connected = BTreeSet::new();
         let taken = BTreeMap::new();
-        Self { alertmanager, started_at: START, away: None, answer: Answer::Ok, taken, connected }
+        Self {
+            alertmanager,
+            started_at: START,
+            away: None,
+            answer: Answer::Ok,
+            taken,
+            timeouts: 0,
+            connected,
+        }
     }
 
     pub(super) fn leaves(&mut self, how: Absence, until: Timestamp) {
@@ -83,7 +93,7 @@ impl Behind {
     }
 
     /// Whether it answers a question.
-    fn answers(&self) -> bool {
+    pub(super) fn answers(&self) -> bool {
         self.away.is_none() && self.answer == Answer::Ok
     }
 
@@ -96,6 +106,8 @@ impl Behind {
             return Some(503);
         }
         self.alertmanager.advance(now);
+        self.timeouts +=
+            alerts.iter().filter(|alert| alert.is_resolved_at(now) && !alert.annotations.is_empty()).count();
         self.taken.extend(alerts.iter().map(|alert| (name(alert), !alert.is_resolved_at(now))));
         self.alertmanager.push(alerts);
         (self.answer == Answer::Ok).then_some(200)
@@ -251,6 +263,7 @@ impl Post for Process {
             };
             if is_silent {
                 sleep(timeout.min(secs(3))).await;
+                this.runs().await;
                 return Ok(None);
             }
             Ok(Some(started_at))

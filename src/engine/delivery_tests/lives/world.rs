@@ -40,6 +40,8 @@ pub(super) struct World {
     left_firing: BTreeMap<String, bool>,
     /// From when until when somebody who notifies was away.
     pub(super) absences: Vec<(Timestamp, Timestamp)>,
+    /// When the Alertmanager behind did not answer.
+    pub(super) out_of_reach: Vec<Timestamp>,
     pub(super) messages: Vec<Message>,
     pub(super) diary: Vec<(Timestamp, String)>,
 }
@@ -80,6 +82,7 @@ impl World {
             said: Default::default(),
             left_firing: BTreeMap::new(),
             absences: Vec::new(),
+            out_of_reach: Vec::new(),
             messages: Vec::new(),
             diary: Vec::new(),
         };
@@ -134,6 +137,9 @@ impl World {
     }
 
     fn evaluate(&mut self) {
+        if self.behind().is_some_and(|behind| !behind.answers()) {
+            self.out_of_reach.push(self.now);
+        }
         let second = self.now.since(START).as_secs() % 60;
         for (engine, group, _) in self.offsets().filter(|(_, _, offset)| *offset == second) {
             let rule_engine = &mut self.rule_engines[engine];
@@ -277,6 +283,11 @@ impl World {
                     engine.away_until = engine.away_until.max(Some(until));
                 }
             }
+            Step::ClockBack { .. } if self.notifiers.iter().any(|seat| seat.away.is_some()) => {}
+            Step::ClockBack { seconds } => {
+                self.run(self.now);
+                self.notifiers.iter_mut().for_each(|seat| seat.notifier.clock_goes_back(secs(*seconds)));
+            }
             Step::Alertmanager { how, seconds } => {
                 if let Some(mut behind) = self.behind() {
                     behind.leaves(*how, self.now + secs(*seconds));
@@ -337,6 +348,7 @@ impl World {
                 *until = self.now + secs(1);
             }
         }
+        self.absences.iter_mut().for_each(|(_, until)| *until = (*until).min(self.now + secs(1)));
         self.rule_engines.iter_mut().for_each(|engine| engine.away_until = None);
     }
 
@@ -366,6 +378,11 @@ impl World {
         // In the plain world it counts as a fault: we are compared with that.
         let times_out = !self.notifiers.is_empty() && self.left_firing.get(name) == Some(&true);
         self.behind().is_some_and(|behind| times_out || behind.taken.get(name) == Some(&false))
+    }
+
+    /// Whether the Alertmanager behind was sent an alert that had timed out.
+    pub(super) fn has_taken_timeout(&self) -> bool {
+        self.behind().is_some_and(|behind| behind.timeouts > 0)
     }
 
     /// Whether one member has left while the other one was away.
