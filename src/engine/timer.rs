@@ -87,8 +87,9 @@ impl Dispatcher {
 
     /// Moves everything that waits back with the clock.
     pub(crate) fn set_clock_back(&mut self, now: Timestamp, by: Duration) {
-        for member in self.groups.iter_mut().flatten().flat_map(|group| &mut group.members) {
-            member.alert = member.alert.set_back(now, by);
+        for group in self.groups.iter_mut().flatten() {
+            group.members.iter_mut().for_each(|member| member.alert = member.alert.set_back(now, by));
+            group.unconfirmed_at = (group.unconfirmed_at - by).max(Timestamp::ZERO);
         }
         for slot in self.slots() {
             let next = self.group(slot).and_then(|group| group.next_flush);

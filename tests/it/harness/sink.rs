@@ -117,6 +117,11 @@ impl Sink {
         self.state.lock().expect("no poison").received.clone()
     }
 
+    /// How many there were.
+    pub(crate) fn count(&self) -> usize {
+        self.state.lock().expect("no poison").received.len()
+    }
+
     /// The bodies of all requests so far.
     pub(crate) fn bodies(&self) -> Vec<Value> {
         self.received().into_iter().map(|request| request.body).collect()

@@ -73,7 +73,7 @@ fn stories(sink: &Sink) -> BTreeMap<(String, String), Vec<(String, usize)>> {
 }
 
 /// After every kill nothing is lost, and for each kill at most one message of each group and receiver comes twice.
-/// `TOCSIN_KILLS` says how many there are.
+/// `TOCSIN_KILL_SECONDS` says for how long it goes on at least.
 #[tokio::test]
 async fn killed_again_and_again_nobody_is_left_with_a_stale_incident() {
     let sink = Sink::start().await;
@@ -85,11 +85,12 @@ async fn killed_again_and_again_nobody_is_left_with_a_stale_incident() {
     let random = fastrand::Rng::with_seed(7);
     let mut load = Load { random, alive: Vec::new(), ended: Vec::new(), count: 0 };
     let mut kills = Vec::new();
-    let asked = std::env::var("TOCSIN_KILLS").ok().and_then(|kills| kills.parse().ok());
-    for _ in 0..asked.unwrap_or_else(|| scaled(200)) {
+    let asked = std::env::var("TOCSIN_KILL_SECONDS").ok().and_then(|seconds| seconds.parse().ok());
+    let until = Instant::now() + Duration::from_secs(asked.unwrap_or(0));
+    while kills.len() < scaled(200) || Instant::now() < until {
         load.live(&tocsin, &sink, &yaml).await;
         tocsin.kill().await;
-        kills.push(sink.received().len());
+        kills.push(sink.count());
         tocsin.start().await;
     }
     sink.set_reply_at("/hook", Reply::Ok);
@@ -124,6 +125,7 @@ async fn killed_again_and_again_nobody_is_left_with_a_stale_incident() {
     assert!(stories.len() > load.count, "{} stories of {} alerts", stories.len(), load.count);
     tocsin.assert_balance().await;
     assert_eq!(tocsin.stop().await, Some(0));
+    println!("{} kills, {} requests", kills.len(), sink.count());
     assert_history_agrees(&tocsin, &sink);
     tocsin.assert_replayed().await;
 }
@@ -139,7 +141,7 @@ fn assert_history_agrees(tocsin: &Tocsin, sink: &Sink) {
         let [requests, taken] = came.entry((integration, name)).or_default();
         (*requests, *taken) = (*requests + 1, *taken + u32::from(request.taken));
     }
-    println!("{} requests", sink.received().len());
+
     let history = Connection::open(tocsin.directory().join("data/history.db")).expect("the history");
     let sums = "SELECT integration, name, sum(attempts), sum(outcome IN ('notified', 'resolved')), sum(unconfirmed), \
                 group_concat(concat_ws(' ', at, attempts, outcome, reason), '; ') FROM notifications GROUP BY 1, 2";
