@@ -29,10 +29,12 @@ use crate::forward::Manager;
 use crate::history::{Fact, History, Push, Rules};
 use crate::journal::{Durability, Journal};
 use crate::model::{Alert, DeliveryId, Receipt, Silence, Timestamp};
-use crate::notify::Runner;
+use crate::notify::{Ended, Runner};
 
 /// How long the engine sleeps at most, in case the wall clock is set.
 const LONGEST_SLEEP: Duration = Duration::from_secs(1);
+
+const FINISHED_AT_ONCE: usize = 64;
 
 /// What the task is made of.
 pub(super) struct Parts {
@@ -75,7 +77,7 @@ pub(super) fn start(parts: Parts, commands: Commands) {
         drained: None,
         silent: commands.silent,
         notifying: commands.notifying,
-        receipt: None,
+        receipts: Vec::new(),
         push: None,
         decided_by: Rules::default(),
         changes: commands.changes,
@@ -106,8 +108,8 @@ struct EngineTask {
     silent: watch::Sender<Vec<SilentRuleEngine>>,
     /// Whether people are notified from here, for readers.
     notifying: watch::Sender<Notifying>,
-    /// What a service has just said, until the engine has decided what follows.
-    receipt: Option<(DeliveryId, Receipt)>,
+    /// What services have just said, until the engine has decided what follows.
+    receipts: Vec<(DeliveryId, Receipt)>,
     /// The request that has just brought alerts, in the same way.
     push: Option<Arc<Push>>,
     /// The rules by which the engine decides, with their lines.
@@ -143,10 +145,7 @@ impl EngineTask {
                         return;
                     }
                 },
-                Some((delivery, outcome, receipt)) = self.parts.runner.next(), if !self.parts.runner.is_empty() => {
-                    self.receipt = Some((delivery, receipt));
-                    self.happened(Event::Delivery(DeliveryEvent::Finished { delivery, outcome }));
-                }
+                Some(ended) = self.parts.runner.next(), if !self.parts.runner.is_empty() => self.finish(ended),
                 Ok(()) = self.parts.prepared.changed() => {
                     let now = self.now();
                     self.apply(now);
@@ -166,6 +165,16 @@ impl EngineTask {
                     self.parts.engine.poll(now);
                 }
             }
+        }
+    }
+
+    /// An attempt has ended. In a storm others have too, and share the turn.
+    fn finish(&mut self, first: Ended) {
+        let others = std::iter::from_fn(|| self.parts.runner.try_next()).take(FINISHED_AT_ONCE);
+        let (all, now): (Vec<_>, _) = (std::iter::once(first).chain(others).collect(), self.now());
+        for (delivery, outcome, receipt) in all {
+            self.receipts.push((delivery, receipt));
+            self.handle_at(now, Event::Delivery(DeliveryEvent::Finished { delivery, outcome }));
         }
     }
 
@@ -275,7 +284,7 @@ impl EngineTask {
 
     /// Passes on what the engine has decided.
     fn report(&mut self) {
-        let (mut receipt, push) = (self.receipt.take(), self.push.take());
+        let (mut receipts, push) = (std::mem::take(&mut self.receipts), self.push.take());
         let reports = self.parts.engine.take_reports();
         if reports.is_empty() {
             return;
@@ -285,7 +294,7 @@ impl EngineTask {
             events.record(&reports, plan, self.parts.cluster.borrow().position);
         }
         let facts = reports.into_iter().map(|(at, report)| {
-            let receipt = receipt.take_if(|(delivery, _)| report.is_answer_to(*delivery));
+            let receipt = receipts.extract_if(.., |(delivery, _)| report.is_answer_to(*delivery)).next();
             let receipt = receipt.map(|(_, receipt)| Box::new(receipt));
             debug_log::decided(at, &report, receipt.as_deref());
             let push = push.as_ref().filter(|_| matches!(report, Report::Changed { .. })).cloned();

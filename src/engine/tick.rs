@@ -47,13 +47,17 @@ impl LocalDelivery {
         let waits = wait(self.cluster, plan.options().peer_timeout);
         let content = Content { at, deadline: at + waits + time_of(&options), options, alerts };
         let flush = Flush { content, phase: Phase::Settling, runs: Vec::new(), is_stale: false };
-        self.dispatcher.put_flush(slot, Box::new(flush));
-        self.on_flush(slot, FlushEvent::Begun, at);
+        self.go_on(slot, Box::new(flush), FlushEvent::Begun, at);
     }
 
     /// Something happens to a group's flush; if that was the last, it ends.
     pub(super) fn on_flush(&mut self, slot: GroupSlot, event: FlushEvent, now: Timestamp) {
-        let Some(mut flush) = self.dispatcher.take_flush(slot) else { return };
+        if let Some(flush) = self.dispatcher.take_flush(slot) {
+            self.go_on(slot, flush, event, now);
+        }
+    }
+
+    fn go_on(&mut self, slot: GroupSlot, mut flush: Box<Flush>, event: FlushEvent, now: Timestamp) {
         let (Some(plan), Some(group)) = (&self.plan, self.dispatcher.group_mut(slot)) else { return };
         flush.on(
             event,

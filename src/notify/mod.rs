@@ -62,5 +62,5 @@ pub use failure::Failure;
 pub use integration::{Delivered, Integration, build_receiver_integrations};
 pub use kind::KINDS;
 pub use metrics::{Metrics, SeriesLabels};
-pub use runner::Runner;
+pub use runner::{Ended, Runner};
 pub use sample::Sample;

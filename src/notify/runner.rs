@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-use tokio::task::{AbortHandle, JoinSet};
+use tokio::task::{AbortHandle, JoinError, JoinSet};
 use tokio::time::{sleep, timeout};
 
 use super::integration::Integration;
@@ -131,8 +131,19 @@ impl Runner {
         if let Some(refused) = self.refused.pop() {
             return Some(refused);
         }
-        match self.running.join_next_with_id().await? {
-            Ok((_, (delivery, mut outcome, receipt))) => {
+        let ended = self.running.join_next().await?;
+        self.ended(ended)
+    }
+
+    /// An attempt that has ended already.
+    pub fn try_next(&mut self) -> Option<Ended> {
+        let ended = self.running.try_join_next()?;
+        self.ended(ended)
+    }
+
+    fn ended(&mut self, ended: Result<Ended, JoinError>) -> Option<Ended> {
+        match ended {
+            Ok((delivery, mut outcome, receipt)) => {
                 // What the old one has answered says nothing of who is in its place now.
                 if self.handles.remove(&delivery).is_some_and(|(_, old)| self.is_replaced(&old)) {
                     let error = "a reload has changed the integration meanwhile".to_owned();

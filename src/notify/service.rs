@@ -86,7 +86,7 @@ impl Service {
 
 /// A value as the JSON body of a request, which ends with a line break as Go's encoder leaves it.
 pub(super) fn json_body<T: Serialize + ?Sized>(value: &T) -> Result<Vec<u8>, Failure> {
-    let mut json = Vec::with_capacity(1024);
+    let mut json = Vec::with_capacity(4096);
     write_json(value, &mut json).map_err(|error| Failure::lasting(format!("json: {error}")))?;
     json.push(b'\n');
     Ok(json)
@@ -106,10 +106,12 @@ pub(super) fn json_request<T: Serialize + ?Sized>(
 /// A request with a body of any kind. The error of a URL that is none does not repeat it: it may hold a secret.
 pub(super) fn request(method: Method, url: &str, body: impl Into<Bytes>) -> Result<Request, Failure> {
     let url = parse(&method, url)?;
+    Ok(request_to(method, url, body))
+}
+
+pub(super) fn request_to(method: Method, url: Url, body: impl Into<Bytes>) -> Request {
     // The time that is left is known when the request is sent.
-    let mut request = Request::new(method, url, Duration::ZERO);
-    request.body = body.into();
-    Ok(request)
+    Request { body: body.into(), ..Request::new(method, url, Duration::ZERO) }
 }
 
 /// The URL of a request. The error does not repeat it.

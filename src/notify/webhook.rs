@@ -120,7 +120,7 @@ impl Webhook {
             Some(content) => content,
             None => (JSON, service::json_body(&draft.body)?),
         };
-        let mut request = service::request(self.method.clone(), draft.url.as_str(), body)?;
+        let mut request = service::request_to(self.method.clone(), draft.url, body);
         if !content_type.is_empty() {
             request.headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(content_type));
         }

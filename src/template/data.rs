@@ -80,6 +80,9 @@ impl Kv {
     }
 
     fn filter(&self, keep: impl Fn(&Pair) -> bool) -> Self {
+        if self.shown().iter().all(&keep) {
+            return self.clone();
+        }
         let mut kept = Vec::with_capacity(self.len());
         kept.extend(self.shown().iter().filter(|pair| keep(pair)).cloned());
         Self((!kept.is_empty()).then(|| kept.into()))

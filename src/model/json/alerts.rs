@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use url::Url;
 
 use super::ApiTime;
-use super::go::{push_json, push_labels};
+use super::go::{push_json, push_labels, push_text};
 use crate::model::{Alert, LabelSet, MatcherMode, Timestamp, quote};
 
 /// How many alerts one request may have. Prometheus sends 256.
@@ -334,7 +334,7 @@ pub fn push_alert(alert: &Alert, json: &mut Vec<u8>) {
 pub fn push_alert_end(alert: &Alert, json: &mut Vec<u8>) {
     if !alert.generator_url.is_empty() {
         json.extend_from_slice(br#","generatorURL":"#);
-        push_json(&*alert.generator_url, json);
+        push_text(&alert.generator_url, json);
     }
     json.extend_from_slice(br#","labels":"#);
     push_labels(&alert.labels, json);
@@ -428,7 +428,14 @@ impl PostedAlert {
             return Err(AlertError::NoLabels);
         }
         let bad_name = |labels: &LabelSet| {
-            labels.iter().map(|(name, _)| name).find(|name| !names.is_label_name(name)).map(str::to_owned)
+            // Unless names are classic only the empty one is bad, which comes first.
+            let count = if names == MatcherMode::Classic { usize::MAX } else { 1 };
+            labels
+                .iter()
+                .take(count)
+                .map(|(name, _)| name)
+                .find(|name| !names.is_label_name(name))
+                .map(str::to_owned)
         };
         if let Some(name) = bad_name(&self.labels) {
             return Err(AlertError::LabelName(name));

@@ -48,12 +48,40 @@ pub fn escaped_len(text: &str) -> usize {
 }
 
 fn count_escaped(bytes: &[u8]) -> usize {
-    let is_escaped = |byte: u8| (byte < b' ') | (byte == b'"') | (byte == b'\\') | is_escaped_by_go(byte);
-    let count = |bytes: &[u8]| usize::from(bytes.iter().map(|byte| u8::from(is_escaped(*byte))).sum::<u8>());
+    let count = |bytes: &[u8]| {
+        usize::from(
+            bytes.iter().map(|byte| u8::from(is_escaped_by_all(*byte) | is_escaped_by_go(*byte))).sum::<u8>(),
+        )
+    };
     bytes.chunks(128).map(count).sum()
 }
 
+/// Appends a text. Most need only Go's own escapes, such as the `&` of each generator URL: a tenth of a list of alerts.
+pub(super) fn push_text(text: &str, json: &mut Vec<u8>) {
+    if position(text.as_bytes(), is_escaped_by_all).is_some() {
+        return push_json(text, json);
+    }
+    json.push(b'"');
+    // Memory takes everything.
+    let _ = Go.write_string_fragment(json, text);
+    json.push(b'"');
+}
+
+/// Where the first such byte is. Sixteen are passed over at a time.
+#[inline]
+fn position(bytes: &[u8], is_it: impl Fn(u8) -> bool) -> Option<usize> {
+    let has_none = |chunk: &&[u8; 16]| !chunk.iter().fold(false, |has, byte| has | is_it(*byte));
+    let passed = bytes.as_chunks().0.iter().take_while(has_none).count() * 16;
+    Some(passed + bytes[passed..].iter().position(|byte| is_it(*byte))?)
+}
+
+#[inline]
+fn is_escaped_by_all(byte: u8) -> bool {
+    (byte < b' ') | (byte == b'"') | (byte == b'\\')
+}
+
 /// U+2028 and U+2029 begin with 0xe2. Without branches many bytes are looked at at once.
+#[inline]
 fn is_escaped_by_go(byte: u8) -> bool {
     (byte == b'<') | (byte == b'>') | (byte == b'&') | (byte == 0xe2)
 }
@@ -67,7 +95,7 @@ impl Formatter for Go {
         fragment: &str,
     ) -> io::Result<()> {
         let mut rest = fragment.as_bytes();
-        while let Some(at) = rest.iter().position(|byte| is_escaped_by_go(*byte)) {
+        while let Some(at) = position(rest, is_escaped_by_go) {
             writer.write_all(&rest[..at])?;
             let (written, length): (&[u8], usize) = match rest[at..] {
                 [b'<', ..] => (br"\u003c", 1),

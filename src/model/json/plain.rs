@@ -39,6 +39,8 @@ struct Reader<'a> {
     labels: SortedLabels<'a>,
     /// The last URL as it is written, and what that means: the alerts of one rule share it.
     url: Option<(&'a str, Arc<str>)>,
+    /// The same of the last start and the last end: one evaluation gives them to all.
+    times: [Option<(&'a str, Timestamp)>; 2],
 }
 
 impl<'a> Reader<'a> {
@@ -50,8 +52,8 @@ impl<'a> Reader<'a> {
             let is_first = match name {
                 "labels" => labels.replace(reader.label_set()?).is_none(),
                 "annotations" => annotations.replace(reader.label_set()?).is_none(),
-                "startsAt" => starts_at.replace(reader.time()?).is_none(),
-                "endsAt" => ends_at.replace(reader.time()?).is_none(),
+                "startsAt" => starts_at.replace(reader.time(0)?).is_none(),
+                "endsAt" => ends_at.replace(reader.time(1)?).is_none(),
                 "generatorURL" => url.replace(reader.url()?).is_none(),
                 _ => false,
             };
@@ -78,8 +80,13 @@ impl<'a> Reader<'a> {
         Some((self.labels.finish(), has_empty))
     }
 
-    fn time(&mut self) -> Option<Timestamp> {
-        Timestamp::parse(self.unescaped()?).ok()
+    fn time(&mut self, which: usize) -> Option<Timestamp> {
+        let text = self.unescaped()?;
+        let last = &mut self.times[which];
+        if last.is_none_or(|(written, _)| written != text) {
+            *last = Some((text, Timestamp::parse(text).ok()?));
+        }
+        last.map(|(_, time)| time)
     }
 
     fn url(&mut self) -> Option<Arc<str>> {
@@ -117,7 +124,7 @@ impl<'a> Reader<'a> {
     #[inline]
     fn unescaped(&mut self) -> Option<&'a str> {
         let inside = self.rest.strip_prefix('"')?;
-        let (text, rest) = inside.split_at_checked(memchr2(b'"', b'\\', inside.as_bytes())?)?;
+        let (text, rest) = inside.split_at_checked(end_of_text(inside.as_bytes())?)?;
         self.rest = rest.strip_prefix('"')?;
         Some(text)
     }
@@ -132,6 +139,23 @@ impl<'a> Reader<'a> {
     #[inline]
     fn takes(&mut self, sign: &str) -> bool {
         self.rest.strip_prefix(sign).map(|rest| self.rest = rest).is_some()
+    }
+}
+
+/// Where the first quote or backslash is. Most texts are so short that to call a search costs more than to look at their first
+/// sixteen bytes as one number.
+#[inline]
+fn end_of_text(bytes: &[u8]) -> Option<usize> {
+    const ONES: u128 = u128::MAX / 0xff;
+    let first = bytes.first_chunk().map_or(0, |first| u128::from_le_bytes(*first));
+    // The lowest bit that is set lies in the first byte that is equal.
+    let equal = |byte: u8| {
+        let zeros = first ^ (ONES * u128::from(byte));
+        zeros.wrapping_sub(ONES) & !zeros & (ONES << 7)
+    };
+    match equal(b'"') | equal(b'\\') {
+        0 => memchr2(b'"', b'\\', bytes),
+        found => Some(found.trailing_zeros() as usize / 8),
     }
 }
 

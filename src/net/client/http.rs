@@ -201,7 +201,8 @@ impl Inner {
             token = self.authenticate(&mut headers).await?;
         }
         if let Some(signer) = self.signer.as_ref().filter(|_| trusted) {
-            signer.sign(&request.method, &mut request.url, &mut headers, &request.body).await?;
+            // Boxed, as the token below: what they may have to fetch would make every request twice as large.
+            Box::pin(signer.sign(&request.method, &mut request.url, &mut headers, &request.body)).await?;
         }
         for header in &self.config.http_headers {
             for (name, value) in credentials::header_values(header).await? {
@@ -229,7 +230,7 @@ impl Inner {
             (Some(Authentication::Authorization(fixed)), _) => {
                 (credentials::authorization(fixed).await?, false)
             }
-            (Some(Authentication::Oauth2(_)), Some(tokens)) => (tokens.header().await?, true),
+            (Some(Authentication::Oauth2(_)), Some(tokens)) => (Box::pin(tokens.header()).await?, true),
             (Some(Authentication::Oauth2(_)) | None, _) => return Ok(None),
         };
         headers.insert(header::AUTHORIZATION, value.clone());
@@ -264,7 +265,7 @@ pub(in crate::net) async fn transmit(
 
 /// Reads an answer: `max` bytes are kept, the rest is passed over.
 pub(in crate::net) async fn read(mut answer: reqwest::Response, max: usize) -> Result<Response, SendError> {
-    let (status, headers) = (answer.status(), answer.headers().clone());
+    let (status, headers) = (answer.status(), std::mem::take(answer.headers_mut()));
     let mut body = BytesMut::new();
     let mut beyond = 0_usize;
     while beyond <= DISCARDED_MAX {
