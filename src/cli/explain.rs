@@ -97,7 +97,9 @@ fn page(answer: &Value) -> String {
     let route: Vec<&str> = list(&answer["route"]).map(text).collect();
     let receivers: Vec<&str> = list(&answer["receivers"]).map(text).collect();
     if !receivers.is_empty() {
-        fact("route", format!("{} → {}", route.join(" → "), receivers.join(", ")));
+        let mut then = list(&answer["events"]).filter_map(|event| event["receiver"].as_str());
+        let now = if then.all(|name| receivers.contains(&name)) { "" } else { ", since a reload" };
+        fact("route", format!("{} → {}{now}", route.join(" → "), receivers.join(", ")));
     }
     for rule in list(&answer["unmatched"]) {
         fact("passes by", placed(&format!("{}: {}", text(&rule["kind"]), text(&rule["why"])), rule));

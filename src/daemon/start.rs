@@ -233,6 +233,9 @@ async fn recover(options: &Options, files: impl Files) -> anyhow::Result<(Engine
     let recovered = tokio::task::spawn_blocking(move || {
         let recorded_until = history::recorded_until(&storage).filter(|_| has_history);
         let (engine, journal) = recovery::recover(files, journal, &limits, recorded_until)?;
+        if !has_history {
+            history::turn_off(&storage);
+        }
         let files = ask_disk(DISK_LIMIT, move || SharedState::read(&storage))?;
         anyhow::Ok((engine, journal, files.unwrap_or_default()))
     });

@@ -4,6 +4,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use super::flush::Phase;
+use super::gate::Gate;
 use super::group::{AggregationGroup, Member};
 use super::live::LiveAlert;
 use super::local_delivery::LocalDelivery;
@@ -39,13 +40,14 @@ pub struct LiveMember {
     pub id: AlertId,
     notified: u64,
     notified_from_here: u64,
+    /// Whether no Alertmanager is sent it, so that nobody is notified in their place either.
+    is_dropped: bool,
 }
 
 #[derive(Debug, Clone, Default)]
 struct LiveIntegration {
     notified_at: Option<Timestamp>,
-    /// Whether it would only have been notified then.
-    is_withheld: bool,
+    notified_by: Option<NotifiedBy>,
     is_failing: bool,
     attempts: u32,
     error: Option<Arc<str>>,
@@ -110,7 +112,7 @@ impl LocalDelivery {
                 }
                 None => LiveIntegration {
                     notified_at,
-                    is_withheld: entry.is_some_and(|entry| entry.by == NotifiedBy::Nobody),
+                    notified_by: entry.map(|entry| entry.by),
                     is_failing: group.failing & (1 << bit) != 0,
                     error: run.and_then(error_of).or_else(|| failed_before(bit, id)),
                     attempts: run.map_or(0, |run| run.attempts),
@@ -123,7 +125,12 @@ impl LocalDelivery {
         Some(LiveGroup {
             labels: group.labels.clone(),
             options: Arc::clone(&group.options),
-            members: group.members.iter().filter(|member| !member.orphaned).map(LiveMember::of).collect(),
+            members: group
+                .members
+                .iter()
+                .filter(|member| !member.orphaned)
+                .map(|member| LiveMember::of(member, &self.gate))
+                .collect(),
             integrations: integrations.collect(),
             receiver: Arc::clone(&group.receiver),
             next_flush: group.next_flush,
@@ -140,8 +147,13 @@ fn firing(group: &AggregationGroup, memory: Memory, now: Timestamp) -> impl Iter
 
 impl LiveMember {
     /// Without a look at the alert, which lies elsewhere in memory.
-    const fn of(member: &Member) -> Self {
-        Self { id: member.id, notified: member.notified, notified_from_here: member.ours }
+    fn of(member: &Member, gate: &Gate) -> Self {
+        Self {
+            id: member.id,
+            notified: member.notified,
+            notified_from_here: member.ours,
+            is_dropped: gate.is_dropped(member.id),
+        }
     }
 }
 
@@ -170,7 +182,7 @@ impl LiveIntegration {
         let (is_failing, attempts) = (error.is_some(), run.attempts);
         Self {
             notified_at,
-            is_withheld: false,
+            notified_by: None,
             is_failing,
             attempts,
             error,
@@ -208,7 +220,8 @@ impl LiveGroup {
         integration: &LiveIntegration,
     ) -> Standing {
         // What the log of a fallback says beside that was an Alertmanager's to notify.
-        let is_theirs = self.is_idle || (self.is_fallback && member.notified & mask != 0);
+        let is_theirs =
+            self.is_idle || member.is_dropped || (self.is_fallback && member.notified & mask != 0);
         if is_theirs && member.notified_from_here & mask == 0 {
             return Standing::Forwarded;
         }
@@ -226,8 +239,11 @@ impl LiveGroup {
         let at = integration.notified_at;
         let next = at.and_then(|at| self.repeat_after(at));
         match at {
-            _ if integration.is_withheld => Standing::Withheld { at, next },
-            Some(at) if at < starts_at => Standing::NotifiedBefore { at, next },
+            _ if integration.notified_by == Some(NotifiedBy::Nobody) => Standing::Withheld { at, next },
+            // A peer may have heard of it earlier, from another rule engine.
+            Some(at) if at < starts_at && integration.notified_by != Some(NotifiedBy::Peer) => {
+                Standing::NotifiedBefore { at, next }
+            }
             _ => Standing::Notified { at, next },
         }
     }

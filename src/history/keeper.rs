@@ -134,7 +134,7 @@ impl History {
 
     /// The file, for reading only.
     pub(super) fn open(&self) -> rusqlite::Result<Connection> {
-        if !self.path.exists() {
+        if schema::identity(&self.path).is_none() && self.health().error.is_none() {
             self.shared.miss();
         }
         schema::open_for_reading(&self.path)
@@ -193,7 +193,7 @@ impl Shared {
         let mut state = self.lock();
         state.is_missed = true;
         self.changed.notify_all();
-        while state.is_missed && Instant::now() < deadline {
+        while state.is_missed && !state.has_stopped && Instant::now() < deadline {
             let left = deadline.saturating_duration_since(Instant::now());
             state = self.changed.wait_timeout(state, left).unwrap_or_else(PoisonError::into_inner).0;
         }

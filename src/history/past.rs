@@ -55,6 +55,8 @@ pub struct Event {
     pub firing: bool,
     pub reason: String,
     pub attempts: u32,
+    /// Whether it may have arrived although it failed.
+    pub unconfirmed: bool,
     /// Whether it was in place of the Alertmanagers.
     pub fallback: bool,
     /// The id of a silence, or the fingerprint of an alert that inhibits.
@@ -74,7 +76,7 @@ impl Event {
             _ if millis(self.at) <= until => return self,
             (..=1, _) => ("pending", String::new()),
             (_, "failed") => ("failed", self.reason),
-            (attempts, _) => ("failed", format!("it took {attempts} attempts")),
+            (attempts, _) => ("failed", format!("it took {attempts} attempts in the end")),
         };
         Self { at: self.flushed_at, outcome: outcome.to_owned(), reason, attempts: 1, ..self }
     }
@@ -116,7 +118,7 @@ fn notifications(
     })?;
     let mut query = connection.prepare(
         "SELECT ifnull(answered_at, at), outcome, receiver, reason, attempts, cause, rule, file, line, \
-         at, ifnull(comment, ''), ends_at, integration, fallback \
+         at, ifnull(comment, ''), ends_at, integration, fallback, unconfirmed \
          FROM notifications LEFT JOIN silences ON silences.id = cause WHERE notifications.id = ?",
     )?;
     let events = found.into_iter().map(|(id, firing)| {
@@ -131,6 +133,7 @@ fn notifications(
                 reason: row.get(3)?,
                 attempts: row.get(4)?,
                 fallback: row.get(13)?,
+                unconfirmed: row.get(14)?,
                 cause: row.get(5)?,
                 flushed_at: timestamp(row.get(9)?),
                 comment: row.get(10)?,

@@ -50,6 +50,8 @@ pub struct RecordedNotification {
     pub attempts: u32,
     /// Whether the last of them has ended.
     pub has_ended: bool,
+    /// The id of a silence, or the fingerprint of an alert that inhibits.
+    pub(super) cause: String,
 }
 
 /// A history that is open for reading: that of a `--storage.path`, or a copy of it.
@@ -172,7 +174,7 @@ impl Recording {
     fn notifications(&self, since: i64, id: Option<i64>) -> rusqlite::Result<Vec<RecordedNotification>> {
         let mut alerts = self.alerts_notified(since, id)?;
         let mut query = self.connection.prepare(
-            "SELECT id, at, receiver, integration, why, reason, attempts, answered_at IS NOT NULL \
+            "SELECT id, at, receiver, integration, why, reason, attempts, answered_at IS NOT NULL, cause \
              FROM notifications \
              WHERE id >= ?1 AND id <= ?2 AND at >= ?3 \
              AND (?4 OR integration != '') ORDER BY at, id",
@@ -189,6 +191,7 @@ impl Recording {
                 alerts: alerts.remove(&row.get(0)?).unwrap_or_default(),
                 attempts: row.get(6)?,
                 has_ended: row.get(7)?,
+                cause: row.get(8)?,
             })
         })?;
         rows.collect()

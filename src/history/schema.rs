@@ -1,7 +1,7 @@
 //! The file: its tables, how it is opened, and what becomes of one that cannot be read.
 
 use std::fs::OpenOptions;
-use std::os::unix::fs::OpenOptionsExt as _;
+use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -12,6 +12,8 @@ use crate::model::{LabelSet, Timestamp, hash_labels};
 
 /// The name of the file in `--storage.path`.
 pub(super) const FILE: &str = "history.db";
+/// Ends the name of an empty file that says that we have run without the history.
+pub(super) const WAS_OFF: &str = "-was-off";
 /// The version of the tables. A file of another version is set aside.
 pub(super) const VERSION: i64 = 8;
 /// How many bytes of a value fit into a page of the file with the rest of a short row: that is read at once.
@@ -121,15 +123,41 @@ pub(super) fn open(path: &Path) -> rusqlite::Result<(Connection, Option<PathBuf>
 #[must_use]
 pub fn recorded_until(directory: &Path) -> Option<Timestamp> {
     let connection = open_for_reading(&directory.join(FILE)).ok()?;
-    if version(&connection).ok()? != VERSION || is_empty(&connection).ok()? {
+    if version(&connection).ok()? != VERSION {
         return None;
     }
-    connection.query_row("SELECT until FROM recorded", [], |row| row.get(0).map(from_nanos)).ok()
+    until(&connection).ok()?
 }
 
-/// Whether nothing was ever recorded.
-pub(super) fn is_empty(connection: &Connection) -> rusqlite::Result<bool> {
-    connection.query_row("SELECT until = 0 FROM recorded", [], |row| row.get(0))
+/// Until when everything is recorded; `None` if nothing ever was.
+pub(super) fn until(connection: &Connection) -> rusqlite::Result<Option<Timestamp>> {
+    let until = connection.query_row("SELECT until FROM recorded", [], |row| row.get(0))?;
+    Ok((until != 0).then(|| from_nanos(until)))
+}
+
+/// We run without the history in `directory`: whoever opens it next has to ask the journal what it lacks.
+pub fn turn_off(directory: &Path) {
+    let path = directory.join(FILE);
+    if path.exists() {
+        touch(&beside(&path, WAS_OFF));
+    }
+}
+
+/// By which the file and SQLite's log differ from others at the same place; `None` if one is gone, or the file emptied.
+pub(super) fn identity(path: &Path) -> Option<[u64; 2]> {
+    let file = std::fs::metadata(path).ok().filter(|file| file.len() > 0)?;
+    Some([file.ino(), std::fs::metadata(beside(path, "-wal")).ok()?.ino()])
+}
+
+/// The name of something that belongs to the file.
+pub(super) fn beside(path: &Path, suffix: &str) -> PathBuf {
+    let mut name = path.as_os_str().to_owned();
+    name.push(suffix);
+    PathBuf::from(name)
+}
+
+fn touch(path: &Path) {
+    drop(OpenOptions::new().append(true).create(true).mode(0o600).open(path));
 }
 
 /// Opens the file for reading only.
@@ -168,7 +196,7 @@ pub(super) fn in_memory(connection: &Connection) -> rusqlite::Result<()> {
 
 fn connect(path: &Path) -> rusqlite::Result<Connection> {
     // For its owner alone, and so what SQLite puts beside it. If this fails, SQLite says why.
-    drop(OpenOptions::new().append(true).create(true).mode(0o600).open(path));
+    touch(path);
     let connection = Connection::open(path)?;
     connection.busy_timeout(PATIENCE)?;
     // Before the first table: these hold for the life of the file.
@@ -201,12 +229,7 @@ pub(super) fn is_damage(error: &rusqlite::Error) -> bool {
 pub(super) fn set_aside(path: &Path) -> PathBuf {
     let aside = path.with_extension("db.damaged");
     for suffix in ["", "-wal", "-shm"] {
-        let with_suffix = |path: &Path| {
-            let mut name = path.as_os_str().to_owned();
-            name.push(suffix);
-            PathBuf::from(name)
-        };
-        drop(std::fs::rename(with_suffix(path), with_suffix(&aside)));
+        drop(std::fs::rename(beside(path, suffix), beside(&aside, suffix)));
     }
     aside
 }

@@ -7,7 +7,7 @@ use super::keeper::History;
 use super::past::Firing;
 use super::recorded::{RecordedNotification, Recording};
 use super::search::HistoryError;
-use crate::model::{LabelSet, Matcher, Silence, hash_labels};
+use crate::model::{Fingerprint, LabelSet, Matcher, Silence, hash_labels};
 
 /// How long after an alert was resolved somebody is notified of that at the latest.
 const RECENT: Duration = Duration::from_hours(24);
@@ -15,7 +15,7 @@ const RECENT: Duration = Duration::from_hours(24);
 /// A notification, and what is known of its alerts.
 #[derive(Debug)]
 pub struct Story {
-    /// Since when each of them fires, or fired; the oldest first.
+    /// Since when each of them fires, or fired, and what inhibits them; the oldest first.
     pub firings: Vec<(LabelSet, Firing)>,
     /// All notifications since the first of them fires. The last is the one that was asked for.
     pub notifications: Vec<RecordedNotification>,
@@ -32,7 +32,11 @@ impl History {
         let mut missing: HashSet<u64> = notification.alerts.iter().map(|(alert, _)| *alert).collect();
         let mut firings = recording.firings(at - RECENT, at)?;
         firings.reverse();
-        firings.retain(|(labels, _)| missing.remove(&hash_labels(labels)));
+        let mut inhibitor = notification.cause.parse::<Fingerprint>().ok();
+        firings.retain(|(labels, _)| {
+            let inhibits = inhibitor.take_if(|inhibitor| *inhibitor == Fingerprint::of(labels)).is_some();
+            missing.remove(&hash_labels(labels)) || inhibits
+        });
         firings.reverse();
         let first = firings.first().map_or(at, |(_, times)| times.accepted_at);
         let mut notifications = recording.notifications_since(first)?;

@@ -1,7 +1,6 @@
 //! The thread that writes: what has gathered goes into the file in one transaction.
 
 use std::collections::HashMap;
-use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,7 +17,7 @@ use super::lists::List;
 use super::notified;
 use super::retention::Retention;
 use super::rules::{Rule, Rules};
-use super::schema::{self, millis};
+use super::schema::{self, WAS_OFF, beside, identity, millis};
 use super::tables::Tables;
 use crate::engine::Report;
 use crate::model::{HashedMap, Timestamp};
@@ -83,10 +82,10 @@ pub(super) struct Writer {
     shared: Arc<Shared>,
     connection: Option<Connection>,
     /// Which file is open; `None` if it was gone by then.
-    file: Option<(u64, u64)>,
+    file: Option<[u64; 2]>,
     known: Known,
-    /// Whether the file is new, and lacks what the journal has.
-    is_new: bool,
+    /// Since when the file lacks what the journal has: it is new, or was turned off.
+    lacks_since: Option<Timestamp>,
 }
 
 impl Writer {
@@ -101,7 +100,7 @@ impl Writer {
             connection: None,
             file: None,
             known: Known::new(HashedMap::default()),
-            is_new: false,
+            lacks_since: None,
         }
     }
 
@@ -164,27 +163,28 @@ impl Writer {
         if let Some(fact) = facts.iter().flatten().rfind(|fact| matches!(fact.report, Report::Configured)) {
             self.rules = fact.rules.clone();
         }
-        if std::mem::take(&mut self.is_new) {
+        if let Some(since) = self.lacks_since.take() {
             let now = (self.settings.clock)();
             let first = facts.iter().flatten().next().map(|fact| fact.at);
-            self.recover(first.or_else(|| self.shared.first_waiting()).unwrap_or(now))?;
+            self.recover(since, first.or_else(|| self.shared.first_waiting()).unwrap_or(now))?;
+            drop(std::fs::remove_file(beside(&self.path, WAS_OFF)));
         }
         self.commit(facts, dropped)
     }
 
-    /// Writes what the journal has of the time before `until`.
-    fn recover(&mut self, until: Timestamp) -> Result<(), WriteError> {
+    /// Writes what the journal has of the time between these.
+    fn recover(&mut self, since: Timestamp, until: Timestamp) -> Result<(), WriteError> {
         let Settings { directory, time, memory, .. } = self.settings.clone();
         let (mut facts, mut written) = (Vec::new(), Ok(()));
         // Without a journal the history begins empty.
-        drop(replay_journal(&directory, until - time, memory, |engine| {
+        drop(replay_journal(&directory, since.max(until - time), memory, |engine| {
             let reports = engine.take_reports();
             if !reports.is_empty() {
                 let rules = self.rules.under(engine.delivery().plan());
                 facts.extend(
                     reports
                         .into_iter()
-                        .filter(|(at, _)| *at < until)
+                        .filter(|(at, _)| since < *at && *at < until)
                         .map(|(at, report)| Fact::new(at, report, &rules)),
                 );
             }
@@ -200,7 +200,12 @@ impl Writer {
         if self.connection.is_some() && (self.file.is_none() || self.file != identity(&self.path)) {
             // SQLite would go on writing what nobody can read.
             tracing::warn!(component = "history", file = %self.path.display(), "The history was deleted: it is made anew from the journal");
+            let is_emptied = std::fs::metadata(&self.path).is_ok_and(|file| file.len() == 0);
             self.connection = None;
+            if is_emptied {
+                // Closing has written some of its pages.
+                drop(std::fs::remove_file(&self.path));
+            }
             self.known = Known::new(HashedMap::default());
         }
         if self.connection.is_none() {
@@ -208,7 +213,10 @@ impl Writer {
             if let Some(aside) = damaged {
                 say_damaged(&aside);
             }
-            self.is_new = schema::is_empty(&connection)?;
+            self.lacks_since = match schema::until(&connection)? {
+                None => Some(Timestamp::ZERO),
+                until => until.filter(|_| beside(&self.path, WAS_OFF).exists()),
+            };
             self.connection = Some(connection);
             self.file = identity(&self.path);
         }
@@ -252,14 +260,8 @@ impl Writer {
     }
 }
 
-/// By which a file differs from another one at the same place; `None` if there is none.
-fn identity(path: &Path) -> Option<(u64, u64)> {
-    std::fs::metadata(path).ok().map(|file| (file.dev(), file.ino()))
-}
-
 fn check_log(connection: &Connection, path: &Path) -> Result<(), WriteError> {
-    let mut log = path.as_os_str().to_owned();
-    log.push("-wal");
+    let log = beside(path, "-wal");
     let length = || std::fs::metadata(&log).map_or(0, |file| file.len());
     if length() > LONGEST_LOG {
         connection.query_row("PRAGMA wal_checkpoint(TRUNCATE)", [], |_row| Ok(()))?;

@@ -401,6 +401,8 @@ async fn a_deleted_history_is_made_anew_from_the_journal() {
     let before = eventually("both are recorded", both).await;
     // All before it is on disk with it.
     tocsin.push(&firing("Notified")).await.expect("an answer");
+    std::fs::write(tocsin.directory().join("data/history.db"), "").expect("the history");
+    eventually("an emptied one has both again", both).await;
     std::fs::remove_file(tocsin.directory().join("data/history.db")).expect("the history");
     let after = eventually("both are there again", both).await;
     for name in ["at", "alertname", "file", "line"] {

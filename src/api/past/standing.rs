@@ -22,7 +22,7 @@ pub(super) struct Now {
     /// By receiver; each integration has its own. Of one that is muted only what it was notified of.
     pub(super) standings: Vec<(Arc<str>, Standing)>,
     /// When it counts as resolved, if it has timed out while we were away.
-    remembered_until: Option<Timestamp>,
+    pub(super) remembered_until: Option<Timestamp>,
     /// The receivers that have no integrations.
     pub(super) nobody: Vec<Arc<str>>,
     /// By receiver: what mutes each group.

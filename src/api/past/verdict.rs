@@ -175,8 +175,11 @@ impl<'a> Found<'a> {
         // Whoever could not be notified before would not have been without it either.
         if let Some(event) = decisive(story).filter(|event| event.outcome == "failed") {
             let text = format!(
-                "Nobody was notified: {} was failing: {}. Now {}.",
-                event.to, event.reason, hindrance.sentence
+                "{}: {} was failing: {}. Now {}.",
+                nobody(story),
+                event.to,
+                event.reason,
+                hindrance.sentence
             );
             return Some(Self::new(Word::Failed, text, Some(event)));
         }
@@ -197,7 +200,7 @@ impl<'a> Found<'a> {
             Word::Pending => format!("{} is being notified.", event.to),
             Word::Failed => {
                 let is = if story.now.is_some() { "is" } else { "was" };
-                format!("Nobody was notified: {} {is} failing: {}.", event.to, event.reason)
+                format!("{}: {} {is} failing: {}.", nobody(story), event.to, event.reason)
             }
             _ => format!("Nobody was notified: {}.", event.reason),
         };
@@ -248,6 +251,13 @@ impl<'a> Found<'a> {
 
     /// Nothing was recorded of an alert that does not fire any longer, or that is asked about as of another time.
     fn unrecorded(story: &'a Story) -> Self {
+        if !story.firings.is_empty() && story.now.as_ref().is_some_and(|now| now.remembered_until.is_some()) {
+            let text = format!(
+                "Nobody was notified from here: it timed out while tocsin was away, before {}.",
+                story.awaited
+            );
+            return Self::new(Word::Resolved, text, None);
+        }
         let Some(firing) = story.firings.first().filter(|_| story.now.is_none()) else {
             let text = "It is not known whether anybody was notified.";
             return Self::new(Word::Unknown, text.to_owned(), None);
@@ -282,6 +292,15 @@ impl<'a> Found<'a> {
     fn no_integrations(receiver: &str) -> Self {
         let text = format!("Nobody was notified: the receiver {receiver} has no integrations.");
         Self::new(Word::Nobody, text, None)
+    }
+}
+
+/// What can be said when all notifications have failed.
+fn nobody(story: &Story) -> &'static str {
+    if own(story).any(|event| event.firing && event.unconfirmed) {
+        "A notification had no answer, and may have arrived or not"
+    } else {
+        "Nobody was notified"
     }
 }
 

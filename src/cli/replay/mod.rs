@@ -26,7 +26,7 @@ use crate::model::{LabelSet, printable};
 /// Say what another alertmanager.yml would have changed in the recorded past.
 ///
 /// Without --config.file it checks itself: the journal must bring what the history says. Exit code 1 if nobody would be
-/// notified of an alert of which somebody was, or if a recorded notification is missing.
+/// notified of an alert of which somebody was, or if the two differ.
 #[derive(Debug, Args)]
 pub(super) struct Replay {
     /// A copy of the history (tocsin history export), instead of that in --storage.path.
@@ -73,7 +73,7 @@ impl Replay {
         let recording = Recording::open(self.copy.as_deref(), &self.storage_path).with_context(unreadable)?;
         let recorded = recording.last(self.since, BEFORE).with_context(unreadable)?;
         let found = match &self.new {
-            Some(new) => compare(&recorded, &self.old(&recording, new).with_context(unreadable)?, new)?,
+            Some(new) => compare(&recorded, &self.old(&recording, new)?, new)?,
             None => check(&recorded, source)?,
         };
         let shown = if self.json {
@@ -82,7 +82,8 @@ impl Replay {
             found.text(self.all, if self.markdown { report::markdown } else { report::plain })
         };
         print!("{}", printable(&shown));
-        let fails = self.fail_on == FailOn::Lost && found.has(Kind::Lost);
+        let fails = self.fail_on == FailOn::Lost
+            && if self.new.is_some() { found.has(Kind::Lost) } else { !found.causes.is_empty() };
         Ok(if fails { ExitCode::FAILURE } else { ExitCode::SUCCESS })
     }
 
