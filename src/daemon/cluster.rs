@@ -12,7 +12,7 @@ use std::time::Duration;
 use anyhow::Context as _;
 use bytes::Bytes;
 use prometheus::{IntGauge, Registry};
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 use tokio_util::task::AbortOnDropHandle;
 
 use super::mailbox::EngineHandle;
@@ -39,9 +39,15 @@ pub(super) struct Announcer {
     log: Channel,
     /// What the others call us when they say who has notified.
     name: Arc<str>,
+    is_back: Arc<Notify>,
 }
 
 impl Announcer {
+    /// We were not there for a while: states are exchanged as at a start.
+    pub(super) fn come_back(&self) {
+        self.is_back.notify_one();
+    }
+
     /// Tells the peers of a version of a silence.
     pub(super) fn silence(&self, silence: &Silence, expires_at: Timestamp) {
         broadcast(&self.silences, statepb::encode_silence(silence, expires_at));
@@ -114,6 +120,7 @@ impl ClusterMember {
         let name = format!("{} at {address}", host_name().unwrap_or(view.name)).into();
         let announcer = Announcer {
             name,
+            is_back: Arc::default(),
             silences: peer.add_state(StateKey::Silences),
             log: peer.add_state(StateKey::Log),
         };
@@ -152,6 +159,10 @@ impl ClusterMember {
                 // Both end early only when the node does.
                 drop(member.peer.join().await);
                 drop(member.peer.settle(settle_timeout).await);
+                loop {
+                    member.announcer.is_back.notified().await;
+                    drop(member.peer.join().await);
+                }
             };
             tokio::join!(
                 settling,

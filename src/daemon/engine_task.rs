@@ -34,6 +34,9 @@ use crate::notify::{Ended, Runner};
 /// How long the engine sleeps at most, in case the wall clock is set.
 const LONGEST_SLEEP: Duration = Duration::from_secs(1);
 
+/// How long the peers have after a gap to say what they have notified and silenced meanwhile.
+const CATCHING_UP: Duration = Duration::from_secs(5);
+
 const FINISHED_AT_ONCE: usize = 64;
 
 /// What the task is made of.
@@ -70,6 +73,7 @@ pub(super) fn start(parts: Parts, commands: Commands) {
     let mut task = EngineTask {
         parts,
         clock,
+        caught_up_at: None,
         refused: 0,
         limited: 0,
         processed: (0, Duration::ZERO),
@@ -94,6 +98,8 @@ pub(super) fn start(parts: Parts, commands: Commands) {
 struct EngineTask {
     parts: Parts,
     clock: SteppedClock,
+    /// After a gap: until when the cluster has not settled, as after a start.
+    caught_up_at: Option<Instant>,
     /// Alerts that did not fit into the store.
     refused: u64,
     /// Alerts dropped by `--alerts.per-alertname-limit`.
@@ -151,8 +157,8 @@ impl EngineTask {
                     self.apply(now);
                 }
                 Ok(()) = self.parts.cluster.changed() => {
-                    let cluster = *self.parts.cluster.borrow_and_update();
-                    self.happened(Event::Delivery(DeliveryEvent::ClusterChanged(cluster)));
+                    let now = self.now();
+                    self.cluster_changed(now);
                 }
                 () = self.parts.journal.snapshot_wanted() => self.snapshot(),
                 // Whoever waits comes first: this is ready when it is asked for the second time, and the runtime has looked
@@ -166,6 +172,12 @@ impl EngineTask {
                 }
             }
         }
+    }
+
+    fn cluster_changed(&mut self, now: Timestamp) {
+        let mut cluster = *self.parts.cluster.borrow_and_update();
+        cluster.settled &= self.caught_up_at.is_none();
+        self.handle_at(now, Event::Delivery(DeliveryEvent::ClusterChanged(cluster)));
     }
 
     /// An attempt has ended. In a storm others have too, and share the turn.
@@ -355,7 +367,11 @@ impl EngineTask {
                 let now = self.now();
                 let _gone = reply.send(self.parts.engine.firing(now));
             }
-            Command::Delivery(reply) => drop(reply.send(self.parts.engine.delivery().view())),
+            Command::Delivery(reply) => {
+                // A gap is noticed first.
+                self.now();
+                drop(reply.send(self.parts.engine.delivery().view()));
+            }
             Command::Groups(reply) => drop(reply.send(self.parts.engine.delivery().groups())),
             Command::Live(reply) => {
                 let now = self.now();
@@ -512,8 +528,9 @@ impl EngineTask {
 
     /// The time. If the clock has been set, the engine hears of that first.
     fn now(&mut self) -> Timestamp {
-        let Self { parts, clock, .. } = self;
-        clock.now(&mut |now, step| {
+        let (Self { parts, clock, .. }, mut was_away) = (&mut *self, false);
+        let now = clock.now(&mut |now, step| {
+ was_away = matches!(step, DeliveryEvent::Gap(_));
             match &step {
                 DeliveryEvent::Gap(length) => tracing::warn!(
                     component = "clock",
@@ -527,7 +544,15 @@ impl EngineTask {
                 ),
             }
             record(&parts.journal, parts.engine.handle(now, Event::Delivery(step)));
-        })
+});
+        if let Some(peers) = self.parts.announcer.as_ref().filter(|_| was_away) {
+            peers.come_back();
+            self.caught_up_at = Some(Instant::now() + CATCHING_UP);
+            self.cluster_changed(now);
+        } else if self.caught_up_at.take_if(|at| *at <= Instant::now()).is_some() {
+            self.cluster_changed(now);
+        }
+        now
     }
 
     fn pause(&mut self) -> Duration {

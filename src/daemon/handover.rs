@@ -110,9 +110,11 @@ impl Handover {
         others.len() == alertmanagers && others.iter().all(|copy| view.silences().get(&copy.id).is_some())
     }
 
-    /// Those that are not over.
+    /// Those that are known not to be over: an Alertmanager would keep one that has been ended at a peer.
     async fn ours(&self) -> Vec<Arc<Silence>> {
-        let Some(view) = self.engine.delivery().await else { return Vec::new() };
+        let Some(view) = self.engine.delivery().await.filter(|view| view.has_settled) else {
+            return Vec::new();
+        };
         let now = clock::now();
         let all = view.silences().iter().map(|(silence, _)| silence);
         all.filter(|silence| silence.state_at(now) != SilenceState::Expired && is_made_in_place(silence))

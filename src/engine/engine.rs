@@ -49,8 +49,9 @@ pub struct Engine {
     pub(super) cleared: Timestamp,
     /// The last time up to which everything due was done.
     pub(super) polled: Timestamp,
-    /// How many of the requests that were asked for follow from what the journal has.
-    pub(super) recorded: u64,
+    /// How many of the requests that were asked for follow from what the journal has; `None` if time alone has brought
+    /// something else that is reported: a history that is made anew must come to that too.
+    pub(super) recorded: Option<u64>,
     /// Records that the journal has to have before the next one.
     pub(super) owed: Vec<Vec<u8>>,
     /// How many events have changed something that people are shown.
@@ -73,7 +74,7 @@ impl Engine {
             swept: Timestamp::ZERO,
             cleared: Timestamp::ZERO,
             polled: Timestamp::ZERO,
-            recorded: 0,
+            recorded: Some(0),
             owed: Vec::new(),
             changes: 0,
         }
@@ -96,7 +97,7 @@ impl Engine {
             swept,
             cleared: swept,
             polled,
-            recorded: 0,
+            recorded: Some(0),
             owed: Vec::new(),
             changes: 0,
         })
@@ -199,8 +200,7 @@ impl Engine {
     /// So we know after a crash what was in flight. `None` if the records say it.
     pub fn record_requests(&mut self) -> Option<Vec<u8>> {
         let requests = self.delivery.requests();
-        let known = std::mem::replace(&mut self.recorded, requests);
-        if known != requests {
+        if self.recorded.replace(requests) != Some(requests) {
             self.owed.push(record::delivery(self.polled, &DeliveryFact::Polled));
         }
         record::joined(std::mem::take(&mut self.owed))
@@ -218,7 +218,7 @@ impl Engine {
         let has_change = handled.accepted.iter().any(|accepted| accepted.change.is_some());
         self.changes += u64::from(has_change || (handled.record.is_some() && !may_be_repeats));
         if let Some(record) = handled.record.take() {
-            self.recorded = self.delivery.requests();
+            self.recorded = Some(self.delivery.requests());
             self.owed.push(record);
             handled.record = record::joined(std::mem::take(&mut self.owed));
         }
@@ -479,6 +479,9 @@ impl Engine {
         if put.change == Some(Change::Firing) && timed_out.is_some() {
             self.delivery.gate.timed_out(id);
         }
+        if put.previous.as_ref().is_some_and(|old| self.delivery.memory.has_missed_end(old, &put.received)) {
+            self.delivery.fires_anew(id, &put.received);
+        }
         self.delivery.put(now, id, &stored, put.change);
         let accepted = Accepted { id, sequence, alert: put.received, change: put.change, path };
         Some((accepted, put.previous))
@@ -509,7 +512,7 @@ impl Engine {
     /// with its alerts in the time of a step: nobody is paged through a silence, and nothing else is held up.
     pub fn poll(&mut self, now: Timestamp) {
         let mut share = self.delivery.silences.shares.next_turn();
-        let mut until = now;
+        let (mut until, reported) = (now, self.delivery.outbox.reports.count());
         while let Some(due) = self.first_due(now) {
             let group = self.delivery.asks_silences(due);
             let Some(serial) = group.filter(|_| !self.delivery.knows_silences(due, &mut share)) else {
@@ -524,6 +527,9 @@ impl Engine {
         self.delivery.silences.matches.done(&share);
         self.polled_at(now);
         self.clear(now);
+        if self.delivery.outbox.reports.count() > reported {
+            self.recorded = None;
+        }
     }
 
     /// When the next thing is due, if it is at `now`. The store has been swept until then.

@@ -138,7 +138,7 @@ impl Gate {
         }
     }
 
-    /// The alert, which has timed out, fires again: no Alertmanager was sent that it was over.
+    /// The alert fires again, and no Alertmanager was sent from here that it was over.
     pub(super) fn timed_out(&mut self, id: AlertId) {
         if let Some(had) = self.had.get_mut(&id) {
             had.since = None;

@@ -227,6 +227,10 @@ impl Reports {
         }
     }
 
+    pub(super) fn count(&self) -> usize {
+        self.waiting.len()
+    }
+
     pub(super) fn take(&mut self) -> Vec<(Timestamp, Report)> {
         // As many may come again, and a list that grows is copied.
         let next = Vec::with_capacity(self.waiting.len());

@@ -10,7 +10,7 @@ use super::local_delivery::LocalDelivery;
 use super::memory::LastNotified;
 use super::nflog::Nflog;
 use super::run::RunState;
-use crate::model::Timestamp;
+use crate::model::{Alert, AlertId, Timestamp};
 
 impl LocalDelivery {
     /// We start: what was in flight had no answer, and the rest of its flush is decided anew.
@@ -36,6 +36,22 @@ impl LocalDelivery {
                 self.on_flush(slot, FlushEvent::Outdated, now);
             } else {
                 self.decide_anew(slot, now);
+            }
+        }
+    }
+
+    /// An alert was resolved while we were away, and fires again. An Alertmanager may have notified the first, and be gone
+    /// before the second: what our log says of it counts no longer, until one has had it for long enough.
+    pub(super) fn fires_anew(&mut self, id: AlertId, alert: &Alert) {
+        if self.options().fallback_after.is_none() {
+            return;
+        }
+        self.gate.timed_out(id);
+        for slot in self.slots_of(&alert.labels) {
+            let Some(group) = self.dispatcher.group_mut(slot) else { continue };
+            if let Some(member) = group.member_mut(id).filter(|member| member.notified & !member.ours != 0) {
+                member.unconfirmed |= member.notified & !member.ours;
+                group.unconfirmed_at = group.unconfirmed_at.max(alert.starts_at.min(self.memory.started_at));
             }
         }
     }

@@ -25,6 +25,8 @@ pub struct DeliveryView {
     plan: Arc<Plan>,
     silences: Arc<SilenceTable>,
     inhibitor: Inhibitor,
+    /// If not, a peer may know that one of the silences has been ended.
+    pub has_settled: bool,
 }
 
 /// An alert at one moment, with what is known of its silences.
@@ -159,6 +161,7 @@ impl LocalDelivery {
             plan: Arc::clone(self.plan()?),
             silences: Arc::clone(self.silences().table()),
             inhibitor: self.inhibitor.clone(),
+            has_settled: self.cluster.settled,
         })
     }
 

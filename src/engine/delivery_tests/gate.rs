@@ -81,6 +81,22 @@ fn while_an_alertmanager_answers_nobody_is_notified_from_here() {
 }
 
 #[test]
+fn it_has_heard_of_an_end_that_we_have_missed_and_dies() {
+    for begins_anew in [false, true] {
+        let mut pair = Pair::new();
+        let began = pair.sim.now;
+        pair.minutes(12, &["a"]);
+        pair.sim.freeze(secs(60));
+        let starts_at = if begins_anew { pair.sim.now - secs(10) } else { began };
+        for _ in 0..8 {
+            pair.sim.push(&[("name", "a")], starts_at, pair.sim.now + secs(240));
+            pair.sim.advance(secs(60));
+        }
+        assert_eq!(pair.sim.take_sent(), Vec::from_iter(begins_anew.then(|| sent(900, &["a"]))));
+    }
+}
+
+#[test]
 fn it_dies_before_it_notifies() {
     let mut pair = Pair::new();
     pair.alertmanager_answers = false;

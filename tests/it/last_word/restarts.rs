@@ -209,6 +209,32 @@ async fn a_member_that_comes_back_does_not_page_for_what_is_over() {
     assert_eq!(hook.messages("/team")[before..], ["Down resolved"]);
 }
 
+/// The member whose turn is first stands still before it notifies, and the other one does it.
+#[tokio::test]
+async fn a_member_that_was_suspended_listens_before_it_notifies() {
+    if !full() {
+        return;
+    }
+    let (hook, [one, two]) = (Server::start().await, [free_addr(), free_addr()]);
+    let yaml = alertmanager_yml(&hook).replace("group_wait: 0s", "group_wait: 5s");
+    let away = member(&yaml, one, two).flag("--cluster.peer-name=a").start().await;
+    let stays = member(&yaml, two, one).flag("--cluster.peer-name=b").start().await;
+    for tocsin in [&away, &stays] {
+        settled(tocsin).await;
+    }
+    let mut alerts = [fires("shop", "Down", 3600.0)];
+    alerts[0]["startsAt"] = super::from_now(0.0).into();
+    push(&away, &alerts).await;
+    away.signal("STOP").await;
+    push(&stays, &alerts).await;
+    heard(&hook, 1).await;
+    sleep(Duration::from_secs(12)).await;
+    away.signal("CONT").await;
+    listens_again(&away).await;
+    a_while(&away, &hook).await;
+    assert_eq!(hook.messages("/team"), ["Down firing"]);
+}
+
 /// A rule engine that has fallen silent has not resolved its alerts: people are notified of that, until it is heard again.
 #[tokio::test]
 async fn a_rule_engine_that_falls_silent_is_reported() {
