@@ -201,7 +201,7 @@ impl Inner {
             token = self.authenticate(&mut headers).await?;
         }
         if let Some(signer) = self.signer.as_ref().filter(|_| trusted) {
-            // Boxed, as the token below: what they may have to fetch would make every request twice as large.
+            // Boxed, as the token below: what they may have to fetch would take room in every request.
             Box::pin(signer.sign(&request.method, &mut request.url, &mut headers, &request.body)).await?;
         }
         for header in &self.config.http_headers {
