@@ -1,5 +1,6 @@
 //! The engine's clock: the time that every event is stamped with, and how a clock that is set is noticed.
 
+use std::ops::Range;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use tokio::time::Instant;
@@ -62,7 +63,9 @@ impl SteppedClock {
 
     /// The time; `on_step` learns before of a clock that was set back, and of a gap.
     pub(super) fn now(&mut self, on_step: &mut dyn FnMut(Timestamp, DeliveryEvent)) -> Timestamp {
-        self.read(now(), Instant::now(), on_step)
+        // The process may stand still between any two readings, which must not look like a clock that was set back.
+        let (before, wall, after) = (Instant::now(), now(), Instant::now());
+        self.read(wall, before..after, on_step)
     }
 
     /// Whether what is read now may have waited in a socket while we were not there.
@@ -73,15 +76,15 @@ impl SteppedClock {
     fn read(
         &mut self,
         wall: Timestamp,
-        at: Instant,
+        at: Range<Instant>,
         on_step: &mut dyn FnMut(Timestamp, DeliveryEvent),
     ) -> Timestamp {
-        let expected = self.wall + at.saturating_duration_since(self.at);
+        let expected = self.wall + at.start.saturating_duration_since(self.at);
         let last = self.wall;
-        self.at = at;
+        self.at = at.end;
         if wall > last + GAP {
             self.wall = wall;
-            self.stale_until = Some(at + STALE);
+            self.stale_until = Some(at.end + STALE);
             on_step(wall, DeliveryEvent::Gap(wall.since(last)));
         } else if expected > wall + STEP {
             self.wall = wall;
@@ -105,7 +108,7 @@ mod tests {
         let mut steps = Vec::new();
         let mut read = |wall: i64, after: u64| {
             let at = began + Duration::from_secs(after);
-            let time = clock.read(Timestamp::from_unix(wall, 0), at, &mut |now, step| {
+            let time = clock.read(Timestamp::from_unix(wall, 0), at..at, &mut |now, step| {
                 steps.push((now.unix_seconds(), step));
             });
             (time.unix_seconds(), clock.is_stale())

@@ -77,7 +77,6 @@ pub(super) fn start(parts: Parts, commands: Commands) {
         refused: 0,
         limited: 0,
         processed: (0, Duration::ZERO),
-        is_draining: false,
         drained: None,
         silent: commands.silent,
         notifying: commands.notifying,
@@ -106,9 +105,7 @@ struct EngineTask {
     limited: u64,
     /// How many alerts the engine has taken, and how long that took.
     processed: (u64, Duration),
-    /// We are about to stop: no new notification leaves.
-    is_draining: bool,
-    /// Who waits until none is on its way.
+    /// Before a stop: who waits until no notification is on its way.
     drained: Option<oneshot::Sender<()>>,
     /// The rule engines that have fallen silent, for readers.
     silent: watch::Sender<Vec<SilentRuleEngine>>,
@@ -265,8 +262,6 @@ impl EngineTask {
         self.report();
         while let Some(action) = self.parts.engine.next_action() {
             match action {
-                // Counts as sent and never answered, so that it goes out at the next start.
-                Action::Deliver(_) if self.is_draining => {}
                 Action::Deliver(notification) => {
                     // A page that nobody remembers after a crash would never be followed by its resolve.
                     self.parts.runner.deliver(*notification, self.parts.journal.all_durable());
@@ -382,7 +377,7 @@ impl EngineTask {
             }
             Command::Figures(reply) => drop(reply.send(self.figures())),
             Command::Drain { reply } => {
-                self.is_draining = true;
+                self.happened(Event::Delivery(DeliveryEvent::Stopping));
                 self.drained = Some(reply);
             }
             Command::Stop { reply } => drop(reply),
@@ -530,7 +525,7 @@ impl EngineTask {
     fn now(&mut self) -> Timestamp {
         let (Self { parts, clock, .. }, mut was_away) = (&mut *self, false);
         let now = clock.now(&mut |now, step| {
- was_away = matches!(step, DeliveryEvent::Gap(_));
+            was_away = matches!(step, DeliveryEvent::Gap(_));
             match &step {
                 DeliveryEvent::Gap(length) => tracing::warn!(
                     component = "clock",
@@ -544,7 +539,7 @@ impl EngineTask {
                 ),
             }
             record(&parts.journal, parts.engine.handle(now, Event::Delivery(step)));
-});
+        });
         if let Some(peers) = self.parts.announcer.as_ref().filter(|_| was_away) {
             peers.come_back();
             self.caught_up_at = Some(Instant::now() + CATCHING_UP);

@@ -148,6 +148,8 @@ pub enum DeliveryEvent {
     AlertmanagerRestarted(Arc<str>),
     /// With the fallback: the names of the receivers that the Alertmanagers have.
     AlertmanagerReceivers(BTreeSet<Arc<str>>),
+    /// We are about to stop: no more requests are asked for.
+    Stopping,
 }
 
 /// What the metrics of the pipeline read.

@@ -166,7 +166,7 @@ fn push_group(writer: &mut Writer, group: &AggregationGroup) {
         group.admitted,
         (group.has_flushed, group.awaits_change),
         group.next_flush,
-        (group.failing, group.unconfirmed_at),
+        LeftOpen(group.failing, group.unconfirmed_at, group.queued_since),
         &group.marker,
     ));
     writer.number(group.members.len() as u64);
@@ -183,13 +183,17 @@ fn push_group(writer: &mut Writer, group: &AggregationGroup) {
 /// The key, the id and the options of a route that is gone.
 type Retired = (Arc<str>, Arc<str>, Arc<RouteOptions>);
 
+/// What the last flush of a group has left: who is failing, when a request had no answer, and since when it is queued.
+#[derive(serde::Serialize, serde::Deserialize)]
+struct LeftOpen(u64, Timestamp, #[serde(default)] Option<Timestamp>);
+
 fn take_group(
     reader: &mut Reader<'_>,
     plan: &Plan,
     alerts: &Alerts,
 ) -> Result<AggregationGroup, DecodeError> {
     let labels = reader.labels("group labels")?;
-    let (serial, route, admitted, flags, next_flush, (failing, unconfirmed_at), marker) =
+    let (serial, route, admitted, flags, next_flush, LeftOpen(failing, unconfirmed_at, queued_since), marker) =
         reader.value::<(u64, Result<usize, Retired>, bool, (bool, bool), _, _, _)>("group")?;
     let (has_flushed, awaits_change) = flags;
     let (route, (route_key, route_id, options)) = match route {
@@ -225,6 +229,7 @@ fn take_group(
         labels,
         members,
         failing,
+        queued_since,
         unconfirmed_at,
         marker,
         admitted,

@@ -14,7 +14,8 @@ use super::group::AggregationGroup;
 use super::marker::GroupMarker;
 use super::plan::Plan;
 use super::route::group_key;
-use super::timer::{Timer, TimerKind, flush_timers};
+use super::timer::{Timer, TimerKind};
+use super::turns::Turns;
 use crate::model::{AlertId, LabelSet, Timestamp};
 
 /// The place of a group in the dispatcher's table; given again when the group is gone.
@@ -29,6 +30,7 @@ pub struct Dispatcher {
     /// Alerts that are in groups which their route no longer leads to.
     pub(crate) orphans: HashMap<AlertId, Vec<GroupSlot>>,
     pub(super) timers: BTreeSet<Timer>,
+    pub(super) turns: Turns,
     /// Groups that wait for room, by serial.
     pub(super) waiting: BTreeSet<(u64, GroupSlot)>,
     admitted: usize,
@@ -96,6 +98,7 @@ impl Dispatcher {
             labels,
             members: Vec::new(),
             failing: 0,
+            queued_since: None,
             unconfirmed_at: Timestamp::ZERO,
             marker: GroupMarker::default(),
             admitted: limit == 0 || self.admitted < limit,
@@ -109,15 +112,19 @@ impl Dispatcher {
     }
 
     /// Puts a group into the table, with its timers.
-    pub(crate) fn place(&mut self, group: Box<AggregationGroup>) -> GroupSlot {
+    pub(crate) fn place(&mut self, mut group: Box<AggregationGroup>) -> GroupSlot {
         let slot = self.free.pop().unwrap_or_else(|| {
             self.groups.push(None);
             // Four thousand million groups do not fit into memory.
             u32::try_from(self.groups.len() - 1).unwrap_or(u32::MAX)
         });
         self.index(slot, &group);
+        let flush = group.flush.take();
         if let Some(place) = self.groups.get_mut(slot as usize) {
             *place = Some(group);
+        }
+        if let Some(flush) = flush {
+            self.put_flush(slot, flush);
         }
         slot
     }
@@ -134,14 +141,13 @@ impl Dispatcher {
         if let Some(at) = group.next_flush {
             self.timers.insert(Timer { at, serial: group.serial, kind: TimerKind::Tick, slot });
         }
-        if let Some(flush) = &group.flush {
-            self.timers.extend(flush_timers(group.serial, slot, flush));
-        }
     }
 
     /// Takes a group out of the table, with its timers.
     pub(crate) fn remove(&mut self, slot: GroupSlot) -> Option<Box<AggregationGroup>> {
-        let group = self.groups.get_mut(slot as usize)?.take()?;
+        let flush = self.take_flush(slot);
+        let mut group = self.groups.get_mut(slot as usize)?.take()?;
+        group.flush = flush;
         self.free.push(slot);
         if let Some(route) = group.route
             && self.lookup.get(&(route, group.labels.clone())) == Some(&slot)
@@ -156,11 +162,7 @@ impl Dispatcher {
         if let Some(at) = group.next_flush {
             self.timers.remove(&Timer { at, serial: group.serial, kind: TimerKind::Tick, slot });
         }
-        if let Some(flush) = &group.flush {
-            for timer in flush_timers(group.serial, slot, flush) {
-                self.timers.remove(&timer);
-            }
-        }
+
         Some(group)
     }
 

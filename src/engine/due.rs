@@ -48,7 +48,10 @@ impl LocalDelivery {
             Due::Maintenance(at) => self.maintain(at),
             Due::Timer(Timer { at, kind, slot, .. }) => match kind {
                 TimerKind::Tick => self.tick(slot, at),
-                TimerKind::Deadline => self.on_flush(slot, FlushEvent::OutOfTime, at),
+                TimerKind::Deadline => {
+                    self.on_flush(slot, FlushEvent::OutOfTime, at);
+                    self.take_turns(at);
+                }
                 TimerKind::Settled => self.on_flush(slot, FlushEvent::Begun, at),
                 TimerKind::Waited => self.on_flush(slot, FlushEvent::Waited, at),
                 TimerKind::Retry(place) => self.on_flush(slot, FlushEvent::Retry(place), at),

@@ -525,9 +525,11 @@ impl Engine {
         }
         self.delivery.silences.shares.turn_ended(&share);
         self.delivery.silences.matches.done(&share);
+        // After a crash only that time counts against the Alertmanagers of which the journal knows that we ran.
+        let counts = self.delivery.gate.is_counting(now) && now.unix_seconds() != self.polled.unix_seconds();
         self.polled_at(now);
         self.clear(now);
-        if self.delivery.outbox.reports.count() > reported {
+        if counts || self.delivery.outbox.reports.count() > reported {
             self.recorded = None;
         }
     }

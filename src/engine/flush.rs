@@ -275,12 +275,19 @@ impl Flush {
         match event {
             FlushEvent::Begun => self.stages(context),
             FlushEvent::Waited => self.notify(context),
-            // Nothing has been sent yet: what is so now counts.
-            FlushEvent::Retry(_) if self.runs.iter().all(|run| run.attempts == 0) => self.notify(context),
+            // No request is unconfirmed: what is so now counts.
+            FlushEvent::Retry(_)
+                if self.runs.iter().all(|run| run.attempts == 0 || run.state == RunState::Done(true)) =>
+            {
+                self.notify(context);
+                // If nothing is left to say, what has joined meanwhile has waited long enough.
+                self.is_stale |=
+                    self.is_done() && context.group.members.iter().any(|member| member.pending != 0);
+            }
             FlushEvent::Retry(place) => match self.runs.get_mut(usize::from(place)) {
                 // Nobody is notified of an older state after a newer one, whoever notified that.
                 Some(run) if run.is_overtaken(&self.content, context) => {
-                    run.cancel();
+                    run.cancel(context);
                     self.is_stale = true;
                 }
                 Some(run) => run.attempt(place, &mut self.content, context),
@@ -353,7 +360,9 @@ impl Flush {
         self.dedup(context);
         if context.now > self.content.at && self.runs.iter().any(|run| !run.is_done()) {
             self.content.catch_up(context);
-            self.dedup(context);
+            if self.content.at == context.now {
+                self.dedup(context);
+            }
         }
         for (place, run) in (0..).zip(&mut self.runs).filter(|(_, run)| !run.is_done()) {
             run.start(place, &mut self.content, context);
@@ -421,6 +430,7 @@ impl Flush {
                 let answer = NotifyAnswer::Failed { error, is_retried: false, unconfirmed: true };
                 run.report(answer, &self.content, context);
             }
+            run.keep_turn(context);
             run.fail(context.counts);
         }
         self.phase = Phase::Cancelled;
@@ -428,22 +438,23 @@ impl Flush {
     }
 
     fn outdated(&mut self, context: &mut Context<'_>) {
-        if matches!(self.phase, Phase::Notifying | Phase::Cancelled) {
-            self.runs
-                .iter_mut()
-                .filter(|run| matches!(run.state, RunState::BackOff(_)))
-                .for_each(Run::cancel);
-            self.is_stale = true;
-            self.start_new(context);
-            return;
-        }
+        let has_begun = matches!(self.phase, Phase::Notifying | Phase::Cancelled);
+        // What has left the group may leave the store. What a request is about is still there, if only as orphaned.
         self.content.alerts.retain(|alert| {
-            let stays = context.group.member(alert.id).is_some_and(|member| !member.orphaned);
+            let stays = context.group.member(alert.id).is_some_and(|member| has_begun || !member.orphaned);
             if !stays {
                 record_outcome(context.balance, Outcome::Superseded, alert.pending);
             }
             stays
         });
+        if has_begun {
+            let waits = |run: &&mut Run| matches!(run.state, RunState::BackOff(_) | RunState::Queued(_));
+            for run in self.runs.iter_mut().filter(waits) {
+                run.cancel(context);
+            }
+            self.is_stale = true;
+            self.start_new(context);
+        }
     }
 
     /// Whether every integration is done.

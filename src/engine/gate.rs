@@ -33,8 +33,9 @@ use serde::{Deserialize, Serialize};
 use super::plan::Plan;
 use crate::model::{AlertId, LogEntry, NotifiedBy, Timestamp};
 
-/// How long the Alertmanagers have at least after a start or a gap.
-const GRACE: Duration = Duration::from_secs(10);
+/// How long the Alertmanagers have at least after a start or a gap: half as long as we ran before, within these bounds. We may
+/// not run for longer this time.
+const GRACE: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(10));
 /// For how long nothing follows if nobody answers a question: one is asked every ten seconds.
 const UNASKED: Duration = Duration::from_secs(30);
 /// Whoever starts anew three times, each within this time of the last, may do so for ever.
@@ -247,6 +248,11 @@ impl Gate {
         timeout.filter(|_| !self.open)
     }
 
+    /// Whether the time that passes brings it nearer to opening, and has for a second.
+    pub(super) fn is_counting(&self, now: Timestamp) -> bool {
+        !self.open && !self.awaited.is_empty() && now.since(self.silent_since) >= Duration::from_secs(1)
+    }
+
     /// Opens the gate. Says of which alerts an Alertmanager had something that it may have notified or not, and since when:
     /// the last change, or what was before that until it fell silent. No start moves these times: a peer may have notified since.
     pub(super) fn open(&mut self) -> BTreeMap<AlertId, Timestamp> {
@@ -355,13 +361,21 @@ impl Gate {
 
     /// After a start or a gap. Time of which we know nothing does not count; for what was missing before, the Alertmanagers
     /// have not got all their time anew, or frequent starts would keep the gate shut.
-    pub(super) fn restart(&mut self, stopped_at: Timestamp, now: Timestamp, after: Duration) {
-        let silent_for = stopped_at.since(self.silent_since).min(after.saturating_sub(GRACE));
+    pub(super) fn restart(
+        &mut self,
+        (started_at, stopped_at): (Timestamp, Timestamp),
+        now: Timestamp,
+        after: Duration,
+    ) {
+        let grace = (stopped_at.since(started_at) / 2).clamp(GRACE.0, GRACE.1);
+        let silent_for = stopped_at.since(self.silent_since).min(after.saturating_sub(grace));
         // What they notified meanwhile is not in our log, until we meet one of them.
         (self.open, self.is_member) = (false, false);
         (self.silent_since, self.answered_at) = (now - silent_for, now);
         self.awaited.values_mut().for_each(|since| *since = now);
         self.forgotten(now);
+        // After each of our own starts every Alertmanager seems to have started anew, which is no crash loop of theirs.
+        self.restarts.clear();
     }
 
     /// Follows a clock that was set back.
@@ -412,10 +426,12 @@ mod tests {
     fn starts_do_not_keep_it_shut() {
         let mut gate = Gate::default();
         gate.sent(ALERT, true, at(0));
-        gate.restart(at(50), at(1000), AFTER);
+        gate.restart((at(0), at(50)), at(1000), AFTER);
         assert_eq!(gate.next_timeout(AFTER, TIME), Some(at(1070)));
-        gate.restart(at(1069), at(2000), AFTER);
+        gate.restart((at(1000), at(1069)), at(2000), AFTER);
         assert_eq!(gate.next_timeout(AFTER, TIME), Some(at(2010)), "they have a moment to answer");
+        gate.restart((at(2000), at(2006)), at(2010), AFTER);
+        assert_eq!(gate.next_timeout(AFTER, TIME), Some(at(2014)), "before the next crash");
     }
 
     #[test]
@@ -448,7 +464,7 @@ mod tests {
         assert!(!had(&gate, 40));
         gate.answered(&answer(ALERT), at(21));
         assert!(!had(&gate, 30) && had(&gate, 31));
-        gate.restart(at(59), at(60), AFTER);
+        gate.restart((at(0), at(59)), at(60), AFTER);
         assert!(!had(&gate, 69) && had(&gate, 70));
         assert!(!gate.has_had(ALERT, Duration::from_secs(10)), "it has not answered since");
     }

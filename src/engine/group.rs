@@ -83,6 +83,8 @@ pub struct AggregationGroup {
     pub(crate) members: Vec<Member>,
     /// The integrations that could not be notified at the last flush, or not yet at this one.
     pub(crate) failing: u64,
+    /// Its place in the queues, if its last flush was over before its turn came.
+    pub(crate) queued_since: Option<Timestamp>,
     /// When the last request without an answer was sent. What a peer notified later is confirmed by that.
     pub(crate) unconfirmed_at: Timestamp,
     pub(crate) marker: GroupMarker,

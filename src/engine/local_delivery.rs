@@ -308,6 +308,7 @@ impl LocalDelivery {
             // It has said so itself.
             DeliveryEvent::AlertmanagerRestarted(_) => self.gate.forgotten(now) | self.gate.heard(now),
             DeliveryEvent::AlertmanagerReceivers(receivers) => self.gate.set_receivers(receivers),
+            DeliveryEvent::Stopping => !std::mem::replace(&mut self.outbox.is_closed, true),
             DeliveryEvent::ClockSetBack(by) => {
                 self.set_clock_back(now, by);
                 true

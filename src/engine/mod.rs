@@ -18,7 +18,7 @@
 //! | `route` | the routing tree |
 //! | `matcher_index` | which of many lists of matchers can match; serves routes, silences and inhibition |
 //! | `local_delivery` | groups, inhibition, silences, log and pipeline, held together |
-//! | `dispatch`, `timer`, `due` | the aggregation groups, when they are due, and what happens then |
+//! | `dispatch`, `timer`, `due`, `turns` | the aggregation groups, when they are due, and what happens then |
 //! | `group` | one group: its alerts, and what each integration knows of them |
 //! | `tick`, `flush`, `run` | a group's flush on its way through the pipeline, and its requests |
 //! | `rule_engines` | which rule engines have fallen silent |
@@ -85,6 +85,7 @@ mod stopwatch;
 mod tick;
 mod time_interval;
 mod timer;
+mod turns;
 mod unheard;
 mod view;
 

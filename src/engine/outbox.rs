@@ -19,6 +19,8 @@ pub(crate) struct Outbox {
     /// How many requests have been asked for in the life of the process.
     pub(crate) asked: u64,
     pub(crate) reports: Reports,
+    /// We are about to stop: what is due from now on waits for the next start.
+    pub(crate) is_closed: bool,
 }
 
 impl Outbox {
@@ -67,10 +69,11 @@ impl Outbox {
     }
 
     /// Whether the integration may have one more request under way, of `most` in all. It may have as many as are left for
-    /// the others: however many hang, the next integration finds room.
+    /// the others, and a first one up to twice as many: however many hang, the next integration finds room.
     pub(crate) fn has_room(&self, integration: &IntegrationId, most: usize) -> bool {
         let count = self.counts.get(integration).copied().unwrap_or_default();
-        count < most.saturating_sub(self.in_flight.len())
+        let most = if count == 0 { most.saturating_mul(2) } else { most };
+        !self.is_closed && count < most.saturating_sub(self.in_flight.len())
     }
 
     /// Tells a request to stop; it still says how it ended.

@@ -74,6 +74,7 @@ impl LocalDelivery {
             self.sweep_group(slot, now);
         }
         self.admit(now);
+        self.take_turns(now);
     }
 
     /// Whether a group waits for its next flush because a notification failed.

@@ -124,7 +124,7 @@ impl Engine {
     }
 
     /// The same from the journal, which says what had to wait.
-    fn poll_again(&mut self, now: Timestamp) {
+    pub(super) fn poll_again(&mut self, now: Timestamp) {
         while let Some(due) = self.first_due(now) {
             self.delivery.fire(due);
         }

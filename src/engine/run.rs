@@ -11,9 +11,10 @@ use super::flush::{Content, Context, FlushAlert, time_of};
 use super::group::record_outcome;
 use super::memory::LastNotified;
 use super::pipeline::dedup::{Candidate, dedup};
-use super::pipeline::retry::{next_attempt, room_again};
+use super::pipeline::retry::next_attempt;
 use super::pipeline::set_notifies::{lifetime, set_notifies};
 use super::report::{NotifyAnswer, NotifyRequest, PeerNotification, Report};
+use super::turns::queued_since;
 use crate::model::{
     Alert, DeliveryId, DeliveryOutcome, FailureReason, IntegrationId, LogEntry, LogKey, Notification,
     NotificationReason, NotifiedBy, Outcome, ReceiverData, Suppression, Timestamp,
@@ -51,10 +52,12 @@ pub(crate) enum RunState {
     New,
     /// An attempt is on its way.
     InFlight,
-    /// Waits for the next attempt, or for a place to make one from.
+    /// Waits for the next attempt.
     BackOff(Timestamp),
     /// Over: well, or not.
     Done(bool),
+    /// Since then it waits for one of the requests that are under way to end.
+    Queued(Timestamp),
 }
 
 impl Run {
@@ -419,18 +422,23 @@ impl Run {
         self.log(NotifiedBy::Nobody, None, content, context);
     }
 
-    /// Retry: asks for an attempt. While too many others are under way it waits, and the flush has its time anew: waiting
-    /// takes nothing from an attempt.
+    /// Retry: asks for an attempt, or is queued while too many others are under way. That takes no time from the first.
     pub(crate) fn attempt(&mut self, place: u8, content: &mut Content, context: &mut Context<'_>) {
+        let was_queued = matches!(self.state, RunState::Queued(_));
         if !context.outbox.has_room(&self.integration, context.plan.options().max_requests) {
-            let next = context.now + room_again(context.now.since(content.at));
-            content.deadline = content.deadline.max(next + time_of(&content.options));
+            if !was_queued {
+                let since = context.group.queued_since.filter(|_| self.attempts == 0);
+                self.state = RunState::Queued(since.unwrap_or_else(|| queued_since(context)));
+            }
             context.group.failing |= self.mask();
-            self.state = RunState::BackOff(next);
             return;
         }
         if self.attempts == 0 {
             self.delivery = context.outbox.new_delivery();
+            if was_queued {
+                content.deadline = content.deadline.max(context.now + time_of(&content.options));
+                context.group.queued_since = None;
+            }
         }
         self.attempts += 1;
         self.started = context.now;
@@ -530,6 +538,16 @@ impl Run {
         }
     }
 
+    /// The flush ends, and the next one need not begin at the end of the queue.
+    pub(crate) fn keep_turn(&mut self, context: &mut Context<'_>) {
+        if let RunState::Queued(since) = self.state {
+            context.group.queued_since =
+                Some(context.group.queued_since.map_or(since, |other| other.min(since)));
+            let error = "as many requests are under way as the limit of open files allows (ulimit -n)";
+            self.last_error.get_or_insert_with(|| (error.to_owned(), FailureReason::ContextDeadlineExceeded));
+        }
+    }
+
     pub(crate) fn fail(&mut self, counts: &mut PipelineCounts) {
         self.state = RunState::Done(false);
         let reason =
@@ -584,7 +602,8 @@ impl Run {
     }
 
     /// The group's next flush decides anew about what has not been asked for.
-    pub(crate) fn cancel(&mut self) {
+    pub(crate) fn cancel(&mut self, context: &mut Context<'_>) {
+        self.keep_turn(context);
         self.state = RunState::Done(false);
         let changed = || ("what there was to say has changed".to_owned(), FailureReason::ContextCanceled);
         self.last_error.get_or_insert_with(changed);

@@ -55,6 +55,7 @@ struct LiveIntegration {
     attempt_at: Option<Timestamp>,
     /// Whether the members of the cluster before us have their turn.
     is_peers_turn: bool,
+    is_queued: bool,
     /// Whether the log says of all that the group has not notified yet that it fires: nobody was notified that it was
     /// resolved before it fired again.
     is_known: bool,
@@ -74,6 +75,8 @@ pub enum Standing {
     Pending { next: Option<Timestamp> },
     /// Other members of the cluster have until `next` to notify it; then it is our turn.
     PeersFirst { next: Option<Timestamp> },
+    /// It will be notified as soon as there is room among the requests.
+    Queued,
     /// It cannot be notified now, and is tried again at `next`.
     Failed { next: Option<Timestamp>, attempts: u32, error: Option<Arc<str>> },
     /// The Alertmanagers notify.
@@ -118,6 +121,7 @@ impl LocalDelivery {
                     attempts: run.map_or(0, |run| run.attempts),
                     attempt_at: our_turn,
                     is_peers_turn: our_turn.is_some(),
+                    is_queued: false,
                     is_known: entry.is_some_and(|entry| is_known(entry, group, 1 << bit)),
                 },
             }
@@ -175,10 +179,9 @@ impl LiveIntegration {
     fn at_work(run: &Run, notified_at: Option<Timestamp>, error: Option<Arc<str>>, now: Timestamp) -> Self {
         let attempt_at = match run.state {
             RunState::BackOff(at) => Some(at),
-            RunState::InFlight => Some(now),
+            RunState::InFlight | RunState::Queued(_) => Some(now),
             RunState::New | RunState::Done(_) => None,
         };
-        // Without an error it waits for room among the requests.
         let (is_failing, attempts) = (error.is_some(), run.attempts);
         Self {
             notified_at,
@@ -188,6 +191,7 @@ impl LiveIntegration {
             error,
             attempt_at,
             is_peers_turn: false,
+            is_queued: matches!(run.state, RunState::Queued(_)),
             is_known: false,
         }
     }
@@ -234,7 +238,7 @@ impl LiveGroup {
             return Standing::PeersFirst { next };
         }
         if member.notified & mask == 0 && !integration.is_known {
-            return Standing::Pending { next };
+            return if integration.is_queued { Standing::Queued } else { Standing::Pending { next } };
         }
         let at = integration.notified_at;
         let next = at.and_then(|at| self.repeat_after(at));

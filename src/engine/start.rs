@@ -17,6 +17,7 @@ impl LocalDelivery {
     pub(super) fn start(&mut self, now: Timestamp, stopped_at: Timestamp, cluster: Cluster) {
         self.cluster = cluster;
         self.remember(stopped_at, now);
+        self.outbox.is_closed = false;
         self.outbox.forget_all();
         self.outbox.clear_actions();
         for slot in self.dispatcher.slots() {
@@ -70,7 +71,7 @@ impl LocalDelivery {
     fn remember(&mut self, stopped_at: Timestamp, now: Timestamp) {
         self.memory = self.memory.after(stopped_at, now);
         let fallback_after = self.options().fallback_after.unwrap_or_default();
-        self.gate.restart(stopped_at, now, fallback_after);
+        self.gate.restart(self.memory.ran, now, fallback_after);
         self.inhibitor.remember(self.memory);
     }
 

@@ -93,6 +93,7 @@ impl LocalDelivery {
     ) -> bool {
         let Some((slot, place)) = self.outbox.forget(delivery) else { return false };
         self.on_flush(slot, FlushEvent::Finished(place, outcome), now);
+        self.take_turns(now);
         true
     }
 
@@ -100,6 +101,7 @@ impl LocalDelivery {
         let Some(group) = self.dispatcher.group_mut(slot) else { return };
         group.take_back(flush, &mut self.balance);
         if flush.succeeded() {
+            group.queued_since = None;
             let alerts = group.remove_resolved(flush);
             if !alerts.is_empty() {
                 let report = || Report::Ungrouped { group: group.origin(), alerts };

@@ -48,6 +48,7 @@ impl Dispatcher {
     pub(crate) fn put_flush(&mut self, slot: GroupSlot, flush: Box<Flush>) {
         let Some(group) = self.groups.get_mut(slot as usize).and_then(Option::as_deref_mut) else { return };
         self.timers.extend(flush_timers(group.serial, slot, &flush));
+        self.turns.add(group.serial, slot, &flush);
         group.flush = Some(flush);
     }
 
@@ -58,6 +59,7 @@ impl Dispatcher {
         for timer in flush_timers(group.serial, slot, &flush) {
             self.timers.remove(&timer);
         }
+        self.turns.remove(group.serial, slot, &flush);
         Some(flush)
     }
 
@@ -90,6 +92,7 @@ impl Dispatcher {
         for group in self.groups.iter_mut().flatten() {
             group.members.iter_mut().for_each(|member| member.alert = member.alert.set_back(now, by));
             group.unconfirmed_at = (group.unconfirmed_at - by).max(Timestamp::ZERO);
+            group.queued_since = group.queued_since.map(|since| since - by);
         }
         for slot in self.slots() {
             let next = self.group(slot).and_then(|group| group.next_flush);
@@ -103,8 +106,8 @@ impl Dispatcher {
                 }
                 for run in &mut flush.runs {
                     run.started = run.started - by;
-                    if let RunState::BackOff(until) = &mut run.state {
-                        *until = *until - by;
+                    if let RunState::BackOff(at) | RunState::Queued(at) = &mut run.state {
+                        *at = *at - by;
                     }
                 }
             });
@@ -113,7 +116,7 @@ impl Dispatcher {
 }
 
 /// The timers of a flush at work.
-pub(super) fn flush_timers(serial: u64, slot: GroupSlot, flush: &Flush) -> impl Iterator<Item = Timer> {
+fn flush_timers(serial: u64, slot: GroupSlot, flush: &Flush) -> impl Iterator<Item = Timer> {
     let timer = move |at, kind| Timer { at, serial, kind, slot };
     let waited = match flush.phase {
         Phase::Settled(at) => Some(timer(at, TimerKind::Settled)),

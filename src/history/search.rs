@@ -74,6 +74,8 @@ pub struct Entry {
     pub at: Timestamp,
     pub outcome: String,
     pub receivers: Vec<String>,
+    /// `team/webhook[0]`; none where the receiver as a whole was muted.
+    pub integrations: Vec<String>,
     /// Of the first alert.
     pub alertname: String,
     pub summary: String,
@@ -160,7 +162,7 @@ impl Newest {
 fn page(connection: &Connection, newest: Newest, most: usize) -> rusqlite::Result<(Vec<Entry>, u64)> {
     let mut query = connection.prepare(
         "SELECT id, at, outcome, receiver, name, summary, fingerprint, alerts, why, reason, attempts, \
-         rule, file, line, fallback FROM notifications WHERE id = ?",
+         rule, file, line, fallback, integration FROM notifications WHERE id = ?",
     )?;
     let (mut entries, mut shown) = (Vec::new(), 0);
     for Reverse((_, id)) in newest.rows.into_sorted_vec() {
@@ -177,11 +179,13 @@ fn page(connection: &Connection, newest: Newest, most: usize) -> rusqlite::Resul
 }
 
 fn entry(row: &Row<'_>) -> rusqlite::Result<Entry> {
+    let (receiver, integration): (String, String) = (row.get(3)?, row.get(15)?);
     Ok(Entry {
         id: row.get(0)?,
         at: timestamp(row.get(1)?),
         outcome: row.get(2)?,
-        receivers: vec![row.get(3)?],
+        integrations: Vec::from_iter((!integration.is_empty()).then(|| format!("{receiver}/{integration}"))),
+        receivers: vec![receiver],
         alertname: row.get(4)?,
         summary: row.get(5)?,
         fingerprint: row.get(6)?,
@@ -203,6 +207,8 @@ fn merge(entries: &mut [Entry], entry: &Entry) -> bool {
     let Some(last) = entries.last_mut().filter(|last| {
         (last.at, &last.outcome, &last.fingerprint, last.count)
             == (entry.at, &entry.outcome, &entry.fingerprint, entry.count)
+// Answers differ by how long they took. Why nobody was notified is not the same for all.
+&& (last.reason == entry.reason || matches!(&*entry.outcome, "notified" | "resolved"))
     }) else {
         return false;
     };
@@ -211,6 +217,7 @@ fn merge(entries: &mut [Entry], entry: &Entry) -> bool {
             last.receivers.push(name.clone());
         }
     }
+    last.integrations.extend_from_slice(&entry.integrations);
     // The answer shown is that of the first receiver: rows come in reverse.
     last.reason.clone_from(&entry.reason);
     true

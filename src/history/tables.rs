@@ -121,17 +121,25 @@ impl<'a> Tables<'a> {
 
     fn notified_by_peer(&mut self, fact: &Fact, notification: &PeerNotification) -> rusqlite::Result<()> {
         let PeerNotification { at, peer, group, integration, alerts } = notification;
-        let alerts: Vec<_> = alerts.iter().map(|alert| (&**alert, !alert.is_resolved_at(fact.at))).collect();
         let which = peer.as_ref().map(|peer| format!(": {peer}")).unwrap_or_default();
-        let row = Row {
-            outcome: heard(alerts.iter().any(|(_, fires)| *fires)),
-            receiver: &group.receiver,
-            integration: format!("{}[{}]", integration.kind, integration.index),
-            reason: format!("by a peer of the cluster{which}"),
-            rule: Cow::Borrowed(fact.rules.route(group.route)),
-            ..Row::default()
-        };
-        self.insert(*at, &row, &alerts).map(drop)
+        let alerts = alerts.iter().map(|alert| (&**alert, !alert.is_resolved_at(fact.at)));
+        // The peer's rule engine may have been the first. What is older than an alert is not found with it.
+        let (late, known): (Vec<_>, Vec<_>) = alerts.partition(|(alert, _)| alert.starts_at > *at);
+        let began = late.iter().map(|(alert, _)| alert.starts_at).max().unwrap_or(*at).min(fact.at);
+        for (alerts, at, when) in [(known, *at, ""), (late, began, ", before it fired here")] {
+            let row = Row {
+                outcome: heard(alerts.iter().any(|(_, fires)| *fires)),
+                receiver: &group.receiver,
+                integration: format!("{}[{}]", integration.kind, integration.index),
+                reason: format!("by a peer of the cluster{which}{when}"),
+                rule: Cow::Borrowed(fact.rules.route(group.route)),
+                ..Row::default()
+            };
+            if !alerts.is_empty() {
+                self.insert(at, &row, &alerts)?;
+            }
+        }
+        Ok(())
     }
 
     fn configured(&self, fact: &Fact) -> rusqlite::Result<()> {

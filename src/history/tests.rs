@@ -10,7 +10,9 @@ use tokio::time::Instant;
 use super::retention::Retention;
 use super::schema::{FILE, millis};
 use super::*;
-use crate::engine::{GroupOrigin, MutedAlert, MutedBy, NotifyAnswer, NotifyRequest, Report};
+use crate::engine::{
+    GroupOrigin, MutedAlert, MutedBy, NotifyAnswer, NotifyRequest, PeerNotification, Report,
+};
 use crate::model::{
     Alert, Change, DeliveryId, Destination, IntegrationId, LabelSet, MatcherMode, NotificationReason,
     Outcome, Receipt, Silence, SilenceMatcher, Suppression, Timestamp, hash_labels,
@@ -413,4 +415,38 @@ fn an_empty_file_is_an_empty_history() {
     let connection = schema::open_for_reading(&path).unwrap();
     let rows: i64 = connection.query_row("SELECT count(*) FROM notifications", [], |row| row.get(0)).unwrap();
     assert_eq!(rows, 0);
+}
+
+#[test]
+fn failures_of_one_moment_each_keep_their_reason() {
+    let directory = tempfile::tempdir().unwrap();
+    let history = start(directory.path());
+    let failed = |delivery, error: &str| {
+        notified(
+            delivery,
+            31,
+            "Disk",
+            NotifyAnswer::Failed { error: error.to_owned(), is_retried: false, unconfirmed: false },
+        )
+    };
+    history.record([fired("Disk"), failed(1, "401"), failed(2, "503")]);
+    assert_eq!(outcomes(&history, &Search::default(), 1), [entry("failed", "503"), entry("failed", "401")]);
+}
+
+#[test]
+fn what_a_peer_notified_before_it_fired_here_belongs_to_it() {
+    let directory = tempfile::tempdir().unwrap();
+    let history = start(directory.path());
+    let disk = alert("Disk", later(600));
+    let notification = PeerNotification {
+        at: NOW - Duration::from_secs(5),
+        peer: Some("mon-2".into()),
+        group: group(),
+        integration: IntegrationId { receiver: "team".into(), kind: "webhook".into(), index: 0 },
+        alerts: vec![Arc::clone(&disk)],
+    };
+    history.record([fired("Disk"), fact(30, Report::NotifiedByPeer(Box::new(notification)))]);
+    outcomes(&history, &Search::default(), 1);
+    let events = history.past(&disk.labels, Some(later(60))).unwrap().events;
+    assert_eq!(events[0].reason, "by a peer of the cluster: mon-2, before it fired here");
 }

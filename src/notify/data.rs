@@ -27,19 +27,16 @@ pub(super) fn data(
 ) -> Arc<Data> {
     let receiver = &notification.integration.receiver;
     let group_labels = kv(&notification.group_labels);
-    let all: Vec<template::Alert> =
-        fitting(notification).into_iter().map(|alert| shown(notification, alert)).collect();
+    let fitting = fitting(notification);
+    let all = fitting.iter().map(|alert| shown(notification, alert));
     let route = GroupRoute {
         id: &notification.route_id,
         labels: &notification.route_labels,
         receiver,
         group_labels: &notification.group_labels,
     };
-    let route_labels = route_labels(&route, &all, context, environment);
-    let mut alerts = all;
-    if most > 0 {
-        alerts.truncate(most);
-    }
+    let route_labels = route_labels(&route, all.clone(), context, environment);
+    let alerts = all.take(if most > 0 { most } else { usize::MAX }).collect();
     Arc::new(Data::new(
         receiver,
         notification.reason.as_str(),
@@ -104,7 +101,7 @@ pub struct GroupRoute<'a> {
 /// The route's labels, rendered for the group. One that cannot be rendered is left out.
 fn route_labels(
     route: &GroupRoute<'_>,
-    alerts: &[template::Alert],
+    alerts: impl Iterator<Item = template::Alert>,
     context: &Context,
     environment: &Environment,
 ) -> Kv {
@@ -118,7 +115,7 @@ fn route_labels(
         &context.external_url,
         kv(route.group_labels),
         Kv::default(),
-        alerts.to_vec(),
+        alerts.collect(),
     );
     let data = Arc::new(data.with_templated_route_labels(sources));
     let rendered = context.templates.route_labels(&data, environment).into_iter();
@@ -155,8 +152,7 @@ pub fn rendered_route_labels<'a>(
         let resolved = alert.is_resolved_at(now);
         template_alert(alert, resolved, if resolved { alert.ends_at } else { Timestamp::ZERO })
     });
-    let alerts: Vec<template::Alert> = shown.collect();
-    let rendered = route_labels(route, &alerts, context, &context.environment());
+    let rendered = route_labels(route, shown, context, &context.environment());
     rendered.pairs().map(|(name, value)| (name.to_string(), value.to_string())).collect()
 }
 

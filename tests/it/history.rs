@@ -241,6 +241,7 @@ async fn every_situation_is_explained_with_the_line_that_decided() {
     assert!(String::from_utf8(unknown.stdout).unwrap().contains("has arrived"));
     let listed = tocsin.printed(&["history", "--failed"]).await;
     assert!(listed.contains("Refused ×1") && listed.contains("FAILED"), "{listed}");
+    assert!(listed.contains("refusing/webhook[0]"), "{listed}");
 
     let nearly = tocsin.command(&["explain", "Notified{instance=\"db1\"}", "--receiver=teem"]).await;
     let text = String::from_utf8(nearly.stderr).unwrap();

@@ -140,6 +140,7 @@ fn add(sums: &mut Sums, board: &Board, alert: &LiveAlert, entry: &Entry) {
 fn add_receiver(sums: &mut Sums, group: &LiveGroup, alert: &LiveAlert, member: LiveMember) -> bool {
     let standings = group.standings(alert, member).map(|(_, standing)| match standing {
         Standing::Failed { next, error, .. } => (Kind::Failed, None, next, error),
+        Standing::Queued => (Kind::Pending, None, None, None),
         Standing::Pending { next } | Standing::PeersFirst { next } => (Kind::Pending, None, next, None),
         Standing::Notified { at, next } => (Kind::Notified, at, next, None),
         Standing::NotifiedBefore { next, .. } => (Kind::Pending, None, next, None),

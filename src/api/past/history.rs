@@ -86,6 +86,7 @@ fn event(entry: &Entry) -> Value {
         "fingerprint": entry.fingerprint,
         "outcome": entry.outcome,
         "receivers": entry.receivers,
+        "integrations": entry.integrations,
         "reason": entry.reason,
         "attempts": entry.attempts,
         "why": entry.why,

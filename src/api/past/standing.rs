@@ -125,7 +125,7 @@ impl Now {
                     (next, format!("Notify {name}, unless another member of the cluster has"))
                 }
                 Standing::Failed { next, .. } => (next, format!("Try to notify {name} again")),
-                Standing::Withheld { .. } | Standing::Forwarded => continue,
+                Standing::Withheld { .. } | Standing::Queued | Standing::Forwarded => continue,
             };
             next.extend(at.map(|at| (at, text)));
         }

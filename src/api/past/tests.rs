@@ -101,7 +101,7 @@ impl Rig {
     fn verdict(&self, name: &str, past: Past) -> Value {
         let live = self.engine.live(self.now);
         let mut story = Story::new(&live, past, &labels(name), None, None).unwrap();
-        story.lacks_alertmanagers = live.alertmanagers.is_empty();
+        story.lacks_alertmanagers = live.alertmanagers.is_empty() && live.delivery.is_none();
         verdict(&story)
     }
 }
@@ -252,6 +252,13 @@ fn a_resolve_that_nobody_takes_is_said_first() {
         "notified",
         "team was notified that it is resolved, and that it fires before the history began.",
     );
+    let firings = vec![Firing { resolved_at: Some(START + Duration::from_secs(40)), ..firing }];
+    let verdict = rig.verdict("a", Past { firings, ..past(vec![event("notified", false)]) });
+    says(
+        &verdict,
+        "resolved",
+        "Nobody was notified that it fires. team heard that it was resolved, after 40 s.",
+    );
 }
 
 #[test]
@@ -286,4 +293,24 @@ fn a_receiver_that_goes_on_failing_does_not_fill_the_page() {
             [&json!(time(0)), &json!("webhook[0]: 503")]
         ]
     );
+}
+
+#[test]
+fn a_notification_without_an_answer_may_have_arrived() {
+    let rig = Rig::new(&[]).notifies();
+    let event = Event { outcome: "failed".to_owned(), firing: true, unconfirmed: true, ..Event::default() };
+    let alert = Some(Texts { labels: labels("a"), ..Texts::default() });
+    let past = Past { alert, firings: vec![Firing::default()], events: vec![event] };
+    says(&rig.verdict("a", past), "failed", "may have arrived or not");
+}
+
+#[test]
+fn no_page_is_promised_for_what_timed_out_while_we_were_away() {
+    let mut rig = Rig::new(&[]).notifies();
+    rig.fire("a");
+    rig.now = START + Duration::from_hours(2);
+    rig.handle(engine::Event::Delivery(engine::DeliveryEvent::Gap(Duration::from_hours(2))));
+    rig.engine.poll(rig.now + Duration::from_secs(1));
+    let past = Past { firings: vec![Firing::default()], ..Past::default() };
+    says(&rig.verdict("a", past), "resolved", "it timed out while tocsin was away");
 }

@@ -160,6 +160,7 @@ impl<'a> Found<'a> {
             is_fallback.then(|| "That came from tocsin, not from an Alertmanager.".to_owned()),
             first.filter(|_| is_fallback).and_then(|first| forwarded_before(story, first)),
             failing,
+            queued(story),
             hindrance(story).map(|hindrance| format!("Now {}.", hindrance.sentence)),
             acknowledged(story),
         ];
@@ -214,39 +215,35 @@ impl<'a> Found<'a> {
         if let Some(name) = names.first() {
             return Some(Self::new(Word::Failed, format!("Nobody was notified: {name} is failing."), None));
         }
-        let names = now.receivers(|standing| matches!(standing, Standing::NotifiedBefore { .. }));
-        if !names.is_empty() {
-            let text = format!(
-                "Nobody was notified that it fires again: {} heard that it fired before, and never that it was resolved. \
-                 Like a repeat, that is said after repeat_interval.",
-                some(&names)
-            );
-            return Some(Self::new(Word::Pending, text, None));
-        }
-        let names = now.receivers(|standing| matches!(standing, Standing::PeersFirst { .. }));
-        if !names.is_empty() {
-            let text = format!(
-                "Nobody is notified from here yet: it is the turn of other members of the cluster to notify {}.",
-                some(&names)
-            );
-            return Some(Self::new(Word::Pending, text, None));
-        }
-        let names = now.receivers(|standing| matches!(standing, Standing::Pending { next: None }));
-        if !names.is_empty() {
-            let text = format!(
-                "Nobody is notified yet: there are as many groups as --dispatch.max-aggregation-groups allows. {} \
-                 will be notified once one is gone.",
-                some(&names)
-            );
-            return Some(Self::new(Word::Pending, text, None));
-        }
-        let names = now.receivers(|standing| matches!(standing, Standing::Pending { .. }));
-        if !names.is_empty() {
+        let who = |stands_so: fn(&Standing) -> bool| {
+            Some(now.receivers(stands_so)).filter(|names| !names.is_empty()).map(|names| some(&names))
+        };
+        let text = if let Some(who) = who(|standing| matches!(standing, Standing::NotifiedBefore { .. })) {
+            format!(
+                "Nobody was notified that it fires again: {who} heard that it fired before, and never that it was resolved. \
+                 Like a repeat, that is said after repeat_interval."
+            )
+        } else if let Some(who) = who(|standing| matches!(standing, Standing::PeersFirst { .. })) {
+            format!(
+                "Nobody is notified from here yet: it is the turn of other members of the cluster to notify {who}."
+            )
+        } else if let Some(who) = who(|standing| *standing == Standing::Queued) {
+            format!(
+                "Nobody is notified yet: as many requests are under way as the limit of open files allows. {who} will be \
+                 notified when enough of them have ended."
+            )
+        } else if let Some(who) = who(|standing| matches!(standing, Standing::Pending { next: None })) {
+            format!(
+                "Nobody is notified yet: there are as many groups as --dispatch.max-aggregation-groups allows. {who} \
+                 will be notified once one is gone."
+            )
+        } else if let Some(who) = who(|standing| matches!(standing, Standing::Pending { .. })) {
             let will = if now.is_shadow { "would" } else { "will" };
-            let text = format!("Nobody is notified yet: {} {will} be when the group is due.", some(&names));
-            return Some(Self::new(Word::Pending, text, None));
-        }
-        now.nobody.first().map(|receiver| Self::no_integrations(receiver))
+            format!("Nobody is notified yet: {who} {will} be when the group is due.")
+        } else {
+            return now.nobody.first().map(|receiver| Self::no_integrations(receiver));
+        };
+        Some(Self::new(Word::Pending, text, None))
     }
 
     /// Nothing was recorded of an alert that does not fire any longer, or that is asked about as of another time.
@@ -268,17 +265,22 @@ impl<'a> Found<'a> {
         let Some(at) = firing.resolved_at else {
             return Self::new(Word::Pending, "Nobody had been notified by then.".to_owned(), None);
         };
-        // Only who was notified that it fires is notified that it is resolved.
         let heard_the_end =
             |event: &&Event| !event.firing && matches!(event.outcome.as_str(), "notified" | "resolved");
         if let Some(event) = own(story).find(heard_the_end) {
-            let when = if story.firings.len() > 1 {
-                "when it did the time before"
-            } else {
-                "before the history began"
-            };
-            let text = format!("{} was notified that it is resolved, and that it fires {when}.", event.to);
-            return Self::new(Word::Notified, text, Some(event));
+            let (to, again) = (&event.to, if story.firings.len() > 1 { " again" } else { "" });
+            if firing.accepted_at >= at && story.firings.len() == 1 {
+                let text = format!(
+                    "{to} was notified that it is resolved, and that it fires before the history began."
+                );
+                return Self::new(Word::Notified, text, Some(event));
+            }
+            // It came and went between two notifications of its group.
+            let time = fired_for(firing, at);
+            let text = format!(
+                "Nobody was notified that it fires{again}. {to} heard that it was resolved, after {time}."
+            );
+            return Self::new(Word::Resolved, text, Some(event));
         }
         let (time, late) =
             (fired_for(firing, at), late(firing).map_or_else(String::new, |late| format!(" {late}")));
@@ -327,6 +329,12 @@ fn late(firing: &Firing) -> Option<String> {
 
 fn hindrance(story: &Story) -> Option<&Hindrance> {
     story.now.as_ref()?.hindrance.as_ref()
+}
+
+fn queued(story: &Story) -> Option<String> {
+    let names = story.now.as_ref()?.receivers(|standing| *standing == Standing::Queued);
+    (!names.is_empty())
+        .then(|| format!("A notification to {} still waits for other requests to end.", some(&names)))
 }
 
 /// Somebody works on it. Its group is notified again all the same if something else fires there.

@@ -165,8 +165,10 @@ fn events(answer: &Value) -> impl Iterator<Item = &Value> {
 }
 
 fn row(event: &Value) -> [String; 6] {
-    let receivers = event["receivers"].as_array().into_iter().flatten().map(text);
     let outcome = text(&event["outcome"]);
+    // Others of the same receiver may have been notified.
+    let to = if outcome == "failed" { "integrations" } else { "receivers" };
+    let receivers = event[to].as_array().into_iter().flatten().map(text);
     let result = match (outcome, event["attempts"].as_u64().unwrap_or_default()) {
         ("failed", attempts @ 2..) => format!("FAILED {attempts}×: {}", text(&event["reason"])),
         ("failed", _) => format!("FAILED: {}", text(&event["reason"])),

@@ -37,7 +37,9 @@ impl Comparison<'_> {
         let length = format_duration(self.recorded.until.since(self.recorded.since));
         let heading = format!("{length}, alerts: {}, silences: {}", self.alerts, self.silences());
         let names = if self.checked.is_some() { ["RECORDED", "REPLAYED"] } else { ["NOW", "NEW"] };
-        let counts = self.counts().chain([("notified nobody", self.nobody)]);
+        // Peers and Alertmanagers have notified too, which a replay by another file leaves to us.
+        let nobody = if self.checked.is_some() { "not notified from here" } else { "notified nobody" };
+        let counts = self.counts().chain([(nobody, self.nobody)]);
         let counts =
             counts.map(|(to, [one, other])| vec![format!("  {to}"), one.to_string(), other.to_string()]);
         let counts = lay_out(&[&heading, names[0], names[1]], counts.collect());

@@ -626,3 +626,28 @@ fn what_fires_again_while_a_member_waits_for_its_turn_is_not_taken_for_known() {
     pair.minutes(8, &["a"]);
     assert_eq!(pair.sim.take_sent(), [sent(1455, &["a"])]);
 }
+
+#[test]
+fn the_time_without_an_answer_adds_up_over_crashes() {
+    let mut pair = Pair::new();
+    pair.alertmanager_answers = false;
+    pair.push("a", true);
+    for _ in 0..30 {
+        pair.sim.advance(secs(5));
+        pair.sim.kill();
+    }
+    assert_eq!(pair.sim.sent.len(), 1);
+}
+
+#[test]
+fn our_own_restarts_are_no_crash_loop_of_the_alertmanager() {
+    let mut pair = Pair::new();
+    for _ in 0..8 {
+        pair.minutes(1, &["a"]);
+        pair.sim.kill();
+        pair.sim.handle(Event::Delivery(DeliveryEvent::AlertmanagerRestarted(Arc::from(
+            "http://am/api/v2/alerts",
+        ))));
+    }
+    assert_eq!(pair.sim.take_sent(), []);
+}

@@ -265,7 +265,9 @@ impl Life {
     /// Recovery from the journal gives the engine that is there.
     fn same_state(&self) -> Result<(), TestCaseError> {
         let mut recovered: Engine = self.sim.recovered();
-        recovered.poll(self.sim.now);
+        // Who has left the store is in the journal. A later look would find more.
+        recovered.poll_again(self.sim.now);
+
         let bytes = self.sim.engine.snapshot().into_bytes();
         prop_assert!(bytes == recovered.snapshot().into_bytes(), "replay differs");
         let restored = Engine::restore(StoreLimits::default(), &bytes[..])
@@ -382,4 +384,28 @@ proptest! {
         second.same_state()?;
         prop_assert!(first.sim.engine.snapshot().into_bytes() == second.sim.engine.snapshot().into_bytes());
     }
+}
+
+/// One in thousands is like this: a reload takes an alert out of a group that is being notified, and it leaves the store.
+#[test]
+fn nothing_stays_pending_of_an_alert_that_is_gone() {
+    use Step::{Advance, Answers, Clock, Fire, Kill, Latency, Reload, Resolve, Snapshot};
+    let steps = [
+        Latency { seconds: 1 },
+        Fire { alert: 0, for_seconds: 60 },
+        Advance { seconds: 30 },
+        Answers { receiver: 1, answer: 2 },
+        Resolve { alert: 2 },
+        Reload { variant: 0 },
+        Kill { seconds: 837 },
+        Resolve { alert: 0 },
+        Advance { seconds: 264 },
+        Advance { seconds: 99 },
+        Reload { variant: 3 },
+        Clock { back: false },
+        Snapshot,
+        Kill { seconds: 0 },
+    ];
+    let mut life = Life::live(&steps, false, true).unwrap();
+    life.finish().and_then(|()| life.check()).unwrap();
 }

@@ -37,14 +37,8 @@ pub(crate) fn next_attempt(run: &Run, now: Timestamp, after: Option<Duration>) -
     (run.started + back_off(run.delivery, run.attempts)).max(earliest)
 }
 
-/// After how long a flush that has waited so long for others to end looks again whether there is room: hundreds of
-/// thousands may wait, and they would do nothing else.
-pub(crate) fn room_again(waited: Duration) -> Duration {
-    (waited / 4).clamp(Duration::from_millis(250), Duration::from_secs(5))
-}
-
 /// SplitMix64's output function: spreads numbers that differ little.
-fn scatter(number: u64) -> u64 {
+pub(crate) fn scatter(number: u64) -> u64 {
     let mut z = number.wrapping_add(0x9e37_79b9_7f4a_7c15);
     z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);

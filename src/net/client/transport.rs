@@ -17,7 +17,6 @@ use crate::config::{Proxy, TlsConfig};
 use crate::net::NetError;
 
 /// Transport constants of Prometheus (reference: prometheus/common `http_config.go`).
-const IDLE_PER_HOST: usize = 1000;
 const IDLE_TIMEOUT: Duration = Duration::from_secs(300);
 /// An HTTP/2 connection that is silent this long is pinged, and given up after [`PING_TIMEOUT`].
 const PING_AFTER: Duration = Duration::from_secs(60);
@@ -179,7 +178,7 @@ fn builder(rustls: rustls::ClientConfig, http2: bool) -> reqwest::ClientBuilder 
         .redirect(reqwest::redirect::Policy::none())
         .referer(false)
         .tls_backend_preconfigured(rustls)
-        .pool_max_idle_per_host(IDLE_PER_HOST)
+        .pool_max_idle_per_host(idle_per_host())
         .pool_idle_timeout(IDLE_TIMEOUT)
         .tcp_nodelay(true)
         .dns_resolver(Arc::new(Lookup::default()))
@@ -238,4 +237,10 @@ pub(super) fn causes<'a>(
             None => error.source(),
         }
     })
+}
+
+/// After a storm every receiver keeps its connections: those of dozens must leave files for the rule engines.
+fn idle_per_host() -> usize {
+    let files = rlimit::Resource::NOFILE.get_hard().unwrap_or(1024);
+    (files / 128).clamp(2, 512) as usize
 }

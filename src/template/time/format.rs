@@ -5,7 +5,7 @@ use super::{
     calendar::{Civil, MONTHS, WEEKDAYS},
     layout::{Chunk, Offset, next_chunk},
 };
-use crate::model::quote;
+use crate::model::{Timestamp, quote};
 
 /// `RFC3339Nano`, the form of JSON and text marshalling.
 const RFC3339_NANO: &[u8] = b"2006-01-02T15:04:05.999999999Z07:00";
@@ -47,6 +47,10 @@ impl Time {
         }
         if self.offset().abs() >= 24 * 3600 {
             return Err("timezone hour outside of range [0,23]".to_owned());
+        }
+        if self.offset() == 0 {
+            // As all times of alerts: to read the layout would be 3 % of a webhook's notification.
+            return Ok(Timestamp::from_unix(self.unix(), self.nanosecond()).to_string().into_bytes());
         }
         Ok(self.format(RFC3339_NANO))
     }

@@ -5,6 +5,7 @@ use std::ops::Deref;
 use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};
 use std::process::{Output, Stdio};
+use std::time::Duration;
 
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -221,6 +222,13 @@ impl Tocsin {
     pub(crate) async fn signal(&self, name: &str) {
         let status = Command::new("kill").arg(format!("-{name}")).arg(self.id().to_string()).status().await;
         assert!(status.expect("kill").success());
+        // Its other threads go on until one has taken the signal.
+        let stands = || {
+            std::fs::read_to_string(format!("/proc/{}/stat", self.id())).expect("a process").contains(") T ")
+        };
+        while name == "STOP" && !stands() {
+            tokio::time::sleep(Duration::from_millis(1)).await;
+        }
     }
 
     /// Replaces the targets of the file discovery, by an atomic rename.

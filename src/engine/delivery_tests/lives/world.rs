@@ -36,7 +36,7 @@ pub(super) struct World {
     setting: Setting,
     /// When somebody who notifies was sent that each alert fires.
     pub(super) said: [Vec<Timestamp>; ALERTS],
-    /// Whether the last that a rule engine said of each alert is that it fires.
+    /// Whether the last that anybody heard of each alert is that it fires.
     left_firing: BTreeMap<String, bool>,
     /// From when until when somebody who notifies was away.
     pub(super) absences: Vec<(Timestamp, Timestamp)>,
@@ -150,7 +150,6 @@ impl World {
             if said.is_empty() {
                 continue;
             }
-            self.left_firing.extend(said.iter().map(|alert| (name(alert), !alert.is_resolved_at(self.now))));
             // Every member of a cluster hears every rule engine.
             let is_pair = self.behind.is_some() && self.rule_engines.len() > 1 && !self.setting.fallback;
             let mut is_heard = false;
@@ -165,8 +164,12 @@ impl World {
             if (self.setting.beside || self.notifiers.is_empty())
                 && let Some(mut behind) = self.behind()
             {
-                behind.push(self.now, said);
+                behind.push(self.now, said.clone());
                 is_heard = true;
+            }
+            if is_heard {
+                self.left_firing
+                    .extend(said.iter().map(|alert| (name(alert), !alert.is_resolved_at(self.now))));
             }
             for place in (0..ALERTS).filter(|place| is_heard && place % 2 == group && self.fires[*place]) {
                 self.said[place].push(self.now);
@@ -372,8 +375,8 @@ impl World {
         self.behind().map(|behind| behind.alertmanager.active().map(|alert| name(alert)).collect())
     }
 
-    /// Whether the Alertmanager behind has all that there is to know of an alert's end: the resolve, or, where no rule engine
-    /// has said one, when it times out.
+    /// Whether the Alertmanager behind has all that there is to know of an alert's end: the resolve, or, where nobody
+    /// has heard one, when it times out.
     pub(super) fn has_taken_end(&self, name: &str) -> bool {
         // In the plain world it counts as a fault: we are compared with that.
         let times_out = !self.notifiers.is_empty() && self.left_firing.get(name) == Some(&true);
