@@ -162,7 +162,6 @@ impl Dispatcher {
         if let Some(at) = group.next_flush {
             self.timers.remove(&Timer { at, serial: group.serial, kind: TimerKind::Tick, slot });
         }
-
         Some(group)
     }
 
