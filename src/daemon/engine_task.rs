@@ -27,7 +27,7 @@ use crate::engine::{
 use crate::events::Recorder;
 use crate::forward::Manager;
 use crate::history::{Fact, History, Push, Rules};
-use crate::journal::{Durability, Journal};
+use crate::journal::{Durability, Journal, Status};
 use crate::model::{Alert, DeliveryId, Receipt, Silence, Timestamp};
 use crate::notify::{Ended, Runner};
 
@@ -512,8 +512,15 @@ impl EngineTask {
     }
 
     fn snapshot(&self) {
-        let snapshot = self.parts.engine.snapshot();
-        self.parts.journal.snapshot(Box::new(move |out| snapshot.encode(out)));
+        let (snapshot, history) = (self.parts.engine.snapshot(), self.parts.history.clone());
+        // After a kill the history learns what it lacks from the records behind the last snapshot. The log goes on meanwhile;
+        // one that waits for this snapshot is not held up.
+        let history = history.filter(|_| self.parts.journal.status() == Status::Durable);
+        self.parts.journal.snapshot(Box::new(move |out| {
+            snapshot.encode(out)?;
+            history.iter().for_each(History::wait_until_written);
+            Ok(())
+        }));
     }
 
     async fn close(&self) -> Durability {

@@ -70,6 +70,8 @@ struct State {
     count: usize,
     bytes: usize,
     since: Option<Instant>,
+    /// When the first of those came that are being written.
+    writing: Option<Instant>,
     /// Those dropped since the writer was last here, beside all in `health`.
     dropped: u64,
     health: Health,
@@ -114,6 +116,18 @@ impl History {
         }
     }
 
+    /// Waits until what was recorded so far is in the file, unless the writer is late or fails.
+    pub fn wait_until_written(&self) {
+        let began = Instant::now();
+        let is_coming = |state: MutexGuard<'_, State>| {
+            let first = state.writing.or(state.since).filter(|_| state.health.error.is_none());
+            first.is_some_and(|first| first <= began && first.elapsed() < LATE)
+        };
+        while is_coming(self.shared.lock()) {
+            std::thread::sleep(Duration::from_millis(10));
+        }
+    }
+
     /// How the writer is doing.
     #[must_use]
     pub fn health(&self) -> Health {
@@ -150,6 +164,7 @@ impl Shared {
     /// stop and nothing is left.
     pub(super) fn next(&self, patience: Duration) -> Option<(Vec<Vec<Fact>>, u64)> {
         let mut state = self.lock();
+        state.writing = None;
         if state.count == 0 && !state.is_stopping && !state.is_missed {
             state = self.changed.wait_timeout(state, patience).unwrap_or_else(PoisonError::into_inner).0;
         }
@@ -164,7 +179,7 @@ impl Shared {
         if state.count == 0 && state.is_stopping {
             return None;
         }
-        (state.count, state.bytes, state.since) = (0, 0, None);
+        (state.count, state.bytes, state.writing) = (0, 0, state.since.take());
         Some((std::mem::take(&mut state.waiting), std::mem::take(&mut state.dropped)))
     }
 
