@@ -207,8 +207,8 @@ fn merge(entries: &mut [Entry], entry: &Entry) -> bool {
     let Some(last) = entries.last_mut().filter(|last| {
         (last.at, &last.outcome, &last.fingerprint, last.count)
             == (entry.at, &entry.outcome, &entry.fingerprint, entry.count)
-// Answers differ by how long they took. Why nobody was notified is not the same for all.
-&& (last.reason == entry.reason || matches!(&*entry.outcome, "notified" | "resolved"))
+            // Answers differ by how long they took. Why nobody was notified is not the same for all.
+            && (last.reason == entry.reason || matches!(&*entry.outcome, "notified" | "resolved"))
     }) else {
         return false;
     };

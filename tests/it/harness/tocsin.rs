@@ -5,7 +5,6 @@ use std::ops::Deref;
 use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};
 use std::process::{Output, Stdio};
-use std::time::Duration;
 
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -222,12 +221,13 @@ impl Tocsin {
     pub(crate) async fn signal(&self, name: &str) {
         let status = Command::new("kill").arg(format!("-{name}")).arg(self.id().to_string()).status().await;
         assert!(status.expect("kill").success());
-        // Its other threads go on until one has taken the signal.
-        let stands = || {
-            std::fs::read_to_string(format!("/proc/{}/stat", self.id())).expect("a process").contains(") T ")
-        };
-        while name == "STOP" && !stands() {
-            tokio::time::sleep(Duration::from_millis(1)).await;
+        if name == "STOP" {
+            // Its other threads go on until one has taken the signal.
+            eventually("the process stands still", || async {
+                let stat = std::fs::read_to_string(format!("/proc/{}/stat", self.id())).expect("a process");
+                stat.contains(") T ").then_some(())
+            })
+            .await;
         }
     }
 
