@@ -130,7 +130,7 @@ fn record(directory: &Path, count: u64, instances: u64) -> History {
     let clock = || Timestamp::from_unix_millis(jiff::Timestamp::now().as_millisecond());
     let settings =
         Settings { directory: directory.to_owned(), time: Duration::MAX, bytes: u64::MAX, memory: 0, clock };
-    let history = History::start(&settings, Rules::default()).expect("a thread");
+    let history = History::start(&settings, Rules::default(), false).expect("a thread");
     let begin = clock() - Duration::from_hours(24 * DAYS);
     for number in 0..count {
         let at = begin + Duration::from_hours(24 * DAYS) * u32::try_from(number).unwrap_or(0) / count as u32;

@@ -27,7 +27,7 @@ use crate::engine::{
 use crate::events::Recorder;
 use crate::forward::Manager;
 use crate::history::{Fact, History, Push, Rules};
-use crate::journal::{Durability, Journal, Status};
+use crate::journal::{Durability, Journal, WriteSnapshot};
 use crate::model::{Alert, DeliveryId, Receipt, Silence, Timestamp};
 use crate::notify::{Ended, Runner};
 
@@ -230,9 +230,7 @@ impl EngineTask {
         // What was decided until now was decided by the old ones.
         self.report();
         self.decided_by = prepared.rules.clone();
-        if let Some(history) = &self.parts.history {
-            history.record([Fact::new(now, Report::Configured, &self.decided_by)]);
-        }
+        self.record(now, Report::Configured);
         let event_recorder = prepared.file.as_ref().and_then(|file| file.event_recorder.as_ref());
         match &self.parts.events {
             Some(events) => events.apply_config(event_recorder),
@@ -511,21 +509,30 @@ impl EngineTask {
         }
     }
 
-    fn snapshot(&self) {
-        let (snapshot, history) = (self.parts.engine.snapshot(), self.parts.history.clone());
-        // After a kill the history learns what it lacks from the records behind the last snapshot. The log goes on meanwhile;
-        // one that waits for this snapshot is not held up.
-        let history = history.filter(|_| self.parts.journal.status() == Status::Durable);
-        self.parts.journal.snapshot(Box::new(move |out| {
-            snapshot.encode(out)?;
-            history.iter().for_each(History::wait_until_written);
-            Ok(())
-        }));
+    fn snapshot(&mut self) {
+        let state = self.state();
+        self.parts.journal.snapshot(state);
     }
 
-    async fn close(&self) -> Durability {
+    async fn close(&mut self) -> Durability {
+        let state = self.state();
+        self.parts.journal.close(state).await
+    }
+
+    /// The state for a snapshot. A history that has come as far lacks nothing of what the snapshot replaces.
+    fn state(&mut self) -> WriteSnapshot {
+        let now = self.now();
+        self.parts.engine.poll(now);
+        self.act();
+        self.record(now, Report::Snapshot);
         let snapshot = self.parts.engine.snapshot();
-        self.parts.journal.close(Box::new(move |out| snapshot.encode(out))).await
+        Box::new(move |out| snapshot.encode(out))
+    }
+
+    fn record(&self, now: Timestamp, report: Report) {
+        if let Some(history) = &self.parts.history {
+            history.record([Fact::new(now, report, &self.decided_by)]);
+        }
     }
 
     /// The time. If the clock has been set, the engine hears of that first.

@@ -11,15 +11,23 @@ use crate::model::Timestamp;
 /// How many records that cannot be read are named in the log.
 const NAMED: u64 = 10;
 
+/// What the last run has left.
+pub(super) struct Recovered {
+    pub(super) engine: Engine,
+    pub(super) journal: Journal,
+    /// The history ends before the snapshot: it has to read what it lacks from older parts of the journal.
+    pub(super) history_is_behind: bool,
+}
+
 /// Restores the engine from the last good snapshot and replays the records since. What is damaged is skipped,
 /// logged and counted; a journal of which nothing can be read is set aside. Neither prevents a start. What was decided
-/// after `recorded_until` waits in the engine as reports: the history lacks it.
+/// after `recorded_until` waits in the engine as reports, if the records have all of it: the history lacks it.
 pub(super) fn recover(
     files: impl Files,
     options: Options,
     limits: &StoreLimits,
     recorded_until: Option<Timestamp>,
-) -> anyhow::Result<(Engine, Journal)> {
+) -> anyhow::Result<Recovered> {
     let mut recovery =
         Journal::recover(files, options).context("cannot open the journal (--storage.path)")?;
     let mut replay = Replay { recorded_until, ..Replay::default() };
@@ -41,7 +49,7 @@ pub(super) fn recover(
         skipped = replay.skipped,
         "Journal recovered"
     );
-    Ok((engine, journal))
+    Ok(Recovered { engine, journal, history_is_behind: replay.recorded_until.is_none() })
 }
 
 /// Counts what was lost on the way.
@@ -60,6 +68,7 @@ impl Replay {
         let restored = restore(recovery, limits, &mut first_error)?;
         let mut is_read = restored.is_some();
         let mut engine = restored.unwrap_or_else(|| Engine::new(limits.clone()));
+        self.recorded_until.take_if(|until| *until < engine.ran_until());
         if let Some(at) = self.recorded_until {
             engine.report(Detail::Changes);
             engine.report_after(at);

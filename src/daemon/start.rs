@@ -21,10 +21,11 @@ use super::live::LiveState;
 use super::mailbox::{Commands, EngineHandle};
 use super::maintenance::Maintenance;
 use super::metrics::DaemonMetrics;
+use super::recovery::{self, Recovered};
 use super::reload::Reloader;
 use super::state_files::SharedState;
 use super::wiring::Wiring;
-use super::{Options, clock, recovery, undiscovered, upstream_silences};
+use super::{Options, clock, undiscovered, upstream_silences};
 use crate::engine::{Cluster, Engine, Shares};
 use crate::events::Recorder;
 use crate::history::{self, History};
@@ -75,10 +76,11 @@ impl Daemon {
             Reloader::start(wiring.coordinator, options.auto_reload, options.web_config_file.as_ref())?;
 
         // Then what the last run has left, and our place in the cluster.
-        let (recovered, journal, state_files) = recover(options, files).await?;
+        let (Recovered { engine: recovered, journal, history_is_behind }, state_files) =
+            recover(options, files).await?;
         let comes_last = wiring.delivery.borrow().comes_last();
         let cluster = ClusterMember::start(options, comes_last, registry).await?;
-        let history = start_history(options, &wiring.delivery.borrow());
+        let history = start_history(options, &wiring.delivery.borrow(), history_is_behind);
         let handle = Arc::new(Handle {
             id: wiring.id,
             rules: wiring.rules,
@@ -182,8 +184,8 @@ impl Daemon {
 }
 
 /// Starts to write the history. Paging goes on without it.
-fn start_history(options: &Options, prepared: &PreparedDelivery) -> Option<History> {
-    History::start(&options.history()?, prepared.rules.clone())
+fn start_history(options: &Options, prepared: &PreparedDelivery, is_behind: bool) -> Option<History> {
+    History::start(&options.history()?, prepared.rules.clone(), is_behind)
         .inspect_err(|err| tracing::error!(component = "history", %err, "There is no history: its thread cannot start"))
         .ok()
 }
@@ -227,17 +229,14 @@ fn start_engine(
 }
 
 /// The state of the last run: the engine out of the journal, and Alertmanager's own files.
-async fn recover(options: &Options, files: impl Files) -> anyhow::Result<(Engine, Journal, SharedState)> {
+async fn recover(options: &Options, files: impl Files) -> anyhow::Result<(Recovered, SharedState)> {
     let (journal, limits, storage) = (options.journal(), options.store(), options.storage_path.clone());
     let has_history = options.history;
     let recovered = tokio::task::spawn_blocking(move || {
         let recorded_until = history::recorded_until(&storage).filter(|_| has_history);
-        let (engine, journal) = recovery::recover(files, journal, &limits, recorded_until)?;
-        if !has_history {
-            history::turn_off(&storage);
-        }
+        let recovered = recovery::recover(files, journal, &limits, recorded_until)?;
         let files = ask_disk(DISK_LIMIT, move || SharedState::read(&storage))?;
-        anyhow::Ok((engine, journal, files.unwrap_or_default()))
+        anyhow::Ok((recovered, files.unwrap_or_default()))
     });
     recovered.await?
 }

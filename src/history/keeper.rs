@@ -70,8 +70,6 @@ struct State {
     count: usize,
     bytes: usize,
     since: Option<Instant>,
-    /// When the first of those came that are being written.
-    writing: Option<Instant>,
     /// Those dropped since the writer was last here, beside all in `health`.
     dropped: u64,
     health: Health,
@@ -82,11 +80,12 @@ struct State {
 }
 
 impl History {
-    /// Starts the writer's thread, which opens the file. Nobody waits for the disk here.
-    pub fn start(settings: &Settings, rules: Rules) -> std::io::Result<Self> {
+    /// Starts the writer's thread, which opens the file. If that `is_behind`, the thread first takes from the journal what
+    /// happened between its last fact and the first that is recorded now. Nobody waits for the disk here.
+    pub fn start(settings: &Settings, rules: Rules, is_behind: bool) -> std::io::Result<Self> {
         let path: Arc<Path> = settings.directory.join(FILE).into();
         let shared = Arc::new(Shared::default());
-        let writer = Writer::new(Arc::clone(&path), settings.clone(), rules, Arc::clone(&shared));
+        let writer = Writer::new(Arc::clone(&path), settings.clone(), rules, is_behind, Arc::clone(&shared));
         std::thread::Builder::new().name("history".to_owned()).spawn(move || writer.run())?;
         Ok(Self { shared, path })
     }
@@ -113,18 +112,6 @@ impl History {
         }
         if [1, GATHERED.1].iter().any(|count| before < *count && *count <= state.count) {
             self.shared.changed.notify_all();
-        }
-    }
-
-    /// Waits until what was recorded so far is in the file, unless the writer is late or fails.
-    pub fn wait_until_written(&self) {
-        let began = Instant::now();
-        let is_coming = |state: MutexGuard<'_, State>| {
-            let first = state.writing.or(state.since).filter(|_| state.health.error.is_none());
-            first.is_some_and(|first| first <= began && first.elapsed() < LATE)
-        };
-        while is_coming(self.shared.lock()) {
-            std::thread::sleep(Duration::from_millis(10));
         }
     }
 
@@ -164,7 +151,6 @@ impl Shared {
     /// stop and nothing is left.
     pub(super) fn next(&self, patience: Duration) -> Option<(Vec<Vec<Fact>>, u64)> {
         let mut state = self.lock();
-        state.writing = None;
         if state.count == 0 && !state.is_stopping && !state.is_missed {
             state = self.changed.wait_timeout(state, patience).unwrap_or_else(PoisonError::into_inner).0;
         }
@@ -179,7 +165,7 @@ impl Shared {
         if state.count == 0 && state.is_stopping {
             return None;
         }
-        (state.count, state.bytes, state.writing) = (0, 0, state.since.take());
+        (state.count, state.bytes, state.since) = (0, 0, None);
         Some((std::mem::take(&mut state.waiting), std::mem::take(&mut state.dropped)))
     }
 

@@ -37,7 +37,7 @@ pub use muted::held_back;
 pub use past::{Event, Firing, Past};
 pub use recorded::{Recorded, Recording};
 pub use rules::{Rule, Rules};
-pub use schema::{recorded_until, turn_off};
+pub use schema::recorded_until;
 pub use search::{Entry, HistoryError, Search};
 pub use story::Story;
 pub use texts::{Origin, Texts};

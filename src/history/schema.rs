@@ -12,8 +12,6 @@ use crate::model::{LabelSet, Timestamp, hash_labels};
 
 /// The name of the file in `--storage.path`.
 pub(super) const FILE: &str = "history.db";
-/// Ends the name of an empty file that says that we have run without the history.
-pub(super) const WAS_OFF: &str = "-was-off";
 /// The version of the tables. A file of another version is set aside.
 pub(super) const VERSION: i64 = 8;
 /// How many bytes of a value fit into a page of the file with the rest of a short row: that is read at once.
@@ -135,14 +133,6 @@ pub(super) fn until(connection: &Connection) -> rusqlite::Result<Option<Timestam
     Ok((until != 0).then(|| from_nanos(until)))
 }
 
-/// We run without the history in `directory`: whoever opens it next has to ask the journal what it lacks.
-pub fn turn_off(directory: &Path) {
-    let path = directory.join(FILE);
-    if path.exists() {
-        touch(&beside(&path, WAS_OFF));
-    }
-}
-
 /// By which the file and SQLite's log differ from others at the same place; `None` if one is gone, or the file emptied.
 pub(super) fn identity(path: &Path) -> Option<[u64; 2]> {
     let file = std::fs::metadata(path).ok().filter(|file| file.len() > 0)?;
@@ -154,10 +144,6 @@ pub(super) fn beside(path: &Path, suffix: &str) -> PathBuf {
     let mut name = path.as_os_str().to_owned();
     name.push(suffix);
     PathBuf::from(name)
-}
-
-fn touch(path: &Path) {
-    drop(OpenOptions::new().append(true).create(true).mode(0o600).open(path));
 }
 
 /// Opens the file for reading only.
@@ -196,7 +182,7 @@ pub(super) fn in_memory(connection: &Connection) -> rusqlite::Result<()> {
 
 fn connect(path: &Path) -> rusqlite::Result<Connection> {
     // For its owner alone, and so what SQLite puts beside it. If this fails, SQLite says why.
-    touch(path);
+    drop(OpenOptions::new().append(true).create(true).mode(0o600).open(path));
     let connection = Connection::open(path)?;
     connection.busy_timeout(PATIENCE)?;
     // Before the first table: these hold for the life of the file.

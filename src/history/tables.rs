@@ -48,10 +48,12 @@ impl<'a> Tables<'a> {
                 self.put_one(fact)?;
             }
         }
-        let Some(last) = facts.iter().flatten().next_back() else { return Ok(()) };
         self.known.block.write(self.transaction)?;
         self.known.notified.write(self.transaction)?;
         self.known.forwarded.write(self.transaction)?;
+        // Relabelling has a clock of its own, and the journal knows nothing of it.
+        let last = facts.iter().flatten().rfind(|fact| !matches!(fact.report, Report::Dropped { .. }));
+        let Some(last) = last else { return Ok(()) };
         self.transaction.prepare_cached("UPDATE recorded SET until = ?")?.execute([nanos(last.at)]).map(drop)
     }
 
@@ -67,6 +69,7 @@ impl<'a> Tables<'a> {
                 self.resolved(hash_labels(&alert.labels), alert, Kind::TimedOut, alert.ends_at)
             }
             Report::Flushing { .. }
+            | Report::Snapshot
             | Report::Created(_)
             | Report::Grouped { .. }
             | Report::Ungrouped { .. }

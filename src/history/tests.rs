@@ -31,6 +31,7 @@ fn start(directory: &Path) -> History {
             clock: || NOW,
         },
         Rules::default(),
+        false,
     )
     .unwrap()
 }

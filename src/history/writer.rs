@@ -17,7 +17,7 @@ use super::lists::List;
 use super::notified;
 use super::retention::Retention;
 use super::rules::{Rule, Rules};
-use super::schema::{self, WAS_OFF, beside, identity, millis};
+use super::schema::{self, beside, identity, millis};
 use super::tables::Tables;
 use crate::engine::Report;
 use crate::model::{HashedMap, Timestamp};
@@ -84,12 +84,18 @@ pub(super) struct Writer {
     /// Which file is open; `None` if it was gone by then.
     file: Option<[u64; 2]>,
     known: Known,
-    /// Since when the file lacks what the journal has: it is new, or was turned off.
-    lacks_since: Option<Timestamp>,
+    /// Whether the file lacks something that only the journal has.
+    is_behind: bool,
 }
 
 impl Writer {
-    pub(super) fn new(path: Arc<Path>, settings: Settings, rules: Rules, shared: Arc<Shared>) -> Self {
+    pub(super) fn new(
+        path: Arc<Path>,
+        settings: Settings,
+        rules: Rules,
+        is_behind: bool,
+        shared: Arc<Shared>,
+    ) -> Self {
         let retention = Retention { time: settings.time, bytes: settings.bytes, looked_at: 0 };
         Self {
             path,
@@ -100,7 +106,7 @@ impl Writer {
             connection: None,
             file: None,
             known: Known::new(HashedMap::default()),
-            lacks_since: None,
+            is_behind,
         }
     }
 
@@ -163,11 +169,11 @@ impl Writer {
         if let Some(fact) = facts.iter().flatten().rfind(|fact| matches!(fact.report, Report::Configured)) {
             self.rules = fact.rules.clone();
         }
-        if let Some(since) = self.lacks_since.take() {
-            let now = (self.settings.clock)();
+        if let Some(connection) = self.connection.as_ref().filter(|_| self.is_behind) {
+            let (since, now) = (schema::until(connection)?.unwrap_or_default(), (self.settings.clock)());
             let first = facts.iter().flatten().next().map(|fact| fact.at);
             self.recover(since, first.or_else(|| self.shared.first_waiting()).unwrap_or(now))?;
-            drop(std::fs::remove_file(beside(&self.path, WAS_OFF)));
+            self.is_behind = false;
         }
         self.commit(facts, dropped)
     }
@@ -213,10 +219,7 @@ impl Writer {
             if let Some(aside) = damaged {
                 say_damaged(&aside);
             }
-            self.lacks_since = match schema::until(&connection)? {
-                None => Some(Timestamp::ZERO),
-                until => until.filter(|_| beside(&self.path, WAS_OFF).exists()),
-            };
+            self.is_behind |= schema::until(&connection)?.is_none();
             self.connection = Some(connection);
             self.file = identity(&self.path);
         }

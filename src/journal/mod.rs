@@ -84,10 +84,11 @@ pub use error::Error;
 pub use files::{Disk, Files, ask_disk};
 pub use handle::Journal;
 pub use options::Options;
+#[cfg(test)]
+pub use recovery::Recovered;
 pub use recovery::Recovery;
 #[cfg(feature = "internals")]
 pub use simulated::SimulatedDisk;
+pub use snapshot::WriteSnapshot;
 pub use status::{Durability, Position, Stats, Status};
 pub use stretch::Stretch;
-#[cfg(test)]
-pub use {recovery::Recovered, snapshot::WriteSnapshot};

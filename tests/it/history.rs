@@ -387,6 +387,47 @@ async fn a_kill_leaves_no_gap() {
     assert_eq!(answer["firings"].as_array().map(Vec::len), Some(1), "{answer:#}");
 }
 
+/// What the history could not write is not in the records behind the last snapshot, but before it.
+#[tokio::test]
+async fn a_snapshot_leaves_no_gap() {
+    let sink = Sink::start().await;
+    let mut tocsin =
+        TocsinBuilder::new(&alertmanager_yml(&sink)).flag("--cluster.listen-address=").start().await;
+    notify(&tocsin, &sink, "Before").await;
+    wait_for_notified(&tocsin, 1).await;
+    let other = lock(&tocsin).await;
+    notify(&tocsin, &sink, "Locked").await;
+    assert_eq!(tocsin.stop().await, Some(0));
+    drop(other);
+    tocsin.start().await;
+    notify(&tocsin, &sink, "After").await;
+    wait_for_notified(&tocsin, 3).await;
+    assert_eq!(tocsin.json("/api/v1/history").await["counts"], json!({ "notified": 3 }));
+}
+
+async fn notify(tocsin: &Tocsin, sink: &Sink, name: &str) {
+    tocsin.push(&firing(name)).await.expect("an answer");
+    sink.wait_for_body(|body| body["groupLabels"]["alertname"] == name).await;
+}
+
+async fn wait_for_notified(tocsin: &Tocsin, count: u64) {
+    eventually("the history has caught up", || async {
+        (tocsin.json("/api/v1/history").await["counts"]["notified"] == count).then_some(())
+    })
+    .await;
+}
+
+/// Nobody else writes the history until this is dropped.
+async fn lock(tocsin: &Tocsin) -> Connection {
+    eventually("the history", || async { tocsin.get("/api/v1/history").await }).await;
+    eventually("the lock", || async {
+        let other = Connection::open(tocsin.directory().join("data/history.db")).ok()?;
+        other.execute_batch("BEGIN IMMEDIATE").ok()?;
+        Some(other)
+    })
+    .await
+}
+
 #[tokio::test]
 async fn a_deleted_history_is_made_anew_from_the_journal() {
     let sink = Sink::start().await;
@@ -599,16 +640,8 @@ async fn explained(tocsin: &Tocsin, name: &str) -> String {
 async fn a_locked_history_delays_no_notification() {
     let sink = Sink::start().await;
     let tocsin = TocsinBuilder::new(&alertmanager_yml(&sink)).flag("--cluster.listen-address=").start().await;
-    let file = tocsin.directory().join("data/history.db");
-    eventually("the history", || async { tocsin.get("/api/v1/history").await }).await;
-    let other = eventually("the history", || async {
-        let other = Connection::open(&file).ok()?;
-        other.execute_batch("BEGIN IMMEDIATE").ok()?;
-        Some(other)
-    })
-    .await;
-    tocsin.push(&firing("Notified")).await.unwrap();
-    sink.wait_for_body(|body| body["groupLabels"]["alertname"] == "Notified").await;
+    let other = lock(&tocsin).await;
+    notify(&tocsin, &sink, "Notified").await;
     eventually("it is said that the history is not written", || async {
         tocsin.get("/-/ready?verbose").await.filter(|page| page.contains("history: not written"))
     })
@@ -616,15 +649,11 @@ async fn a_locked_history_delays_no_notification() {
     let more = if full() { 60 } else { 0 };
     for name in (0..more).map(|number| format!("Locked{number}")) {
         tokio::time::sleep(std::time::Duration::from_secs(1)).await;
-        tocsin.push(&firing(&name)).await.unwrap();
-        sink.wait_for_body(|body| body["groupLabels"]["alertname"] == name).await;
+        notify(&tocsin, &sink, &name).await;
     }
     assert_eq!(tocsin.json("/api/v1/history").await["counts"], json!({}));
-    other.execute_batch("ROLLBACK").unwrap();
-    eventually("the history has caught up", || async {
-        (tocsin.json("/api/v1/history").await["counts"]["notified"] == 1 + more).then_some(())
-    })
-    .await;
+    drop(other);
+    wait_for_notified(&tocsin, 1 + more).await;
 }
 
 #[tokio::test]

@@ -48,7 +48,7 @@ async fn is_reproduced_to_the_letter_and_a_lost_history_with_it() {
 fn history(storage: &Path) -> History {
     let (directory, time) = (storage.to_owned(), Duration::from_hours(24 * 365 * 100));
     let settings = Settings { directory, time, bytes: 1 << 30, memory: usize::MAX, clock: || at(48 * 60) };
-    History::start(&settings, Rules::default()).unwrap()
+    History::start(&settings, Rules::default(), false).unwrap()
 }
 
 fn plan(group_by: &str) -> Event {
