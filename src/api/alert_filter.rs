@@ -11,7 +11,7 @@ use super::answer::{self, Answer};
 use super::query::Query;
 use crate::config::AlertmanagerFile;
 use crate::engine::{AlertStatus, AlertView, DeliveryView};
-use crate::model::{Allowance, LabelSet, MatcherMode, Matchers, Timestamp};
+use crate::model::{Allowance, Fingerprint, LabelSet, MatcherMode, Matchers, Timestamp};
 
 /// How long the labels of all alerts may be matched for one request.
 pub(super) const PATIENCE: Duration = Duration::from_secs(5);
@@ -85,10 +85,12 @@ impl AlertFilter {
             if self.labels.passes_filter(&view.alert.labels)
                 && self.wants_status(|| view.status(delivery, now))
             {
-                selected.push(ShownAlert { fingerprint: view.alert.fingerprint(), view });
+                selected.push(view);
             }
         }
-        Ok(selected)
+        let labels: Vec<&LabelSet> = selected.iter().map(|view| &view.alert.labels).collect();
+        let all = Fingerprint::of_all(&labels).into_iter().zip(selected);
+        Ok(all.map(|(fingerprint, view)| ShownAlert { fingerprint, view }).collect())
     }
 
     /// Whether alerts that go to this receiver are asked for.

@@ -9,7 +9,7 @@ use super::pieces;
 use super::query::{Query, matching};
 use crate::daemon::{Handle, clock};
 use crate::engine::{AlertStatus, AlertView};
-use crate::model::{Fingerprint, MatcherMode, push_alert_end, push_json, push_labels};
+use crate::model::{Fingerprint, MatcherMode, push_alert_end, push_json, push_labels, read_ahead};
 
 /// The alerts that are not resolved and pass the filters, sorted by fingerprint. Receivers and status are those of the
 /// moment of the request. Without an `alertmanager.yml` none is silenced, inhibited or has a receiver.
@@ -26,7 +26,8 @@ pub(super) async fn list(daemon: &Handle, query: Option<&str>, mode: MatcherMode
         Ok(selected) => selected,
         Err(refusal) => return *refusal,
     };
-    pieces::list(alerts.into_iter(), move |shown, json| {
+    let mut alerts = alerts.into_iter();
+    pieces::list(std::iter::from_fn(move || ShownAlert::next(&mut alerts)), move |shown, json| {
         let receivers = delivery.as_ref().map(|delivery| delivery.receivers(&shown.view.alert.labels));
         let receivers = receivers.unwrap_or_default();
         if filter.wants_receivers(&receivers) {
@@ -42,6 +43,15 @@ pub(super) struct ShownAlert {
 }
 
 impl ShownAlert {
+    /// The next one of a list. They lie all over the memory: to read some ahead saves a fifth of the time.
+    pub(super) fn next(rest: &mut std::vec::IntoIter<Self>) -> Option<Self> {
+        const AHEAD: usize = 32;
+        if rest.len().is_multiple_of(AHEAD) {
+            read_ahead(rest.as_slice().iter().take(AHEAD).map(|shown| &*shown.view.alert));
+        }
+        rest.next()
+    }
+
     /// Appends it with the members of API v2 in their order; by hand, which takes half the time. One that a time interval
     /// mutes is suppressed whatever else holds.
     pub(super) fn push(

@@ -10,7 +10,7 @@ use super::pieces;
 use super::query::{Query, matching};
 use crate::daemon::{Handle, clock};
 use crate::engine::{AlertView, DeliveryView, GroupView, sort_alerts};
-use crate::model::{HashedMap, MatcherMode, Timestamp, push_json, push_labels};
+use crate::model::{Fingerprint, HashedMap, MatcherMode, Timestamp, push_json, push_labels, read_ahead};
 
 /// A group with those of its alerts that are asked for, and not written yet.
 struct Shown {
@@ -19,7 +19,7 @@ struct Shown {
 }
 
 /// Of every alert, by its fingerprint, the receivers of the groups that show it, sorted; one that is in two groups of a
-/// receiver has it twice.
+/// receiver has it twice. Alerts that are in one group only are left out.
 type Receivers = HashedMap<Vec<Arc<str>>>;
 
 /// The groups that have alerts which pass the filters, sorted by labels and receiver.
@@ -52,6 +52,7 @@ fn show(
     view: &DeliveryView,
     now: Timestamp,
 ) -> Result<Option<Shown>, Box<Answer>> {
+    read_ahead(group.alerts.iter().map(|view| &*view.alert));
     sort_alerts(&mut group.alerts, |view| &view.alert.labels);
     let goes_on = |view: &&AlertView| view.alert.ends_at.is_zero() || view.alert.ends_at >= now;
     let alerts = filter.select(group.alerts.iter().filter(goes_on).cloned(), Some(view), now)?;
@@ -59,10 +60,15 @@ fn show(
 }
 
 fn receivers(shown: &[Shown]) -> Receivers {
-    let mut receivers = Receivers::default();
+    let (mut first, mut receivers) = (HashedMap::default(), Receivers::default());
     for Shown { group, alerts } in shown {
-        for alert in alerts.as_slice() {
-            receivers.entry(alert.fingerprint.0).or_default().push(Arc::clone(&group.receiver));
+        for Fingerprint(alert) in alerts.as_slice().iter().map(|alert| alert.fingerprint) {
+            if let Some(first) = first.insert(alert, &group.receiver) {
+                receivers
+                    .entry(alert)
+                    .or_insert_with(|| vec![Arc::clone(first)])
+                    .push(Arc::clone(&group.receiver));
+            }
         }
     }
     receivers.values_mut().for_each(|names| names.sort_unstable());
@@ -84,9 +90,11 @@ fn written(
             json.extend_from_slice(end);
             return ControlFlow::Break(());
         };
-        if let Some(alert) = alerts.next() {
+        if let Some(alert) = ShownAlert::next(alerts) {
             json.extend_from_slice(std::mem::replace(&mut before_alert, ",").as_bytes());
-            let receivers = receivers.get(&alert.fingerprint.0).map_or(&[][..], Vec::as_slice);
+            let receivers = receivers
+                .get(&alert.fingerprint.0)
+                .map_or(std::slice::from_ref(&group.receiver), Vec::as_slice);
             alert.push(&alert.view.status(Some(&delivery), now), receivers, &group.muted_by, json);
             return ControlFlow::Continue(());
         }

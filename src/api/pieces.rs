@@ -1,5 +1,6 @@
 //! Long answers, which are written as they are sent: none is in memory as a whole, and none holds up other requests.
 
+use std::collections::VecDeque;
 use std::convert::Infallible;
 use std::ops::ControlFlow;
 use std::pin::Pin;
@@ -18,12 +19,14 @@ use crate::in_place::in_place;
 
 /// An answer leaves in pieces of about this size, in bytes.
 const PIECE: usize = 240 << 10;
+/// How many are kept to be filled again: so many may be on their way.
+const KEPT: usize = 3;
 /// How long a piece may take before others have their turn: to say what silences an alert may take long.
 const AT_ONCE: Duration = Duration::from_millis(10);
 
 /// JSON of which `write` appends a little each time, until it breaks off.
 pub(super) fn json(write: impl FnMut(&mut Vec<u8>) -> ControlFlow<()> + Send + Unpin + 'static) -> Answer {
-    let body = Pieces { write, has_ended: false };
+    let body = Pieces { write, has_ended: false, sent: VecDeque::new() };
     answer::with_header(Response::new(body.boxed_unsync()), CONTENT_TYPE, "application/json")
 }
 
@@ -53,6 +56,8 @@ pub(super) fn list<T>(
 struct Pieces<W> {
     write: W,
     has_ended: bool,
+    /// The last pieces. Memory that is new each time would be a tenth of what a list costs.
+    sent: VecDeque<Bytes>,
 }
 
 impl<W: FnMut(&mut Vec<u8>) -> ControlFlow<()> + Unpin> Body for Pieces<W> {
@@ -66,7 +71,9 @@ impl<W: FnMut(&mut Vec<u8>) -> ControlFlow<()> + Unpin> Body for Pieces<W> {
         if self.has_ended {
             return Poll::Ready(None);
         }
-        let mut piece = Vec::with_capacity(PIECE + 4096);
+        let mut piece = self.sent.pop_front_if(|sent| sent.is_unique()).map(Vec::from).unwrap_or_default();
+        piece.clear();
+        piece.reserve(PIECE + 4096);
         in_place(|| {
             let began = Instant::now();
             while !self.has_ended && piece.len() < PIECE && began.elapsed() < AT_ONCE {
@@ -77,6 +84,10 @@ impl<W: FnMut(&mut Vec<u8>) -> ControlFlow<()> + Unpin> Body for Pieces<W> {
             context.waker().wake_by_ref();
             return Poll::Pending;
         }
-        Poll::Ready(Some(Ok(Frame::data(Bytes::from(piece)))))
+        let piece = Bytes::from(piece);
+        if self.sent.len() < KEPT {
+            self.sent.push_back(piece.clone());
+        }
+        Poll::Ready(Some(Ok(Frame::data(piece))))
     }
 }

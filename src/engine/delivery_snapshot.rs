@@ -22,7 +22,6 @@ use super::nflog::alert_hash;
 use super::plan::{Plan, PlannedReceiver};
 use super::route::{RouteOptions, group_key};
 use super::run::{Run, RunState};
-use super::silence_matches::SilenceMatches;
 use super::snapshot::{push_balance, take_balance};
 use crate::model::{Alert, AlertId, DeliveryId, IntegrationId, LogEntry, LogKey, Silence, Timestamp};
 
@@ -119,8 +118,6 @@ fn take_plan(delivery: &mut LocalDelivery, definition: &[u8], alerts: &Alerts) {
     for stored in alerts.iter() {
         delivery.inhibitor.update(&plan, stored.id, &delivery.memory.inhibiting(&stored.alert));
     }
-    delivery.silences.matches =
-        SilenceMatches::of(alerts.iter().map(|stored| (stored.id, &stored.alert.labels)));
     delivery.plan = Some(Arc::new(plan));
 }
 

@@ -76,7 +76,11 @@ impl LocalDelivery {
     pub(super) fn knows_silences(&mut self, now: Timestamp, share: &mut Share) -> bool {
         let Some(timer) = self.dispatcher.first_timer() else { return true };
         let Some(group) = self.dispatcher.group(timer.slot) else { return true };
-        self.silences.compare(group.members.iter().map(|member| member.id), now, share)
+        self.silences.compare(
+            group.members.iter().map(|member| (member.id, &member.alert.labels)),
+            now,
+            share,
+        )
     }
 
     /// The group that is due first waits until then. Whether it is this one.

@@ -360,6 +360,7 @@ impl Engine {
         let mut record = AlertsRecord::new(now, path.as_deref());
         let mut handled = Handled { accepted: Vec::with_capacity(alerts.len()), ..Handled::default() };
         let (room, mut may_make_room) = (self.limits.room(), true);
+        self.alerts.read_ahead(&alerts);
         for mut alert in alerts {
             alert.updated_at = now;
             if !self.has_room(&alert, now) {
@@ -464,6 +465,7 @@ impl Engine {
             self.names.insert(stored.name(), id);
         }
         if put.previous.is_none() {
+            self.delivery.silences.alert_added(put.slot);
             self.delivery.outbox.reports.note_event(now, || Report::Created(Arc::clone(&stored)));
         }
         let timed_out = |old: &&Arc<Alert>| !old.is_resolved_at(old.updated_at) && old.is_resolved_at(now);
@@ -497,7 +499,7 @@ impl Engine {
     /// it is due waits.
     pub fn compare_silences(&mut self) {
         // What is due next counts as of its own time, which may be over.
-        self.delivery.silences.compare_ahead(self.polled);
+        self.delivery.silences.compare_ahead(&self.alerts, self.polled);
     }
 
     /// When [`Self::poll`] has something to do next; `None` while there is nothing.

@@ -121,9 +121,6 @@ impl LocalDelivery {
     pub fn put(&mut self, now: Timestamp, id: AlertId, alert: &Arc<Alert>, change: Option<Change>) {
         let Some(plan) = self.plan.clone() else { return };
         self.inhibitor.update(&plan, id, alert);
-        if change.is_some() {
-            self.silences.matches.alert_added(id, &alert.labels);
-        }
         self.counts.inhibitor_writes += 1;
         self.counts.dispatcher_writes += 1;
         if plan.options().fallback_after.is_some() {

@@ -21,11 +21,8 @@ const ENTRY: usize = 250;
 #[must_use]
 pub fn alert_hash(labels: &LabelSet) -> u64 {
     // One text: with many short ones the hash takes five times as long, 5 % of what a new alert costs.
-    let mut text = Vec::with_capacity(labels.as_packed().len());
-    for part in labels.iter().flat_map(|(name, value)| [name, value]) {
-        text.extend_from_slice(part.as_bytes());
-        text.push(0xff);
-    }
+    let mut text = Vec::new();
+    labels.push_separated(&mut text);
     xxh64(&text, 0)
 }
 

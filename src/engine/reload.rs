@@ -43,7 +43,6 @@ impl LocalDelivery {
         self.inhibitor = Inhibitor::new(&plan);
         for (id, alert) in alerts {
             self.inhibitor.update(&plan, *id, &self.memory.inhibiting(alert));
-            self.silences.matches.alert_added(*id, &alert.labels);
         }
         if let Some(old) = old {
             self.carry_over(&old, &plan);

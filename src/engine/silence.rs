@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use smol_str::SmolStr;
 
+use super::alerts::{Alerts, Slot};
 use super::plan::Options;
 use super::share::{Share, Shares};
 use super::silence_matches::SilenceMatches;
@@ -206,7 +207,7 @@ impl Silences {
         self.compile_errors += table.put(silence, expires_at);
         table.shrink_to(MOST_BYTES, now);
         if self.table.next() > next {
-            self.matches.silence_added();
+            self.matches.compare_from(0);
         }
         true
     }
@@ -248,20 +249,27 @@ impl Silences {
         self.matches.matching(id).known(&self.table).any(|stored| stored.acknowledges(starts_at, now))
     }
 
+    /// The store has a new alert there.
+    pub(super) fn alert_added(&mut self, slot: Slot) {
+        if self.table.next() > 0 {
+            self.matches.compare_from(slot);
+        }
+    }
+
     /// Compares silences and alerts of which one is new, a share of them ([`SilenceMatches::compare_ahead`]).
-    pub fn compare_ahead(&mut self, now: Timestamp) {
-        self.matches.compare_ahead(&self.table, now, self.shares.next());
+    pub fn compare_ahead(&mut self, alerts: &Alerts, now: Timestamp) {
+        self.matches.compare_ahead(alerts, &self.table, now, self.shares.next());
     }
 
     /// Compares these alerts with the silences that are new to them ([`SilenceMatches::compare`]). Whether all has been
     /// compared.
-    pub(super) fn compare(
+    pub(super) fn compare<'a>(
         &mut self,
-        ids: impl Iterator<Item = AlertId>,
+        alerts: impl Iterator<Item = (AlertId, &'a LabelSet)>,
         now: Timestamp,
         share: &mut Share,
     ) -> bool {
-        self.matches.compare(ids, &self.table, now, share)
+        self.matches.compare(alerts, &self.table, now, share)
     }
 
     /// The ids of the active silences that match `labels` ([`SilenceTable::muting`]).

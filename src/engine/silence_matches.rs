@@ -8,9 +8,10 @@
 
 use std::sync::Arc;
 
+use super::alerts::{Alerts, Slot};
 use super::share::Share;
 use super::silence_table::{MOST_WORK, SilenceTable, Stored};
-use crate::model::{AlertId, LabelSet, Silence, SilenceState, Timestamp};
+use crate::model::{AlertId, HashedMap, LabelSet, Silence, SilenceState, Timestamp};
 
 /// What a comparison costs that needs no regular expression, in steps of an automaton.
 const LEAST_WORK: u64 = 10;
@@ -21,25 +22,14 @@ const ENOUGH: usize = 16;
 /// What is known of the alerts.
 #[derive(Debug, Default)]
 pub(super) struct SilenceMatches {
-    /// Ascending by id, as they come. A tree would take 70 bytes more for each, 6 % of an alert.
-    alerts: Vec<Compared>,
-    /// How many of them have left.
-    left: usize,
-    /// Alerts with lower numbers have been compared with all silences.
-    next: AlertId,
+    /// By id; nothing before there is a silence.
+    alerts: HashedMap<Matching>,
+    /// Alerts in lower slots of the store have been compared with all silences; `None` if all have.
+    next: Option<Slot>,
     /// How many comparisons there were, and what they cost at most, in steps of an automaton.
     pub(super) count: u64,
     pub(super) steps: u64,
     candidates: Vec<u32>,
-}
-
-/// What is known of an alert.
-#[derive(Debug)]
-struct Compared {
-    id: AlertId,
-    /// `None` once it has left.
-    labels: Option<LabelSet>,
-    matching: Matching,
 }
 
 /// The silences that match an alert, whatever the time, as far as that is known; by default of none.
@@ -52,45 +42,19 @@ pub(super) struct Matching {
 }
 
 impl SilenceMatches {
-    /// Of alerts that have been compared with nothing yet.
-    pub(super) fn of<'a>(alerts: impl Iterator<Item = (AlertId, &'a LabelSet)>) -> Self {
-        let mut alerts: Vec<_> = alerts.map(|(id, labels)| Compared::new(id, labels)).collect();
-        alerts.sort_unstable_by_key(|compared| compared.id);
-        Self { alerts, ..Self::default() }
-    }
-
-    fn place_of(&self, id: AlertId) -> Result<usize, usize> {
-        id.place_in(&self.alerts, |compared| compared.id)
-    }
-
-    /// Takes note of an alert.
-    pub(super) fn alert_added(&mut self, id: AlertId, labels: &LabelSet) {
-        match self.place_of(id) {
-            Ok(place) if self.alerts[place].labels.is_some() => return,
-            Ok(place) => self.alerts[place] = Compared::new(id, labels),
-            Err(place) => self.alerts.insert(place, Compared::new(id, labels)),
-        }
-        self.next = self.next.min(id);
+    /// From this slot on there may be something to compare.
+    pub(super) fn compare_from(&mut self, slot: Slot) {
+        self.next = Some(self.next.map_or(slot, |next| next.min(slot)));
     }
 
     pub(super) fn alert_removed(&mut self, id: AlertId) {
-        let Ok(place) = self.place_of(id) else { return };
-        self.alerts[place] = Compared { id, labels: None, matching: Matching::default() };
-        self.left += 1;
-        if self.left > self.alerts.len() / 2 {
-            self.alerts.retain(|compared| compared.labels.is_some());
-            self.left = 0;
-        }
-    }
-
-    pub(super) fn silence_added(&mut self) {
-        self.next = AlertId(0);
+        self.alerts.remove(&id.0);
     }
 
     /// The clock was set back: silences that were over hold again.
     pub(super) fn start_over(&mut self) {
-        self.next = AlertId(0);
-        self.alerts.iter_mut().for_each(|compared| compared.matching = Matching::default());
+        self.alerts.clear();
+        self.compare_from(0);
     }
 
     /// The first silence that is active at `now` and matches an alert.
@@ -101,53 +65,55 @@ impl SilenceMatches {
         table: &SilenceTable,
         now: Timestamp,
     ) -> Option<Arc<Silence>> {
-        let mut unknown = Matching::default();
-        let matching = self.place_of(id).map_or(&mut unknown, |place| &mut self.alerts[place].matching);
         let mut share = Share::unlimited();
-        matching.catch_up(labels, table, now, &mut share, &mut self.candidates);
-        let found = matching.known(table).find(|stored| stored.silences_at(now));
-        let found = found.map(|stored| Arc::clone(stored.silence()));
+        self.compare([(id, labels)].into_iter(), table, now, &mut share);
         self.done(&share);
-        found
+        let found = self.alerts.get(&id.0)?.known(table).find(|stored| stored.silences_at(now));
+        found.map(|stored| Arc::clone(stored.silence()))
     }
 
     /// What is known of an alert.
     pub(super) fn matching(&self, id: AlertId) -> Matching {
-        self.place_of(id).map(|place| self.alerts[place].matching.clone()).unwrap_or_default()
+        self.alerts.get(&id.0).cloned().unwrap_or_default()
     }
 
     /// Compares alerts with the silences that are new to them, until `share` is used up: the last comparison may exceed it
     /// by what one may cost. Whether all has been compared.
-    pub(super) fn compare(
+    pub(super) fn compare<'a>(
         &mut self,
-        mut ids: impl Iterator<Item = AlertId>,
+        mut alerts: impl Iterator<Item = (AlertId, &'a LabelSet)>,
         table: &SilenceTable,
         now: Timestamp,
         share: &mut Share,
     ) -> bool {
-        ids.all(|id| {
-            let compared = self.place_of(id).ok().map(|place| &mut self.alerts[place]);
-            compared.is_none_or(|compared| compared.catch_up(table, now, share, &mut self.candidates))
-        })
+        table.next() == 0
+            || alerts.all(|(id, labels)| {
+                self.alerts.entry(id.0).or_default().catch_up(labels, table, now, share, &mut self.candidates)
+            })
     }
 
     /// Whether there may be alerts that have not been compared with all silences.
     pub(super) fn is_behind(&self) -> bool {
-        self.next != AlertId(u64::MAX)
+        self.next.is_some()
     }
 
     /// Compares what has not been compared, as [`Self::compare`].
-    pub(super) fn compare_ahead(&mut self, table: &SilenceTable, now: Timestamp, mut share: Share) {
-        let mut next = AlertId(u64::MAX);
-        let (Ok(first) | Err(first)) = self.place_of(self.next);
-        for compared in &mut self.alerts[first..] {
-            if share.is_used_up() || !compared.catch_up(table, now, &mut share, &mut self.candidates) {
-                next = compared.id;
+    pub(super) fn compare_ahead(
+        &mut self,
+        alerts: &Alerts,
+        table: &SilenceTable,
+        now: Timestamp,
+        mut share: Share,
+    ) {
+        let Some(first) = self.next.take() else { return };
+        for (slot, stored) in alerts.slots_from(first) {
+            let alert = [(stored.id, &stored.alert.labels)].into_iter();
+            if share.is_used_up() || !self.compare(alert, table, now, &mut share) {
+                self.next = Some(slot);
                 break;
             }
             share.spend(LEAST_WORK);
         }
-        self.next = next;
         self.done(&share);
     }
 
@@ -155,22 +121,6 @@ impl SilenceMatches {
     pub(super) fn done(&mut self, share: &Share) {
         self.count += share.comparisons;
         self.steps += share.steps;
-    }
-}
-
-impl Compared {
-    fn new(id: AlertId, labels: &LabelSet) -> Self {
-        Self { id, labels: Some(labels.clone()), matching: Matching::default() }
-    }
-
-    fn catch_up(
-        &mut self,
-        table: &SilenceTable,
-        now: Timestamp,
-        share: &mut Share,
-        candidates: &mut Vec<u32>,
-    ) -> bool {
-        self.labels.iter().all(|labels| self.matching.catch_up(labels, table, now, share, candidates))
     }
 }
 
@@ -236,7 +186,8 @@ mod tests {
 
     use super::*;
     use crate::engine::Silences;
-    use crate::model::{MatchType, SilenceMatcher};
+    use crate::engine::alerts::Room;
+    use crate::model::{Alert, MatchType, Sequence, SilenceMatcher};
 
     const NOW: Timestamp = Timestamp::from_unix(1_000_000, 0);
 
@@ -250,6 +201,24 @@ mod tests {
             updated_at: NOW,
             ..Silence::default()
         }
+    }
+
+    /// They get the numbers from 1 on.
+    fn store(labels: &[LabelSet]) -> Alerts {
+        let mut alerts = Alerts::default();
+        for labels in labels {
+            let alert = Alert {
+                labels: labels.clone(),
+                annotations: LabelSet::default(),
+                starts_at: NOW,
+                ends_at: Timestamp::MAX,
+                updated_at: NOW,
+                generator_url: "".into(),
+                timeout: false,
+            };
+            alerts.put(alert, Sequence(1), None, None, Room::ANY).unwrap();
+        }
+        alerts
     }
 
     /// A hundred silences, some of them expensive.
@@ -269,13 +238,11 @@ mod tests {
         let labels = |text: String| LabelSet::from_iter([("v", &*text)]);
         let alerts: Vec<LabelSet> =
             (0..4).map(|number| labels(format!("{}-{number}7", "abc".repeat(200)))).collect();
-        for (id, labels) in (1..).zip(&alerts) {
-            silences.matches.alert_added(AlertId(id), labels);
-        }
+        let store = store(&alerts);
         let mut shares = 0;
         let mut done = 0;
         while silences.matches.is_behind() {
-            silences.compare_ahead(NOW);
+            silences.compare_ahead(&store, NOW);
             let steps = silences.matches.steps - std::mem::replace(&mut done, silences.matches.steps);
             assert!(steps < SHARE + MOST_WORK, "{steps}");
             shares += 1;
@@ -289,7 +256,7 @@ mod tests {
         assert_eq!(muted, [true; 4], "by the silences of 7, 17, 27 and 37");
         assert!(silences.merge(silence(100, ".*-1.*"), NOW + Duration::from_hours(2), NOW));
         while silences.matches.is_behind() {
-            silences.compare_ahead(NOW);
+            silences.compare_ahead(&store, NOW);
         }
         assert_eq!(silences.compared(), 4 * 101, "only the new one is compared");
     }
@@ -298,11 +265,11 @@ mod tests {
     fn copies_of_a_silence_are_compared_when_they_are_needed() {
         let (mut silences, labels) = (Silences::default(), LabelSet::from_iter([("v", "one")]));
         let later = |minutes| NOW + Duration::from_mins(minutes);
-        silences.matches.alert_added(AlertId(1), &labels);
+        let store = store(std::slice::from_ref(&labels));
         for id in 0..100 {
             silences.merge(Silence { ends_at: later(id as u64 + 1), ..silence(id, "one") }, later(600), NOW);
         }
-        silences.compare_ahead(NOW);
+        silences.compare_ahead(&store, NOW);
         assert_eq!(silences.compared(), ENOUGH as u64);
         assert_eq!(silences.table().muting(&labels, &silences.matches.matching(AlertId(1)), NOW).len(), 100);
         assert!(silences.muted_by(AlertId(1), &labels, later(99)).is_some());
@@ -326,9 +293,9 @@ mod tests {
     fn what_is_remembered_changes_no_answer() {
         let mut silences = Silences::default();
         let labels = LabelSet::from_iter([("v", "one")]);
-        silences.matches.alert_added(AlertId(1), &labels);
+        let store = store(std::slice::from_ref(&labels));
         let check = |silences: &mut Silences, now, expected, why: &str| {
-            silences.compare_ahead(now);
+            silences.compare_ahead(&store, now);
             assert!(!silences.matches.is_behind());
             assert_eq!(silences.muted_by(AlertId(1), &labels, now).is_some(), expected, "{why}");
             assert_eq!(

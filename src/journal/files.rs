@@ -1,14 +1,18 @@
 //! The file layer: the few things that the journal does to a directory, so that tests can take its place.
 
 use std::fs::{self, DirBuilder, File, OpenOptions, TryLockError};
-use std::io::{self, Read as _, Seek as _, SeekFrom, Write as _};
-use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _};
+use std::io::{self, Read as _, Seek as _, SeekFrom};
+use std::os::unix::fs::{DirBuilderExt as _, FileExt as _, MetadataExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::mpsc;
 use std::thread;
 use std::time::{Duration, SystemTime};
 
 use super::Error;
+
+/// How many zeros are written ahead at a time, and up to which size of a commit that pays.
+const ZEROS: usize = 256 << 10;
+const SMALL: usize = ZEROS / 32;
 
 /// A lock on the directory, held until it is dropped.
 pub type Lock = Box<dyn Locked>;
@@ -133,6 +137,14 @@ pub trait Output: Send {
     /// What the system says; the file may then have a part of them.
     fn append(&mut self, bytes: &[u8]) -> io::Result<()>;
 
+    /// Prepares for appending `bytes`, and more of that size. Until the file is dropped it may end in zeros.
+    ///
+    /// # Errors
+    /// As [`Output::append`].
+    fn prepare(&mut self, _bytes: usize) -> io::Result<()> {
+        Ok(())
+    }
+
     /// Makes what was appended durable.
     ///
     /// # Errors
@@ -233,7 +245,8 @@ impl Files for Disk {
 
     fn create(&self, name: &str) -> io::Result<Box<dyn Output>> {
         let path = self.directory.join(name);
-        Ok(Box::new(OpenOptions::new().append(true).create_new(true).mode(0o600).open(path)?))
+        let file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(path)?;
+        Ok(Box::new(NewFile { file, end: 0, zeros_end: 0 }))
     }
 
     fn truncate(&self, name: &str, bytes: u64) -> io::Result<()> {
@@ -280,18 +293,47 @@ impl Input for File {
     }
 }
 
-impl Output for File {
+/// A file that is being written.
+struct NewFile {
+    file: File,
+    /// Where what was appended ends, and the zeros behind it.
+    end: u64,
+    zeros_end: u64,
+}
+
+impl Output for NewFile {
     fn append(&mut self, bytes: &[u8]) -> io::Result<()> {
-        self.write_all(bytes)
+        self.file.write_all_at(bytes, self.end)?;
+        self.end += bytes.len() as u64;
+        Ok(())
+    }
+
+    /// Small commits overwrite zeros. The sync of a file that has grown writes its length and its blocks' places too, and takes
+    /// twice as long.
+    fn prepare(&mut self, bytes: usize) -> io::Result<()> {
+        if bytes <= SMALL && self.end + bytes as u64 > self.zeros_end {
+            self.zeros_end = self.end + ZEROS as u64;
+            self.file.write_all_at(&vec![0; ZEROS], self.end)?;
+        }
+        Ok(())
     }
 
     fn sync(&mut self) -> io::Result<()> {
-        self.sync_data()?;
+        self.file.sync_data()?;
         // The kernel goes on writing a file that nobody will find again.
-        if self.holds() {
+        if self.file.holds() {
             Ok(())
         } else {
             Err(io::Error::new(io::ErrorKind::NotFound, "somebody has deleted it"))
+        }
+    }
+}
+
+impl Drop for NewFile {
+    fn drop(&mut self) {
+        if self.zeros_end > self.end {
+            // Whoever reads passes over zeros.
+            drop(self.file.set_len(self.end));
         }
     }
 }

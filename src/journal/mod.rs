@@ -57,7 +57,8 @@
 //!
 //! A commit is what one sync made durable. Bytes of a commit reach the file only after the commit before it
 //! was synced, so broken bytes behind which no commit begins are the torn end of an unfinished commit, and
-//! are cut; broken bytes with a commit behind them are damage.
+//! are cut; broken bytes with a commit behind them are damage. The segment that is being written
+//! may end in zeros, which are cut in the same way.
 
 mod aside;
 mod error;

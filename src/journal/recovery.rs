@@ -364,10 +364,16 @@ impl Recovery {
         let cut: io::Result<()> = self.files.truncate(&name, at);
         match cut {
             Ok(()) => {
-                tracing::info!(component = "journal", file = name, at, bytes, "Cut an unfinished commit")
+                tracing::info!(
+                    component = "journal",
+                    file = name,
+                    at,
+                    bytes,
+                    "Cut what followed the last commit"
+                )
             }
             Err(err) => {
-                tracing::warn!(component = "journal", file = name, at, bytes, %err, "Cannot cut an unfinished commit; it is skipped")
+                tracing::warn!(component = "journal", file = name, at, bytes, %err, "Cannot cut what follows the last commit; it is skipped")
             }
         }
     }

@@ -74,7 +74,7 @@ impl Shared {
             return position;
         }
         let first = state.queue.is_empty();
-        let wake = first || (urgent && !state.urgent);
+        let wake = mem::take(&mut state.writer_sleeps) || (urgent && !state.urgent);
         state.queue.push(Record { position, payload });
         state.queued_bytes = bytes;
         state.urgent |= urgent;
@@ -145,6 +145,8 @@ impl Shared {
     /// Waits for something to do.
     pub(super) fn next_task(&self) -> Task {
         let mut state = self.lock();
+        // After a commit more may follow. It looks by itself then, and is not woken for what nobody waits for.
+        let mut next_look = Some(self.options.commit_delay);
         loop {
             if state.phase == Phase::Broken && !state.closing {
                 return Task::Probe;
@@ -156,6 +158,8 @@ impl Shared {
             if state.closing {
                 return Task::Stop;
             }
+            let wait = wait.or_else(|| next_look.take());
+            state.writer_sleeps = wait.is_none();
             state = match wait {
                 None => self.work.wait(state).unwrap_or_else(PoisonError::into_inner),
                 Some(wait) => self.work.wait_timeout(state, wait).unwrap_or_else(PoisonError::into_inner).0,

@@ -58,6 +58,7 @@ pub(super) struct State {
     pub(super) queued_since: Option<Instant>,
     /// Since when the oldest record that is being written waits.
     pub(super) in_flight_since: Option<Instant>,
+    pub(super) writer_sleeps: bool,
     pub(super) watchdog_sleeps: bool,
     pub(super) request: Option<Request>,
     /// While repairing: a snapshot up to here covers what was not kept. An older one may still be written.
@@ -121,6 +122,7 @@ impl State {
             urgent: false,
             queued_since: None,
             in_flight_since: None,
+            writer_sleeps: false,
             watchdog_sleeps: false,
             request: None,
             repaired_at: 0,

@@ -12,6 +12,16 @@ pub fn summary(annotations: &LabelSet) -> &str {
     texts.into_iter().find(|text| !text.is_empty()).unwrap_or_default()
 }
 
+/// Brings the texts of some alerts into the processor's cache. It waits for many places of memory at once no longer than for
+/// one; whoever works on one alert after the other waits for each.
+pub fn read_ahead<'a>(alerts: impl Iterator<Item = &'a Alert>) {
+    const CACHE_LINE: usize = 64;
+    let texts: Vec<_> =
+        alerts.map(|alert| [&alert.labels, &alert.annotations].map(LabelSet::as_packed)).collect();
+    let lines = |text: &&str| text.bytes().step_by(CACHE_LINE).take(16).fold(0, |all, byte| all ^ byte);
+    std::hint::black_box(texts.as_flattened().iter().map(lines).fold(0, |all, byte| all ^ byte));
+}
+
 /// One state of an alert: what a rule engine said of it at `updated_at`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Alert {

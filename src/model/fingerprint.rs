@@ -27,6 +27,34 @@ impl Fingerprint {
         }
         Self(hash)
     }
+
+    /// The fingerprints of many. A step waits for the one before, so that four sets beside each other take as long as one: a
+    /// tenth of a list of alerts.
+    #[must_use]
+    pub fn of_all(all: &[&LabelSet]) -> Vec<Self> {
+        let (fours, rest) = all.as_chunks::<4>();
+        let (mut found, mut texts) = (Vec::with_capacity(all.len()), <[Vec<u8>; 4]>::default());
+        for four in fours {
+            for (labels, text) in four.iter().zip(&mut texts) {
+                text.clear();
+                labels.push_separated(text);
+            }
+            let ([a, b, c, d], mut hashes) = (&texts, [OFFSET; 4]);
+            let steps = a.iter().zip(b).zip(c).zip(d);
+            let done = steps.len();
+            for (((a, b), c), d) in steps {
+                hashes = [
+                    add(hashes[0], &[*a]),
+                    add(hashes[1], &[*b]),
+                    add(hashes[2], &[*c]),
+                    add(hashes[3], &[*d]),
+                ];
+            }
+            found.extend(hashes.into_iter().zip(&texts).map(|(hash, text)| Self(add(hash, &text[done..]))));
+        }
+        found.extend(rest.iter().map(|labels| Self::of(labels)));
+        found
+    }
 }
 
 fn add(hash: u64, bytes: &[u8]) -> u64 {
@@ -69,5 +97,13 @@ mod tests {
         let labels = LabelSet::from_iter([("alertname", "test1")]);
         let by_hand = [b"alertname".as_slice(), &[0xff], b"test1", &[0xff]].concat();
         assert_eq!(Fingerprint::of(&labels), Fingerprint(add(OFFSET, &by_hand)));
+    }
+
+    #[test]
+    fn many_at_once_are_the_same() {
+        let sets: Vec<LabelSet> =
+            (0..11).map(|n| LabelSet::from_iter([("a", "é".repeat(n * 37 % 50))])).collect();
+        let one_by_one: Vec<_> = sets.iter().map(Fingerprint::of).collect();
+        assert_eq!(Fingerprint::of_all(&sets.iter().collect::<Vec<_>>()), one_by_one);
     }
 }

@@ -52,6 +52,17 @@ impl LabelSet {
         &self.0
     }
 
+    /// Appends what Prometheus and Alertmanager hash: names and values, each followed by the byte 0xff.
+    pub fn push_separated(&self, text: &mut Vec<u8>) {
+        text.reserve(self.0.len());
+        for (name, value) in self {
+            text.extend_from_slice(name.as_bytes());
+            text.push(0xff);
+            text.extend_from_slice(value.as_bytes());
+            text.push(0xff);
+        }
+    }
+
     /// Reads a packed form; `None` if it is not one, with sorted and distinct names.
     #[must_use]
     pub fn from_packed(packed: &str) -> Option<Self> {

@@ -27,7 +27,7 @@ mod time;
 mod time_interval;
 pub mod unicode;
 
-pub use alert::{Alert, summary};
+pub use alert::{Alert, read_ahead, summary};
 pub use change::{
     Accepted, AlertId, Balance, Change, Destination, Expiry, ForwardOutcome, Outcome, Owed, RejectedAlert,
     Sequence, Suppression,
