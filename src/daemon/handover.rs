@@ -2,7 +2,9 @@
 //! again: it notifies at once of what has fired for long. When all have them ours end, so that whoever ends the silence
 //! there ends it.
 //!
-//! Their ids are UUIDs of version 8, so that a later run and the members of a cluster recognise them too.
+//! Where somebody has ended one of theirs here meanwhile, or moved its end, they hear of that too.
+//!
+//! The ids of ours are UUIDs of version 8, so that a later run and the members of a cluster recognise them too.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -11,12 +13,12 @@ use std::time::Duration;
 use http::{HeaderValue, Method, header};
 use smol_str::SmolStr;
 use tokio::sync::watch;
-use url::Url;
 use uuid::Uuid;
 
 use super::clock;
 use super::mailbox::EngineHandle;
-use super::upstream_silences::{Clients, list};
+use super::upstream_silences::{Clients, api_url, ask};
+use crate::engine::SilenceTable;
 use crate::model::{Destination, GettableSilence, PostableSilence, Silence, SilenceState};
 use crate::net::{HttpClient, Request};
 
@@ -31,7 +33,7 @@ pub(super) fn new_id() -> SmolStr {
     SmolStr::new(id.to_string())
 }
 
-fn is_made_in_place(silence: &Silence) -> bool {
+pub(super) fn is_made_in_place(silence: &Silence) -> bool {
     Uuid::parse_str(&silence.id).is_ok_and(|id| id.get_version_num() == 8)
 }
 
@@ -54,9 +56,13 @@ impl Handover {
     /// Gives an Alertmanager that is about to be sent alerts what it lacks. The alerts do not wait for long.
     pub(super) async fn meet(&self, alertmanager: &Destination) {
         let ours = self.ours().await;
-        let Err(reason) = self.give(alertmanager, &ours).await else { return };
-        let mut refused = self.refused.lock().unwrap_or_else(PoisonError::into_inner);
-        for silence in ours.iter().filter(|silence| refused.insert(silence.id.clone())) {
+        if let Err(reason) = self.give(alertmanager, &ours).await {
+            ours.iter().for_each(|silence| self.say_refused(alertmanager, silence, &reason));
+        }
+    }
+
+    fn say_refused(&self, alertmanager: &Destination, silence: &Silence, reason: &str) {
+        if self.refused.lock().unwrap_or_else(PoisonError::into_inner).insert(silence.id.clone()) {
             tracing::warn!(
                 component = "silences",
                 alertmanager = %alertmanager.url,
@@ -128,7 +134,7 @@ impl Handover {
         let Some((client, _)) = clients.of(to).filter(|_| !ours.is_empty()) else { return Ok(Vec::new()) };
         let given = async {
             let (listed, tocsin) =
-                list::<GettableSilence>(client, &to.url, "silences", PATIENCE, &self.id).await?;
+                ask::<Vec<GettableSilence>>(client, &to.url, "silences", PATIENCE, &self.id).await?;
             if tocsin.is_some_and(|tocsin| !tocsin.notifies(&self.id)) {
                 return Ok(Vec::new());
             }
@@ -139,7 +145,10 @@ impl Handover {
             };
             let copies: Vec<Option<Silence>> = ours.iter().map(copy).collect();
             for (silence, _) in ours.iter().zip(&copies).filter(|(_, copy)| copy.is_none()) {
-                post(client, &to.url, silence).await?;
+                if let Err(reason) = post(client, &to.url, silence, None).await {
+                    self.say_refused(to, silence, &reason);
+                    continue;
+                }
                 tracing::info!(
                     component = "silences",
                     alertmanager = %to.url,
@@ -155,6 +164,38 @@ impl Handover {
     }
 }
 
+/// Gives an Alertmanager the ends that somebody has set here for `theirs`.
+pub(super) async fn give_changes(
+    client: &HttpClient,
+    push_url: &str,
+    theirs: &[Silence],
+    copies: &SilenceTable,
+) {
+    let now = clock::now();
+    for theirs in theirs.iter().filter(|theirs| theirs.state_at(now) != SilenceState::Expired) {
+        // Their API says milliseconds.
+        let is_changed = |ours: &&Arc<Silence>| {
+            ours.updated_at.unix_millis() > theirs.updated_at.unix_millis()
+                && ours.ends_at.unix_millis() != theirs.ends_at.unix_millis()
+        };
+        let Some(ours) = copies.get(&theirs.id).filter(is_changed) else { continue };
+        let given = match ours.state_at(now) {
+            SilenceState::Expired => delete(client, push_url, &ours.id).await,
+            _ => post(client, push_url, ours, Some(ours.id.to_string())).await,
+        };
+        if let Err(err) = given {
+            tracing::warn!(
+                component = "silences",
+                alertmanager = push_url,
+                silence = %ours.id,
+                err,
+                "An Alertmanager does not know that this silence was ended or changed here: do that there"
+            );
+            return;
+        }
+    }
+}
+
 /// Whether an Alertmanager's silence is what became of ours there. It may have been ended or prolonged since; an older one
 /// that says the same is another one.
 fn is_copy(theirs: &Silence, ours: &Silence) -> bool {
@@ -167,11 +208,22 @@ fn is_copy(theirs: &Silence, ours: &Silence) -> bool {
         && matchers(theirs) == matchers(ours)
 }
 
-async fn post(client: &HttpClient, push_url: &str, silence: &Silence) -> Result<(), String> {
-    let mut url = Url::parse(push_url).map_err(|error| error.to_string())?;
-    url.path_segments_mut().map_err(|()| "not a push URL")?.pop().push("silences");
+async fn delete(client: &HttpClient, push_url: &str, id: &str) -> Result<(), String> {
+    let request = Request::new(Method::DELETE, api_url(push_url, &["silence", id])?, PATIENCE);
+    let answer = client.send(request).await.map_err(|error| error.to_string())?;
+    if answer.status.is_success() { Ok(()) } else { Err(answer.status_text()) }
+}
+
+/// Makes the silence there, or with an `id` changes that one.
+async fn post(
+    client: &HttpClient,
+    push_url: &str,
+    silence: &Silence,
+    id: Option<String>,
+) -> Result<(), String> {
+    let url = api_url(push_url, &["silences"])?;
     let shown = GettableSilence::new(silence, clock::now());
-    let new = PostableSilence { id: None, ..PostableSilence::from(&shown) };
+    let new = PostableSilence { id, ..PostableSilence::from(&shown) };
     let mut request = Request::new(Method::POST, url, PATIENCE);
     request.headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
     request.body = serde_json::to_vec(&new).map_err(|error| error.to_string())?.into();

@@ -24,8 +24,9 @@ use super::metrics::DaemonMetrics;
 use super::recovery::{self, Recovered};
 use super::reload::Reloader;
 use super::state_files::SharedState;
+use super::upstream_silences::Upstream;
 use super::wiring::Wiring;
-use super::{Options, clock, undiscovered, upstream_silences};
+use super::{Options, clock, undiscovered};
 use crate::engine::{Cluster, Engine, Shares};
 use crate::events::Recorder;
 use crate::history::{self, History};
@@ -111,10 +112,14 @@ impl Daemon {
             background.push(member.join(handle.engine.clone(), options.cluster.settle_timeout).await?);
         }
         if wiring.asks_silences {
-            let clients = handle.upstream.clone();
-            let (engine, active) = (handle.engine.clone(), handle.engine.active());
-            let id = Arc::clone(&handle.id);
-            background.push(spawn(upstream_silences::run(engine, clients, active, options.retention, id)));
+            let upstream = Upstream {
+                engine: handle.engine.clone(),
+                manager: handle.manager.clone(),
+                clients: handle.upstream.clone(),
+                retention: options.retention,
+                id: Arc::clone(&handle.id),
+            };
+            background.push(spawn(upstream.run()));
             background.push(spawn(wiring.handover.run()));
         }
         let maintenance = Maintenance::new(&options.storage_path, &handle);

@@ -1,16 +1,17 @@
 //! For the fallback, and for a shadow, the silences of the Alertmanagers count: they are read from each one's API every
 //! few seconds, and when the Alertmanagers change. They enter like those of a peer, so the journal has the last copy when
-//! no Alertmanager answers any longer. That one answers says by itself that it notifies what it has; a
+//! no Alertmanager answers any longer. That the process which took the alerts answers says that it notifies them; a
 //! tocsin in its place says whether anybody does. Whom they notify is asked too: a receiver that none of them has hears
 //! the end of what the fallback notified from nobody but us.
 //!
 //! Whoever asks about an alert also hears what holds it back there.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use http::{HeaderName, HeaderValue, Method};
+use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use smol_str::SmolStr;
 use tokio::sync::watch;
@@ -18,12 +19,13 @@ use tokio::time::Instant;
 use url::Url;
 
 use super::mailbox::EngineHandle;
+use super::{clock, handover};
 use crate::config::{Config, Coordinator};
-use crate::engine::{DeliveryEvent, Event};
-use crate::forward::{TOCSIN_PATH, Tocsin};
+use crate::engine::{DeliveryEvent, DeliveryView, Event};
+use crate::forward::{Manager, TOCSIN_PATH, Tocsin};
 use crate::model::{
-    AlertStatus, Destination, GettableAlert, GettableSilence, LabelSet, MatchType, ReceiverReference,
-    Silence, SilenceMatcher, Timestamp,
+    AlertStatus, ApiTime, Destination, GettableAlert, GettableSilence, LabelSet, MatchType,
+    ReceiverReference, Silence, SilenceMatcher, SilenceState, Timestamp,
 };
 use crate::net::{ClientOptions, HttpClient, NetError, Request};
 
@@ -70,101 +72,156 @@ pub(super) fn subscribe(coordinator: &mut Coordinator) -> watch::Receiver<Arc<Cl
     clients
 }
 
-/// Reads the silences of all active Alertmanagers, over and over. Never ends.
-pub(super) async fn run(
-    engine: EngineHandle,
-    clients: watch::Receiver<Arc<Clients>>,
-    mut active: watch::Receiver<Vec<Destination>>,
-    retention: Duration,
-    id: Arc<str>,
-) {
-    let mut ticks = tokio::time::interval(INTERVAL);
-    ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
-    let mut known: HashMap<Arc<str>, HashMap<SmolStr, Timestamp>> = HashMap::new();
-    let mut receivers: HashMap<Arc<str>, BTreeSet<Arc<str>>> = HashMap::new();
-    let mut all_receivers = BTreeSet::new();
-    loop {
-        tokio::select! {
-            _ = ticks.tick() => {}
-            Ok(()) = active.changed() => {}
-        }
-        let all = active.borrow_and_update().clone();
-        let clients = Arc::clone(&clients.borrow());
-        receivers.retain(|url, _| all.iter().any(|destination| destination.url == *url));
-        for destination in all.into_iter().filter(|_| clients.notifies) {
-            let Some((client, timeout)) = clients.of(&destination) else { continue };
-            match read(&engine, client, &destination.url, *timeout, &id).await {
-                Ok(silences) => {
-                    let known = known.entry(Arc::clone(&destination.url)).or_default();
-                    share(&engine, silences, known, retention).await;
-                    let listed =
-                        list::<ReceiverReference>(client, &destination.url, "receivers", *timeout, &id);
-                    if let Ok((listed, _)) = listed.await {
-                        let names = listed.into_iter().map(|receiver| Arc::from(receiver.name));
-                        receivers.insert(destination.url, names.collect());
-                    }
+/// Asks all active Alertmanagers, over and over.
+pub(super) struct Upstream {
+    pub(super) engine: EngineHandle,
+    pub(super) manager: Manager,
+    pub(super) clients: watch::Receiver<Arc<Clients>>,
+    pub(super) retention: Duration,
+    /// Who we are.
+    pub(super) id: Arc<str>,
+}
+
+/// What an Alertmanager has said last.
+#[derive(Default)]
+struct Said {
+    /// When its silences were changed, by their ids.
+    silences: HashMap<SmolStr, Timestamp>,
+    receivers: BTreeSet<Arc<str>>,
+}
+
+/// What is read of an Alertmanager's status.
+#[derive(Deserialize)]
+struct Status {
+    uptime: ApiTime,
+}
+
+impl Upstream {
+    /// Never ends.
+    pub(super) async fn run(self) {
+        let mut ticks = tokio::time::interval(INTERVAL);
+        ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+        let (mut active, mut said) = (self.engine.active(), HashMap::<Arc<str>, Said>::new());
+        let (mut all_receivers, mut missing) = (BTreeSet::new(), HashSet::new());
+        loop {
+            tokio::select! {
+                _ = ticks.tick() => {}
+                Ok(()) = active.changed() => {}
+            }
+            let all = active.borrow_and_update().clone();
+            said.retain(|url, _| all.iter().any(|destination| destination.url == *url));
+            let mut have_answered = !all.is_empty();
+            for destination in &all {
+                if let Err(error) =
+                    self.ask(destination, said.entry(Arc::clone(&destination.url)).or_default()).await
+                {
+                    have_answered = false;
+                    tracing::debug!(
+                        component = "silences",
+                        alertmanager = %destination.url,
+                        err = error,
+                        "Cannot read the silences of an Alertmanager; the last copy counts"
+                    );
                 }
-                Err(error) => tracing::debug!(
-                    component = "silences",
-                    alertmanager = %destination.url,
-                    err = error,
-                    "Cannot read the silences of an Alertmanager; the last copy counts"
-                ),
+            }
+            missing = if have_answered { self.end_missing(&said, &missing).await } else { HashSet::new() };
+            let now: BTreeSet<Arc<str>> = said.values().flat_map(|said| &said.receivers).cloned().collect();
+            if now != all_receivers {
+                all_receivers.clone_from(&now);
+                self.engine.happened(Event::Delivery(DeliveryEvent::AlertmanagerReceivers(now))).await;
             }
         }
-        let now: BTreeSet<Arc<str>> = receivers.values().flatten().cloned().collect();
-        if now != all_receivers {
-            all_receivers.clone_from(&now);
-            engine.happened(Event::Delivery(DeliveryEvent::AlertmanagerReceivers(now))).await;
-        }
     }
-}
 
-/// Gives the engine those that are not in `known`, which has them afterwards.
-async fn share(
-    engine: &EngineHandle,
-    silences: Vec<Silence>,
-    known: &mut HashMap<SmolStr, Timestamp>,
-    retention: Duration,
-) {
-    let before = std::mem::take(known);
-    for silence in silences {
-        known.insert(silence.id.clone(), silence.updated_at);
-        if before.get(&silence.id) == Some(&silence.updated_at) {
-            continue;
+    async fn ask(&self, destination: &Destination, said: &mut Said) -> Result<(), String> {
+        let (clients, url, id) = (Arc::clone(&self.clients.borrow()), &*destination.url, &*self.id);
+        let (client, timeout) =
+            clients.of(destination).filter(|_| clients.notifies).ok_or("nobody is notified from here")?;
+        // Anything else may be what a proxy says in the place of an Alertmanager that is gone.
+        let (listed, tocsin) = ask::<Vec<GettableSilence>>(client, url, "silences", *timeout, id).await?;
+        let has_alerts = match ask::<Status>(client, url, "status", *timeout, id).await {
+            Ok((status, _)) => self.manager.has_met(destination.clone(), status.uptime.at).await,
+            Err(_does_not_say) => true,
+        };
+        if has_alerts && tocsin.is_none_or(|tocsin| tocsin.notifies(id)) {
+            self.engine.happened(Event::Delivery(DeliveryEvent::AlertmanagerAnswers)).await;
         }
-        let expires_at = silence.ends_at + retention;
+        let silences: Vec<Silence> = listed.into_iter().map(Silence::from).collect();
+        if let Some(view) = self.copies().await {
+            handover::give_changes(client, url, &silences, view.silences()).await;
+        }
+        let before = std::mem::take(&mut said.silences);
+        for silence in silences {
+            said.silences.insert(silence.id.clone(), silence.updated_at);
+            if before.get(&silence.id) != Some(&silence.updated_at) {
+                self.share(silence).await;
+            }
+        }
+        if let Ok((listed, _)) = ask::<Vec<ReceiverReference>>(client, url, "receivers", *timeout, id).await {
+            said.receivers = listed.into_iter().map(|receiver| Arc::from(receiver.name)).collect();
+        }
+        Ok(())
+    }
+
+    /// Ends the copies of silences that no Alertmanager has any more, nor had when they were asked `before`: one that is killed
+    /// forgets them. Gives those that are missing.
+    async fn end_missing(
+        &self,
+        said: &HashMap<Arc<str>, Said>,
+        before: &HashSet<SmolStr>,
+    ) -> HashSet<SmolStr> {
+        let (Some(view), now) = (self.copies().await, clock::now()) else { return HashSet::new() };
+        let is_missing = |silence: &&Arc<Silence>| {
+            silence.state_at(now) != SilenceState::Expired
+                && !silence.is_acknowledgement()
+                && !handover::is_made_in_place(silence)
+                && said.values().all(|said| !said.silences.contains_key(&silence.id))
+        };
+        let missing: Vec<_> = view.silences().iter().map(|(silence, _)| silence).filter(is_missing).collect();
+        for silence in missing.iter().filter(|silence| before.contains(&silence.id)) {
+            tracing::warn!(
+                component = "silences",
+                silence = %silence.id,
+                comment = silence.comment,
+                "No Alertmanager has this silence any more: it ends here too"
+            );
+            // Nobody has changed it: any later version is newer.
+            let updated_at = silence.updated_at + Duration::from_nanos(1);
+            let (starts_at, old) = (silence.starts_at.min(now), Silence::clone(silence));
+            self.share(Silence { starts_at, ends_at: now, updated_at, wire: None, ..old }).await;
+        }
+        missing.into_iter().map(|silence| silence.id.clone()).collect()
+    }
+
+    /// Our silences, if they are copies of theirs.
+    async fn copies(&self) -> Option<DeliveryView> {
+        self.engine.delivery().await.filter(|view| view.has_copies && view.has_settled)
+    }
+
+    async fn share(&self, silence: Silence) {
+        let expires_at = silence.ends_at + self.retention;
         let event = DeliveryEvent::PeerSilence { silence: Box::new(silence), expires_at };
-        engine.happened(Event::Delivery(event)).await;
+        self.engine.happened(Event::Delivery(event)).await;
     }
-}
-
-async fn read(
-    engine: &EngineHandle,
-    client: &HttpClient,
-    push_url: &str,
-    timeout: Duration,
-    id: &str,
-) -> Result<Vec<Silence>, String> {
-    let (listed, tocsin) = list::<GettableSilence>(client, push_url, "silences", timeout, id).await?;
-    // Anything else may be what a proxy says in the place of an Alertmanager that is gone.
-    if tocsin.is_none_or(|tocsin| tocsin.notifies(id)) {
-        engine.happened(Event::Delivery(DeliveryEvent::AlertmanagerAnswers)).await;
-    }
-    Ok(listed.into_iter().map(Silence::from).collect())
 }
 
 /// What an Alertmanager's API has under this name.
-pub(super) async fn list<T: DeserializeOwned>(
+pub(super) async fn ask<T: DeserializeOwned>(
     client: &HttpClient,
     push_url: &str,
     name: &str,
     timeout: Duration,
     id: &str,
-) -> Result<(Vec<T>, Option<Tocsin>), String> {
+) -> Result<(T, Option<Tocsin>), String> {
+    get(client, api_url(push_url, &[name])?, timeout, id).await
+}
+
+/// A path of the API to which alerts are pushed at this URL.
+pub(super) fn api_url(push_url: &str, path: &[&str]) -> Result<Url, String> {
     let base = push_url.strip_suffix("/alerts").ok_or("not a push URL")?;
-    let url = Url::parse(&format!("{base}/{name}")).map_err(|error| error.to_string())?;
-    get(client, url, timeout, id).await
+    let mut url = Url::parse(base).map_err(|error| error.to_string())?;
+    url.path_segments_mut().map_err(|()| "not a push URL")?.extend(path);
+    Ok(url)
 }
 
 /// Asks in the name of the tocsin `id`; a tocsin that answers says which one it is.
@@ -196,8 +253,7 @@ async fn one(
     timeout: Duration,
     id: &str,
 ) -> Option<Silence> {
-    let mut url = Url::parse(push_url).ok()?;
-    url.path_segments_mut().ok()?.pop().extend(["silence", silence]);
+    let url = api_url(push_url, &["silence", silence]).ok()?;
     let (silence, _) = get::<GettableSilence>(client, url, timeout, id).await.ok()?;
     Some(Silence::from(silence))
 }

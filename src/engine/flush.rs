@@ -168,13 +168,19 @@ pub(crate) struct Content {
 impl Content {
     /// Notes what the stages found, and the outcome of what they dropped.
     fn mark(&mut self, marker: GroupMarker, silences_asked: bool, context: &mut Context<'_>) {
-        context.group.marker = marker;
+        let was_muted = !std::mem::replace(&mut context.group.marker, marker).muted_by().is_empty();
         for alert in &mut self.alerts {
             if let Some(reason) = alert.muted {
                 let pending = std::mem::take(&mut alert.pending);
                 record_outcome(context.balance, Outcome::Suppressed(reason), pending);
             }
             let Some(member) = context.group.member_mut(alert.id) else { continue };
+            if alert.muted.is_none() && (was_muted || member.state == AlertState::Suppressed) {
+                context.gate.changed(alert.id, context.now);
+            }
+            if alert.resolved {
+                context.gate.changed(alert.id, context.memory.end_of(&alert.alert));
+            }
             member.state = match alert.muted {
                 Some(Suppression::Silence | Suppression::Inhibition) => AlertState::Suppressed,
                 // Muted by time before the silences were asked: what they said last still stands.

@@ -9,6 +9,7 @@
 //! | an Alertmanager acknowledges something | the gate is shut, and what we still try to send is given up; for the rest the time begins anew |
 //! | none came for `--delivery.fallback-after` | the gate opens, and every group with something to say is flushed at once |
 //! | an Alertmanager has had a change for a `group_wait` and a `group_interval`, has not started anew since, and answered after that | it has notified: the notification log says so |
+//! | without a push there is something new to say: an alert times out or is no longer muted, a reload changes who hears of it | that is a change too, which the Alertmanager has from then on |
 //! | an Alertmanager that has something which it cannot have notified yet answers no question any more | the same as if an acknowledgement did not come |
 //! | it starts anew again and again before it can have notified an alert, and no other has it all the time | the alert's groups are notified from here |
 //! | an alert that was notified from here is resolved before an Alertmanager that is back can have notified it | once it has been over for a `group_interval` we notify that too: the Alertmanager may know nothing of it |
@@ -139,6 +140,13 @@ impl Gate {
         }
     }
 
+    /// Since then there is something new to say of the alert, which an Alertmanager finds out by itself.
+    pub(super) fn changed(&mut self, id: AlertId, at: Timestamp) {
+        if let Some(since) = self.had.get_mut(&id).and_then(|had| had.since.as_mut()) {
+            (*since, self.youngest) = (at.max(*since), at.max(self.youngest));
+        }
+    }
+
     /// The alert fires again, and no Alertmanager was sent from here that it was over.
     pub(super) fn timed_out(&mut self, id: AlertId) {
         if let Some(had) = self.had.get_mut(&id) {
@@ -190,8 +198,8 @@ impl Gate {
         self.awaited.iter().filter(|(_, since)| **since + after <= self.taken).map(|(id, _)| *id).collect()
     }
 
-    /// An Alertmanager has started anew: it has what it is sent again from now on. Whether that says anything about an
-    /// alert.
+    /// An Alertmanager has started anew, or there are other routes: it has what it was sent from now on. Whether that says
+    /// anything about an alert.
     pub(super) fn forgotten(&mut self, now: Timestamp) -> bool {
         self.had.values_mut().filter_map(|had| had.since.as_mut()).for_each(|since| *since = now);
         self.youngest = now;
@@ -260,6 +268,11 @@ impl Gate {
         // Nobody is unsure of what the log would say.
         let had = std::mem::take(&mut self.had).into_iter().filter(|_| !self.is_member);
         had.map(|(id, had)| (id, had.taken_at.unwrap_or(self.taken))).collect()
+    }
+
+    /// Whether an Alertmanager has the last change of the alert.
+    pub(super) fn has(&self, id: AlertId) -> bool {
+        self.had.get(&id).is_some_and(|had| had.since.is_some())
     }
 
     /// Whether an Alertmanager has had the last change of the alert for `time`, and answered after that.

@@ -295,13 +295,7 @@ impl AggregationGroup {
         let leaves = |alert: &&FlushAlert| {
             self.member(alert.id).is_some_and(|member| {
                 let unchanged = member.alert.updated_at == alert.alert.updated_at && member.pending == 0;
-                let awaited_by = match alert.muted {
-                    _ if alert.remembered => member.known_to(),
-                    None if member.orphaned => member.known_to(),
-                    None => member.ours,
-                    Some(_) => 0,
-                };
-                unchanged && awaited_by == 0
+                unchanged && (member.known_to() == 0 || alert.muted.is_some())
             })
         };
         let gone: Vec<&FlushAlert> = over.filter(leaves).collect();

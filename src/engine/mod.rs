@@ -108,7 +108,7 @@ pub use route::{Route, RouteTree};
 pub use rule_engines::SilentRuleEngine;
 pub use share::Shares;
 pub use silence::{SilenceError, Silences};
-pub use silence_table::{SilenceCounts, SilenceQuery};
+pub use silence_table::{SilenceCounts, SilenceQuery, SilenceTable};
 pub use standing::{LiveGroup, LiveMember, Standing};
 pub use stopwatch::Stopwatch;
 pub use time_interval::TimeIntervals;

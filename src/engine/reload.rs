@@ -39,6 +39,8 @@ impl LocalDelivery {
         }
         if plan.options().fallback_after.is_none() {
             self.gate = Gate::default();
+        } else if is_new {
+            self.gate.forgotten(now);
         }
         self.inhibitor = Inhibitor::new(&plan);
         for (id, alert) in alerts {

@@ -124,7 +124,10 @@ impl Run {
         self.decided_by = entry.as_ref().map(|entry| entry.timestamp).unwrap_or_default();
         content.look(self.mask(), &last, context);
         let entry = entry.map(|entry| self.with_acknowledged(entry, &last, content, context));
-        self.reason = if is_left_to_peer(&last, context) {
+        self.reason = if content.kept().all(|alert| (alert.firing | alert.over) & self.mask() == 0) {
+            // We only remember these, and it knows of none. What it knows is not over for that.
+            NotificationReason::None
+        } else if is_left_to_peer(&last, context) {
             // What it does not know of is said from here after that.
             let is_known =
                 |hash| last.has_firing(hash) || entry.iter().any(|entry| entry.resolved.contains(&hash));
@@ -261,7 +264,10 @@ impl Run {
             } else if context.gate.is_member() && !(is_ours && alert.resolved) {
                 last.has_firing(alert.hash) != alert.resolved && (alert.resolved || last.is_by_peer())
             } else {
-                context.gate.has_had(alert.id, time)
+                // It has timed out, and none has been sent it since they were away: there is nothing to wait for.
+                let is_gone =
+                    alert.resolved && !is_ours && alert.pending & mask == 0 && !context.gate.has(alert.id);
+                is_gone || context.gate.has_had(alert.id, time)
             };
             if !is_settled {
                 alert.over &= !mask;

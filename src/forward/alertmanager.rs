@@ -87,6 +87,8 @@ pub(super) struct Alertmanager {
     pub(super) works_since: Timestamp,
     /// Whether it is asked first since when it runs.
     pub(super) is_unmet: bool,
+    /// Somebody has seen a process there that we have not met.
+    has_new_process: bool,
     /// Whether the store was not asked yet what it is owed.
     is_unfilled: bool,
     /// It has started anew and hears first what fires.
@@ -120,6 +122,7 @@ impl Alertmanager {
             started_at,
             works_since: now,
             is_unmet: true,
+            has_new_process: false,
             is_unfilled: true,
             has_restarted: false,
             hears_firing: false,
@@ -161,7 +164,8 @@ impl Alertmanager {
             return Some(Step::Owed { has_restarted: false });
         }
         // A request asks by itself, once relabelling has said who is not to hear of what is queued.
-        if std::mem::take(&mut self.is_unmet) && self.len() == 0 {
+        if (std::mem::take(&mut self.is_unmet) && self.len() == 0) | std::mem::take(&mut self.has_new_process)
+        {
             return Some(Step::Meet);
         }
         if std::mem::take(&mut self.has_restarted) {
@@ -208,11 +212,17 @@ impl Alertmanager {
         self.queue.fill(owed, now);
     }
 
+    /// Whether the process that started at this time is given what fires. If not, it is met next.
+    pub(super) fn has_met(&mut self, started_at: Timestamp) -> bool {
+        self.has_new_process = self.started_at.is_none_or(|known| started_at > known);
+        !self.has_new_process && !self.has_restarted
+    }
+
     /// Its process is a new one: what was to be sent waits for what fires.
     pub(super) fn restarted(&mut self, at: Timestamp, now: Timestamp) {
         self.works(now);
         self.started_at = Some(at);
-        self.has_restarted = true;
+        (self.has_restarted, self.has_new_process) = (true, false);
     }
 
     /// Nothing of this had to be sent any more.

@@ -26,7 +26,7 @@ use super::store::{Options, Prepared, Store};
 use super::view::{Discovered, QueueView};
 use crate::config::ConfigHash;
 use crate::discovery::TargetSets;
-use crate::model::{Accepted, AlertId, ForwardOutcome, Outcome, Suppression, Timestamp};
+use crate::model::{Accepted, AlertId, Destination, ForwardOutcome, Outcome, Suppression, Timestamp};
 
 /// How many alerts may wait for the manager's task. It takes them at once, whatever the Alertmanagers do; if more arrive
 /// before it runs, they are left to the store.
@@ -65,6 +65,8 @@ struct Inbox {
     overflowed: bool,
     config: Option<Prepared>,
     views: Vec<oneshot::Sender<Vec<QueueView>>>,
+    /// What [`Manager::has_met`] asks.
+    processes: Vec<(Destination, Timestamp, oneshot::Sender<bool>)>,
 }
 
 impl Manager {
@@ -144,12 +146,21 @@ impl Manager {
 
     /// Every queue as it is now; nothing once the manager has stopped.
     pub async fn queues(&self) -> Vec<QueueView> {
+        self.ask(|inbox, answer| inbox.views.push(answer)).await
+    }
+
+    /// Whether the process of an Alertmanager that started at this time has been given what fires. If not, it is now.
+    pub async fn has_met(&self, destination: Destination, started_at: Timestamp) -> bool {
+        self.ask(|inbox, answer| inbox.processes.push((destination, started_at, answer))).await
+    }
+
+    async fn ask<T: Default>(&self, question: impl FnOnce(&mut Inbox, oneshot::Sender<T>)) -> T {
         let (sender, receiver) = oneshot::channel();
-        self.inbox().views.push(sender);
+        question(&mut self.inbox(), sender);
         self.set_more();
         tokio::select! {
-            views = receiver => views.unwrap_or_default(),
-            () = self.0.more.closed() => Vec::new(),
+            answer = receiver => answer.unwrap_or_default(),
+            () = self.0.more.closed() => T::default(),
         }
     }
 
@@ -220,6 +231,9 @@ impl Manager {
                 alertmanager.queue.set_behind(true);
             }
         }
+        for (destination, started_at, answer) in inbox.processes {
+            let _gone = answer.send(state.find(&destination).is_some_and(|known| known.has_met(started_at)));
+        }
         if !inbox.views.is_empty() {
             let views = state.views(Instant::now(), now);
             for sender in inbox.views {
@@ -269,9 +283,6 @@ impl Manager {
     /// store.
     async fn send_one(self, to: Recipient, ids: Vec<AlertId>) -> Done {
         let (store, destination) = (&self.0.store, &to.destination);
-        if to.is_failing {
-            store.meet(destination.clone()).await;
-        }
         let states = store.batch(destination.clone(), ids.clone(), to.works_since).await;
         let (states, dropped) = to.entry.relabel(states);
         if !dropped.is_empty() {
@@ -343,8 +354,8 @@ impl Manager {
         written.body(states, to.entry.relabels())
     }
 
-    /// Posts a body. Before a connection is opened the Alertmanager is asked since when it runs: one that has started
-    /// anew has to hear something else first. Such questions take seconds, or hours on a machine that sleeps: from `until` on
+    /// Posts a body. Before a connection is opened, and after a failure, the Alertmanager is asked since when it runs: one that has
+    /// started anew has to hear something else first. Such questions take seconds, or hours on a machine that sleeps: from `until` on
     /// the body would say that an alert is resolved which fires.
     async fn post(
         &self,
@@ -362,7 +373,8 @@ impl Manager {
         let started = Instant::now();
         let mut request =
             PostRequest { url: Arc::clone(&to.destination.url), body, timeout, path, opens: false };
-        let mut answer = client.post(request.clone()).await;
+        let mut answer =
+            if to.is_failing { Err(PostError::NoConnection) } else { client.post(request.clone()).await };
         if answer.as_ref().is_err_and(|error| *error == PostError::NoConnection) {
             answer = match to.greet(&*self.0.store).await {
                 Sent::Met if is_outdated() => return Sent::Outdated,

@@ -8,7 +8,7 @@ use super::stages::silence;
 use crate::engine::{
     Cluster, DeliveryEvent, Event, Options, PlanDefinition, Receiver, RouteDefinition, SilenceError,
 };
-use crate::model::{Accepted, Destination, ForwardOutcome, Outcome, Suppression};
+use crate::model::{Accepted, Destination, ForwardOutcome, Outcome, Silence, Suppression, Timestamp};
 
 /// Groups wait 30 s and flush every 5 min; the fallback waits 2 min.
 struct Pair {
@@ -650,4 +650,44 @@ fn our_own_restarts_are_no_crash_loop_of_the_alertmanager() {
         ))));
     }
     assert_eq!(pair.sim.take_sent(), []);
+}
+
+/// The Alertmanager has had it for long, and dies before it can have noticed.
+#[test]
+fn what_is_no_longer_silenced_when_it_has_died_is_notified() {
+    for dies in [true, false] {
+        let mut pair = Pair::new();
+        let silence =
+            Box::new(Silence { id: "theirs".into(), updated_at: pair.sim.now, ..silence(&["name=a"], 920) });
+        pair.sim.handle(Event::Delivery(DeliveryEvent::PeerSilence { silence, expires_at: Timestamp::MAX }));
+        pair.minutes(if dies { 15 } else { 27 }, &["a"]);
+        pair.alertmanager_answers = false;
+        pair.minutes(12, &["a"]);
+        assert_eq!(pair.sim.take_sent(), dies.then(|| sent(1020, &["a"])).as_slice());
+    }
+}
+
+#[test]
+fn what_times_out_when_it_has_died_is_notified_as_resolved() {
+    for dies in [true, false] {
+        let mut pair = Pair::new();
+        pair.minutes(12, &["a"]);
+        pair.minutes(if dies { 3 } else { 15 }, &[]);
+        pair.alertmanager_answers = false;
+        pair.minutes(12, &[]);
+        let names: Vec<String> = pair.sim.take_sent().into_iter().flat_map(|(_, names)| names).collect();
+        assert_eq!(names, dies.then_some("-a").as_slice());
+    }
+}
+
+#[test]
+fn an_integration_that_is_added_when_it_has_died_is_notified() {
+    let mut pair = Pair::new();
+    pair.minutes(12, &["a"]);
+    pair.alertmanager_answers = false;
+    let before = pair.sim.engine.delivery().plan().unwrap().definition().clone();
+    pair.sim.apply(PlanDefinition { receivers: vec![receiver("team", &[true, true])], ..before });
+    pair.minutes(12, &["a"]);
+    let heard: Vec<_> = pair.sim.sent.iter().map(|sent| sent.notification.integration.index).collect();
+    assert_eq!(heard, [1]);
 }

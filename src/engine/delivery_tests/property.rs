@@ -409,3 +409,18 @@ fn nothing_stays_pending_of_an_alert_that_is_gone() {
     let mut life = Life::live(&steps, false, true).unwrap();
     life.finish().and_then(|()| life.check()).unwrap();
 }
+
+/// All that the silence leaves of the group is an alert that is only remembered, and that nobody knows of.
+#[test]
+fn a_flush_with_nothing_to_say_leaves_the_log_as_it_is() {
+    use Step::{Advance, Fire, Freeze, Resolve, Silence};
+    let steps = [
+        Fire { alert: 5, for_seconds: 631 },
+        Advance { seconds: 30 },
+        Silence { alert: 5, seconds: 300 },
+        Resolve { alert: 7 },
+        Freeze { seconds: 11 },
+    ];
+    let mut life = Life::live(&steps, true, false).unwrap();
+    life.finish().and_then(|()| life.check()).unwrap();
+}

@@ -143,8 +143,8 @@ async fn when_the_alertmanager_is_back_only_it_repeats() {
     tocsin.assert_balance().await;
 }
 
-/// Somebody at this tocsin is on it.
-async fn silence_down(tocsin: &Tocsin) {
+/// Somebody is on it.
+async fn silence_down(tocsin: &Api) {
     let silence = json!({
         "startsAt": from_now(0.0), "endsAt": from_now(3600.0), "createdBy": "alice", "comment": "I am on it",
         "matchers": [
@@ -194,6 +194,58 @@ async fn a_silence_made_here_meanwhile_holds_at_the_alertmanager() {
     assert_eq!(ended.expect("an answer").status(), 200);
     assert_eq!(heard(&hook, 2).await, ["Down firing", "Down firing"]);
     tocsin.assert_balance().await;
+}
+
+/// Waits until there is one silence, in this state. Its id.
+async fn only_silence(at: &Api, state: &str) -> String {
+    eventually(&format!("a silence that is {state}"), || async {
+        match at.json("/api/v2/silences").await.as_array()?.as_slice() {
+            [silence] if silence["status"]["state"] == state => silence["id"].as_str().map(str::to_owned),
+            _ => None,
+        }
+    })
+    .await
+}
+
+/// Somebody ends it here while the Alertmanager is away, or that one forgets it.
+#[tokio::test]
+async fn a_silence_that_is_over_on_one_side_ends_on_the_other() {
+    let story = async |forgets: bool| {
+        let hook = Server::start().await;
+        let yaml = alertmanager_yml(&hook);
+        let Some(mut alertmanager) = Alertmanager::start("0.33", &yaml).await else { return };
+        let theirs = Api::new(alertmanager.port());
+        silence_down(&theirs).await;
+        let tocsin = stepping_in(&alertmanager.address(), yaml).await;
+        let id = only_silence(&tocsin, "active").await;
+        if forgets {
+            alertmanager.kill().await;
+        } else {
+            alertmanager.stop().await;
+            push(&tocsin, &[fires("shop", "Other", 3600.0)]).await;
+            heard(&hook, 1).await;
+            let ended = tocsin.request(Method::DELETE, &format!("/api/v2/silence/{id}")).send().await;
+            assert_eq!(ended.expect("an answer").status(), 200);
+        }
+        alertmanager.start_again().await;
+        only_silence(if forgets { &tocsin } else { &theirs }, "expired").await;
+    };
+    tokio::join!(story(true), story(false));
+}
+
+/// Nobody pushes anything meanwhile. Its answers to questions must not be taken for those of the process that had the alert.
+#[tokio::test]
+async fn an_alertmanager_that_has_started_anew_unseen_hears_what_fires() {
+    let hook = Server::start().await;
+    let yaml = patient(&hook).replace("group_wait: 0s", "group_wait: 1h");
+    let Some(mut alertmanager) = Alertmanager::start("0.33", &yaml).await else { return };
+    let tocsin = stepping_in_after("1h", &alertmanager.address(), yaml).await;
+    push(&tocsin, &[fires("shop", "Down", 3600.0)]).await;
+    tocsin.wait_for_metric("prometheus_notifications_sent_total", 1.0).await;
+    tokio::time::sleep(super::A_WHILE).await;
+    alertmanager.kill().await;
+    alertmanager.start_again().await;
+    eventually("it has the alert again", || async { alertmanager.alerts().await.pop() }).await;
 }
 
 /// The Alertmanager is behind a proxy, which keeps its connections while there is nobody behind it.
