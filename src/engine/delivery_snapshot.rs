@@ -23,7 +23,9 @@ use super::plan::{Plan, PlannedReceiver};
 use super::route::{RouteOptions, group_key};
 use super::run::{Run, RunState};
 use super::snapshot::{push_balance, take_balance};
-use crate::model::{Alert, AlertId, DeliveryId, IntegrationId, LogEntry, LogKey, Silence, Timestamp};
+use crate::model::{
+    Alert, AlertId, DeliveryId, IntegrationId, LogEntry, LogKey, Silence, Suppression, Timestamp,
+};
 
 pub(super) const DELIVERY: u8 = 4;
 pub(super) const PLAN: u8 = 5;
@@ -114,9 +116,9 @@ fn take_state(delivery: &mut LocalDelivery, reader: &mut Reader<'_>) -> Result<(
 fn take_plan(delivery: &mut LocalDelivery, definition: &[u8], alerts: &Alerts) {
     let Ok(definition) = Plan::decode(definition) else { return };
     let Ok(plan) = Plan::new(definition) else { return };
-    delivery.inhibitor = Inhibitor::new(&plan);
+    delivery.inhibitor = Inhibitor::new(&plan, delivery.memory);
     for stored in alerts.iter() {
-        delivery.inhibitor.update(&plan, stored.id, &delivery.memory.inhibiting(&stored.alert));
+        delivery.inhibitor.update(&plan, stored.id, &stored.alert);
     }
     delivery.plan = Some(Arc::new(plan));
 }
@@ -245,9 +247,22 @@ fn push_flush(writer: &mut Writer, flush: &Flush, options: &Arc<RouteOptions>) {
     for alert in alerts {
         let flags = (alert.resolved, alert.remembered, alert.unmutable);
         let bits = (alert.firing, alert.over, alert.pending);
-        writer.value(&(alert.id, alert.hash, alert.alert.updated_at, flags, bits, alert.muted));
+        let Alert { updated_at, ends_at, .. } = *alert.alert;
+        writer.value(&Taken(alert.id, alert.hash, updated_at, flags, bits, alert.muted, Some(ends_at)));
     }
 }
+
+/// An alert of a flush: id, hash, when its state was heard, flags, bits, what muted it, and its end.
+#[derive(serde::Serialize, serde::Deserialize)]
+struct Taken(
+    AlertId,
+    u64,
+    Timestamp,
+    (bool, bool, bool),
+    (u64, u64, u64),
+    Option<Suppression>,
+    #[serde(default)] Option<Timestamp>,
+);
 
 fn take_flush(
     reader: &mut Reader<'_>,
@@ -263,13 +278,14 @@ fn take_flush(
     let mut known = HashSet::new();
     let mut taken = Vec::new();
     for _ in 0..reader.number("number of alerts")? {
-        let (id, hash, updated_at, flags, bits, muted) = reader.value("alert of a flush")?;
+        let Taken(id, hash, updated_at, flags, bits, muted, ends_at) = reader.value("alert of a flush")?;
         let Some(stored) = alerts.get_by_id(id).filter(|_| known.insert(id)) else { continue };
-        // What was sent is decided anew; of the state only its time matters.
+        // What was sent is decided anew; of the state only its times matter.
         let alert = if stored.alert.updated_at == updated_at {
             Arc::clone(&stored.alert)
         } else {
-            Arc::new(Alert { updated_at, ..Alert::clone(&stored.alert) })
+            let ends_at = ends_at.unwrap_or(stored.alert.ends_at);
+            Arc::new(Alert { updated_at, ends_at, ..Alert::clone(&stored.alert) })
         };
         let ((resolved, remembered, unmutable), (firing, over, pending)) = (flags, bits);
         taken.push(FlushAlert {

@@ -64,6 +64,8 @@ pub struct Inhibitor {
     rules: Vec<Arc<Sources>>,
     source_index: Arc<MatcherIndex>,
     target_index: Arc<MatcherIndex>,
+    /// Says for how long a source inhibits that has not been heard of since a start.
+    memory: Memory,
 }
 
 /// The sources of one rule.
@@ -80,12 +82,12 @@ struct Sources {
 type Class = (u64, bool);
 
 impl Sources {
-    fn set(&mut self, class: Class, id: AlertId, alert: Option<&Arc<Alert>>) {
+    fn set(&mut self, class: Class, id: AlertId, alert: Option<&Arc<Alert>>, memory: Memory) {
         if let Some(end) = self.ends.remove(&id.0) {
             self.by_end.remove(&(class, Reverse(end), id));
         }
         if let Some(alert) = alert {
-            let end = if alert.ends_at.is_zero() { Timestamp::MAX } else { alert.ends_at };
+            let end = if alert.ends_at.is_zero() { Timestamp::MAX } else { memory.inhibits_until(alert) };
             self.ends.insert(id.0, end);
             self.by_end.insert((class, Reverse(end), id), Arc::clone(alert));
         }
@@ -108,7 +110,7 @@ pub struct Target {
 impl Inhibitor {
     /// An inhibitor for the rules of `plan` that knows no alert yet.
     #[must_use]
-    pub fn new(plan: &Plan) -> Self {
+    pub fn new(plan: &Plan, memory: Memory) -> Self {
         let (mut source_index, mut target_index) = (MatcherIndex::default(), MatcherIndex::default());
         for (number, rule) in (0_u32..).zip(&plan.inhibit_rules) {
             source_index.insert(number, &rule.source_matchers);
@@ -118,6 +120,7 @@ impl Inhibitor {
             rules: plan.inhibit_rules.iter().map(|_| Arc::default()).collect(),
             source_index: Arc::new(source_index),
             target_index: Arc::new(target_index),
+            memory,
         }
     }
 
@@ -139,20 +142,21 @@ impl Inhibitor {
                 && matches_all(&rule.source_matchers, labels)
             {
                 let class = (rule.equal_hash(labels), matches_all(&rule.target_matchers, labels));
-                Arc::make_mut(sources).set(class, id, alert);
+                Arc::make_mut(sources).set(class, id, alert, self.memory);
             }
         }
     }
 
     /// After a start: what fired when we stopped goes on for a while.
     pub fn remember(&mut self, memory: Memory) {
-        self.change(|alert| memory.inhibiting(alert));
+        self.change(memory, Arc::clone);
     }
 
-    pub(super) fn change(&mut self, change: impl Fn(&Arc<Alert>) -> Arc<Alert>) {
+    pub(super) fn change(&mut self, memory: Memory, change: impl Fn(&Arc<Alert>) -> Arc<Alert>) {
+        self.memory = memory;
         for sources in self.rules.iter_mut().map(Arc::make_mut) {
             for ((class, _, id), alert) in std::mem::take(sources).by_end {
-                sources.set(class, id, Some(&change(&alert)));
+                sources.set(class, id, Some(&change(&alert)), memory);
             }
         }
     }

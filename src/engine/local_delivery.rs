@@ -475,12 +475,12 @@ impl LocalDelivery {
 
     fn set_clock_back(&mut self, now: Timestamp, by: Duration) {
         self.dispatcher.set_clock_back(now, by);
-        self.inhibitor.change(|alert| alert.set_back(now, by));
         self.gate.set_clock_back(by);
         self.silences.matches.start_over();
         self.memory.stopped_at = self.memory.stopped_at - by;
         self.memory.ran = (self.memory.ran.0 - by, self.memory.ran.1 - by);
         self.memory.started_at = self.memory.started_at - by;
+        self.inhibitor.change(self.memory, |alert| alert.set_back(now, by));
         self.maintenance_at = self.maintenance_at.map(|at| at - by);
     }
 

@@ -82,22 +82,18 @@ impl Memory {
     /// The alert as readers see it, with the end that counts.
     #[must_use]
     pub fn shown(self, alert: &Arc<Alert>) -> Arc<Alert> {
-        until(alert, self.end_of(alert))
+        match self.end_of(alert) {
+            ends_at if ends_at == alert.ends_at => Arc::clone(alert),
+            ends_at => Arc::new(Alert { ends_at, ..Alert::clone(alert) }),
+        }
     }
 
-    /// The alert as inhibition sees it. Whoever sends it has as long to repeat it after a start as it fires without a
+    /// Until when the alert inhibits others. Whoever sends it has as long to repeat it after a start as it fires without a
     /// repeat: what is over must not hold back a page for longer.
-    pub(super) fn inhibiting(self, alert: &Arc<Alert>) -> Arc<Alert> {
+    pub(super) fn inhibits_until(self, alert: &Alert) -> Timestamp {
         let repeated_by = self.started_at + alert.ends_at.since(alert.updated_at);
-        until(alert, self.end_of(alert).min(alert.ends_at.max(repeated_by)))
+        self.end_of(alert).min(alert.ends_at.max(repeated_by))
     }
-}
-
-fn until(alert: &Arc<Alert>, ends_at: Timestamp) -> Arc<Alert> {
-    if ends_at == alert.ends_at {
-        return Arc::clone(alert);
-    }
-    Arc::new(Alert { ends_at, ..Alert::clone(alert) })
 }
 
 /// How an alert stands towards an integration.

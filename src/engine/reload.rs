@@ -42,9 +42,9 @@ impl LocalDelivery {
         } else if is_new {
             self.gate.forgotten(now);
         }
-        self.inhibitor = Inhibitor::new(&plan);
+        self.inhibitor = Inhibitor::new(&plan, self.memory);
         for (id, alert) in alerts {
-            self.inhibitor.update(&plan, *id, &self.memory.inhibiting(alert));
+            self.inhibitor.update(&plan, *id, alert);
         }
         if let Some(old) = old {
             self.carry_over(&old, &plan);

@@ -26,7 +26,7 @@ impl World {
         let mut definition = plan(vec![root(&[])]);
         definition.inhibit_rules = rules;
         let plan = Plan::new(definition).unwrap();
-        Self { inhibitor: Inhibitor::new(&plan), plan, next: 1 }
+        Self { inhibitor: Inhibitor::new(&plan, Default::default()), plan, next: 1 }
     }
 
     fn put(&mut self, id: u64, pairs: &[(&str, &str)], fires: bool) {

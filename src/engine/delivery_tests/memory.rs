@@ -216,8 +216,8 @@ fn a_long_stop_does_not_lose_a_resolve() {
     }
 }
 
-#[test]
-fn what_inhibited_before_a_stop_inhibits_after_it() {
+/// The source inhibits the target, which is not notified.
+fn inhibited() -> Sim {
     let mut definition = hourly();
     definition.inhibit_rules = vec![InhibitRuleDefinition {
         source_matchers: vec![matcher("name=source")],
@@ -229,6 +229,25 @@ fn what_inhibited_before_a_stop_inhibits_after_it() {
     fire(&mut sim, "target");
     sim.advance(secs(60));
     assert_eq!(sim.take_sent(), [sent(30, &["source"])]);
+    sim
+}
+
+#[test]
+fn a_second_stop_gives_what_inhibits_no_more_time_than_the_first() {
+    let mut sim = inhibited();
+    away(&mut sim, 600, true);
+    sim.advance(secs(20));
+    away(&mut sim, 20, false);
+    for _ in 0..10 {
+        fire(&mut sim, "target");
+        sim.advance(secs(60));
+    }
+    assert_eq!(sim.take_sent(), [sent(1000, &["source", "target"])]);
+}
+
+#[test]
+fn what_inhibited_before_a_stop_inhibits_after_it() {
+    let mut sim = inhibited();
     away(&mut sim, 600, true);
     fire(&mut sim, "target");
     sim.advance(secs(200));

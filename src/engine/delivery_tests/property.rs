@@ -424,3 +424,19 @@ fn a_flush_with_nothing_to_say_leaves_the_log_as_it_is() {
     let mut life = Life::live(&steps, true, false).unwrap();
     life.finish().and_then(|()| life.check()).unwrap();
 }
+
+/// The store has a later end than the flush, at whose tick the alert was over.
+#[test]
+fn a_snapshot_has_the_end_that_a_flush_has_found() {
+    use Step::{Advance, Cluster, Freeze, Resolve, Snapshot};
+    let steps = [
+        Cluster { settled: false },
+        Resolve { alert: 0 },
+        Freeze { seconds: 11 },
+        Advance { seconds: 20 },
+        Resolve { alert: 0 },
+        Snapshot,
+        Cluster { settled: true },
+    ];
+    Life::live(&steps, true, true).and_then(|life| life.same_state()).unwrap();
+}

@@ -118,7 +118,7 @@ fn the_log_entry_lives_for_two_repeats_but_no_longer_than_the_retention() {
 #[test]
 fn a_notification_on_its_way_through_all_stages() {
     let (plan, mut silences) = world();
-    let mut inhibitor = Inhibitor::new(&plan);
+    let mut inhibitor = Inhibitor::new(&plan, Default::default());
     let mut content =
         content(&plan, &["a", "inhibited", "-inhibited-too", "silenced", "-silenced-too", "source", "-z"]);
     for alert in &content.alerts {
