@@ -12,7 +12,7 @@ use crate::api::page::{refuse, tagged_json};
 use crate::api::query::matching;
 use crate::daemon::Handle;
 use crate::history::Story;
-use crate::model::hash_labels;
+use crate::model::{Timestamp, hash_labels};
 
 pub(in crate::api) async fn notification(daemon: &Handle, path: &str, headers: &HeaderMap) -> Answer {
     let history = daemon.history().cloned();
@@ -33,7 +33,8 @@ pub(in crate::api) async fn notification(daemon: &Handle, path: &str, headers: &
 fn show(story: &Story) -> Value {
     let alerts = story.firings.iter().map(|(labels, times)| {
         let to = times.resolved_at.map(|at| at.to_rfc3339_millis());
-        json!({ "labels": labels, "from": times.accepted_at.to_rfc3339_millis(), "to": to })
+        let [starts_at, from] = [times.starts_at, times.accepted_at].map(Timestamp::to_rfc3339_millis);
+        json!({ "labels": labels, "startsAt": starts_at, "from": from, "to": to })
     });
     let notifications = story.notifications.iter().map(|notification| {
         // The places of those of the alerts that are in it.

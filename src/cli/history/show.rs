@@ -1,6 +1,7 @@
 //! `tocsin history show`: one notification with its alerts, also as a test for `tocsin test`.
 
 use std::process::ExitCode;
+use std::time::Duration;
 
 use anyhow::{Context as _, bail};
 use clap::Args;
@@ -13,6 +14,9 @@ use crate::cli::running::Running;
 use crate::cli::test::{line, written};
 use crate::cli::when::local;
 use crate::model::{LabelSet, Timestamp, format_duration, printable, printable_line, quote};
+
+/// An alert that comes so much after its `startsAt` may be notified without a `group_wait`.
+const LATE: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Args)]
 pub(super) struct Show {
@@ -43,8 +47,8 @@ struct Story<'a> {
     asked: &'a Value,
     /// All notifications since the first alert fires, with the times.
     notifications: Vec<(Timestamp, &'a Value)>,
-    /// Since when each alert fires, or fired, and until when; the oldest first.
-    alerts: Vec<(LabelSet, Timestamp, Option<Timestamp>)>,
+    /// Since when each alert fires, or fired, until when, and for how long it had when it came; the oldest first.
+    alerts: Vec<(LabelSet, Timestamp, Option<Timestamp>, Duration)>,
     /// Those that held one of them back: the matchers, from when and until when.
     silences: Vec<(Vec<&'a str>, Timestamp, Timestamp)>,
 }
@@ -57,7 +61,9 @@ impl<'a> Story<'a> {
             .collect();
         let alerts = list(&answer["alerts"]).map(|alert| {
             let labels = alert["labels"].as_object()?.iter().map(|(name, value)| (name, text(value)));
-            Some((labels.collect(), time(&alert["from"])?, time(&alert["to"])))
+            let from = time(&alert["from"])?;
+            let fired_for = from.since(time(&alert["startsAt"]).unwrap_or(from));
+            Some((labels.collect(), from, time(&alert["to"]), fired_for))
         });
         let silences = list(&answer["silences"]).map(|silence| {
             let matchers = list(&silence["matchers"]).map(text).collect();
@@ -92,7 +98,7 @@ impl<'a> Story<'a> {
     /// What `tocsin test` reads. Its times count from when the first alert began to fire.
     fn as_test(&self) -> String {
         let at = self.notifications.last().map_or(Timestamp::ZERO, |(at, _)| *at);
-        let first = self.alerts.first().map_or(at, |(_, from, _)| *from);
+        let first = self.alerts.first().map_or(at, |(_, from, ..)| *from);
         let since = |at: Timestamp| format_duration(at.since(first));
         let until =
             |end: Timestamp| if end <= at { format!(", until: {}", since(end)) } else { String::new() };
@@ -102,9 +108,11 @@ impl<'a> Story<'a> {
         let mut lines = vec!["tests:".to_owned(), format!("  - name: {name}")];
         lines.push(format!("    start_timestamp: {}", first.to_rfc3339_millis()));
         lines.push("    alerts:".to_owned());
-        for (labels, from, to) in &self.alerts {
+        for (labels, from, to, fired_for) in &self.alerts {
             let (from, end) = (since(*from), to.map(until).unwrap_or_default());
-            lines.push(format!("      - {{labels: {}, from: {from}{end}}}", written(labels)));
+            let late = (*fired_for >= LATE).then(|| format!(", fired_for: {}", format_duration(*fired_for)));
+            let late = late.unwrap_or_default();
+            lines.push(format!("      - {{labels: {}, from: {from}{end}{late}}}", written(labels)));
         }
         if !self.silences.is_empty() {
             lines.push("    silences:".to_owned());
@@ -141,4 +149,20 @@ fn time(value: &Value) -> Option<Timestamp> {
 
 fn list(value: &Value) -> impl Iterator<Item = &Value> {
     value.as_array().into_iter().flatten()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_test_says_that_an_alert_came_late() {
+        let at = "2026-01-01T00:00:10Z";
+        let answer = json!({
+            "alerts": [{ "labels": { "alertname": "A" }, "startsAt": "2026-01-01T00:00:00Z", "from": at }],
+            "notifications": [{ "at": at, "receiver": "a", "integration": "webhook[0]", "firing": [0] }],
+        });
+        let test = Story::read(&answer).unwrap().as_test();
+        assert!(test.contains(r#"{labels: {alertname: "A"}, from: 0s, fired_for: 10s}"#), "{test}");
+    }
 }

@@ -36,6 +36,8 @@ pub(super) struct TestAlert {
     pub(super) position: Position,
     pub(super) labels: LabelSet,
     pub(super) from: Duration,
+    /// For how long it has fired when it arrives.
+    pub(super) fired_for: Duration,
     /// `None`: it fires until the test is over.
     pub(super) until: Option<Duration>,
     /// The receivers that its routes lead to, in any order.
@@ -114,6 +116,7 @@ impl TestAlert {
             position: fields.position(),
             labels: labels(&fields.get_or_default("labels")),
             from,
+            fired_for: fields.get_or_default("fired_for"),
             until,
             receivers: fields.get("expected_receivers"),
             is_inhibited: fields.get("expected_inhibited"),

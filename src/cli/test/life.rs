@@ -14,6 +14,8 @@ const REPEAT: Duration = Duration::from_mins(1);
 const REPEATED: Duration = Duration::from_mins(15);
 /// After what time one counts as resolved that is not repeated.
 const TIMEOUT: Duration = Duration::from_mins(4);
+/// The engine looks at least so far for the end of a time interval.
+const AHEAD: Duration = Duration::from_hours(7 * 24);
 
 /// What a receiver was notified of. The integrations of a receiver are notified of the same.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -41,7 +43,7 @@ impl Life {
 
     /// Goes on to `end`, with what the test says.
     pub(super) fn live(&mut self, case: &Case, end: Duration) {
-        let mut steps = steps(case, end);
+        let mut steps = steps(case, self.lived.unwrap_or_default(), end);
         steps.retain(|(at, _)| self.lived.is_none_or(|lived| *at > lived));
         steps.sort_by_key(|(at, _)| *at);
         for (at, step) in steps {
@@ -64,8 +66,8 @@ impl Life {
         }
     }
 
-    /// When the first time interval ends by which nobody is notified yet of an alert.
-    pub(super) fn muted_until(&self) -> Option<Duration> {
+    /// When the first time interval ends by which nobody is notified yet of an alert, if that is before `latest`.
+    pub(super) fn muted_until(&self, latest: Duration) -> Option<Duration> {
         let now = self.day.now;
         let live = self.day.engine.live(now);
         let delivery = live.delivery.as_ref()?;
@@ -77,8 +79,12 @@ impl Life {
             })
         };
         let groups = live.groups.iter().filter(is_awaited);
-        let ends = groups.filter_map(|group| delivery.muted(&group.options, now)?.1);
-        ends.min().map(|end| end.since(self.start))
+        let muted: Vec<_> = groups.filter(|group| delivery.muted(&group.options, now).is_some()).collect();
+        let weeks = std::iter::successors(Some(now), |at| Some(*at + AHEAD));
+        let end = weeks
+            .take_while(|at| at.since(self.start) < latest)
+            .find_map(|at| muted.iter().filter_map(|group| delivery.muted(&group.options, at)?.1).min());
+        end.map(|end| end.since(self.start)).filter(|end| *end < latest)
     }
 
     fn silence(&mut self, silence: &TestSilence) {
@@ -94,7 +100,7 @@ impl Life {
     }
 
     fn push(&mut self, alert: &TestAlert, ends_at: Timestamp) {
-        self.day.push([(&alert.labels, self.start + alert.from, ends_at)]);
+        self.day.push([(&alert.labels, self.start + alert.from - alert.fired_for, ends_at)]);
     }
 
     fn shown(&self, request: &NotifyRequest) -> Sent {
@@ -117,11 +123,12 @@ enum Step<'a> {
     Resolves(&'a TestAlert, Duration),
 }
 
-/// What happens up to `end`: alerts are pushed as a Prometheus does.
-fn steps(case: &Case, end: Duration) -> Vec<(Duration, Step<'_>)> {
+/// What happens up to `end`, without most repeats before `lived`: alerts are pushed as a Prometheus does.
+fn steps(case: &Case, lived: Duration, end: Duration) -> Vec<(Duration, Step<'_>)> {
     let silences = case.silences.iter().map(|silence| (silence.from, Step::Silence(silence)));
     let mut steps: Vec<_> = silences.filter(|(at, _)| *at <= end).collect();
     let each_minute = |from: Duration, until: Duration| {
+        let from = from + Duration::from_mins(lived.saturating_sub(from).as_secs() / 60);
         std::iter::successors(Some(from), |at| Some(*at + REPEAT)).take_while(move |at| *at <= until.min(end))
     };
     for alert in &case.alerts {

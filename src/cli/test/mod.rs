@@ -22,8 +22,8 @@ use super::day::slowest;
 use crate::engine::DeliveryView;
 use crate::model::{LabelSet, Timestamp, format_duration, printable, quote};
 
-/// How long a test waits for the end of a time interval.
-const WEEK: Duration = Duration::from_hours(7 * 24);
+/// How long a test waits for the end of a time interval: by then every month and day has come.
+const YEAR: Duration = Duration::from_hours(366 * 24);
 
 /// Test an alertmanager.yml: who is notified of which alerts, and when.
 ///
@@ -132,7 +132,7 @@ fn check(case: &Case, coverage: &mut Coverage) -> Vec<String> {
         let slowest = slowest(&coverage.plan);
         life.live(case, case.last() + slowest);
         // Whoever waits for the morning is notified then.
-        while let Some(end) = life.muted_until().filter(|end| *end < case.last() + WEEK) {
+        while let Some(end) = life.muted_until(case.last() + YEAR) {
             life.live(case, end + slowest);
         }
         faults.extend(check_notifications(case, expected, life.sent));

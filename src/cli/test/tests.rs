@@ -25,7 +25,11 @@ receivers:
 ";
 
 fn coverage() -> Coverage {
-    let config = AlertmanagerFile::parse(Path::new("a.yml"), CONFIG, MatcherMode::default()).unwrap();
+    coverage_of(CONFIG)
+}
+
+fn coverage_of(config: &str) -> Coverage {
+    let config = AlertmanagerFile::parse(Path::new("a.yml"), config, MatcherMode::default()).unwrap();
     let plan = Plan::new(PlanDefinition::from_config(&config, Options::default())).unwrap();
     Coverage::new(Arc::new(plan), Rules::new(&config))
 }
@@ -106,6 +110,28 @@ fn what_begins_later_and_what_takes_until_the_morning() {
     alerts: [{labels: {alertname: Twice, team: db}}]
     expected_notifications: [{at: 30s, receiver: pager, firing: [{team: db}]}]";
     assert_eq!(faults(twice).len(), 1, "both routes lead to the receiver");
+}
+
+#[test]
+fn a_test_waits_for_the_end_of_a_long_mute() {
+    let config = "
+route: {receiver: chat, group_interval: 1h, routes: [{mute_time_intervals: [freeze]}]}
+time_intervals: [{name: freeze, time_intervals: [{months: [december]}]}]
+receivers: [{name: chat, webhook_configs: [{url: 'http://localhost/1'}]}]";
+    let test = "
+    start_timestamp: 2026-12-23T00:00:00Z
+    alerts: [{labels: {alertname: A}}]
+    expected_notifications: []";
+    let page = r#"not expected: {at: 9d30s, receiver: chat, firing: [{alertname: "A"}]}"#;
+    assert_eq!(faults_with(test, &mut coverage_of(config)), [page]);
+}
+
+#[test]
+fn an_alert_that_comes_late_does_not_wait_for_its_group() {
+    let test = "
+    alerts: [{labels: {alertname: A}, fired_for: 1m}]
+    expected_notifications: [{at: 0s, receiver: chat, firing: [{alertname: A}]}]";
+    assert_eq!(faults(test), [""; 0]);
 }
 
 #[test]
