@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use rusqlite::{Connection, OptionalExtension as _};
+use rusqlite::{Connection, OptionalExtension as _, Row};
 
 use super::blocks;
 use crate::config::FileKind;
@@ -74,15 +74,15 @@ impl Recording {
         Self { connection, is_copy: false }
     }
 
-    /// The `alertmanager.yml` that has decided last.
-    pub fn configuration(&self) -> Result<Option<PathBuf>, HistoryError> {
-        let last = "SELECT file FROM configurations WHERE kind = ? ORDER BY rowid DESC LIMIT 1";
-        let file: Option<String> =
-            self.connection.query_row(last, [FileKind::Alertmanager.name()], |row| row.get(0)).optional()?;
-        Ok(file.map(PathBuf::from))
+    /// The `alertmanager.yml` that has decided last, and its MD5.
+    pub fn configuration(&self) -> Result<Option<(PathBuf, String)>, HistoryError> {
+        let last = "SELECT file, md5 FROM configurations WHERE kind = ? ORDER BY rowid DESC LIMIT 1";
+        let read = |row: &Row<'_>| Ok((PathBuf::from(row.get::<_, String>(0)?), row.get(1)?));
+        Ok(self.connection.query_row(last, [FileKind::Alertmanager.name()], read).optional()?)
     }
 
-    /// What has happened in the last time of this length, with the alerts that fired at most `before` earlier.
+    /// What has happened in the last time of this length, as far as it is kept, with the alerts that fired at most
+    /// `before` earlier.
     pub fn last(&self, length: Duration, before: Duration) -> Result<Recorded, HistoryError> {
         let until = "SELECT until FROM recorded";
         let until = self.connection.query_row(until, [], |row| row.get(0).map(from_nanos))?;

@@ -75,9 +75,14 @@ pub(super) fn differences<'a>(
     sides: [&Side; 2],
 ) -> Vec<Vec<Difference<'a>>> {
     let mut causes: BTreeMap<_, Vec<Difference<'a>>> = BTreeMap::new();
-    for (place, (labels, times)) in recorded.firings.iter().enumerate().skip(finder.first) {
+    for place in finder.counted(sides.map(|side| &side.life)) {
+        let (labels, times) = &recorded.firings[place];
         let fates = sides.map(|side| &side.life.fates[place]);
         let Some(mut difference) = difference(labels, sides, fates) else { continue };
+        // Its first notification is not of the time that is asked about.
+        if place < finder.first && matches!(difference.kind, Kind::Later | Kind::Earlier) {
+            continue;
+        }
         difference.at = times.accepted_at;
         let place = |rule: &Rule| (rule.file.clone(), rule.line);
         let cause =

@@ -1,6 +1,7 @@
 //! The recorded past, lived through once more on a virtual clock, and what became of each alert in it.
 
 use std::collections::{BTreeMap, HashMap};
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -19,10 +20,12 @@ pub(super) struct Life {
     pub(super) fates: Vec<Fate>,
     /// How many notifications each integration had: `receiver/webhook[0]`.
     pub(super) notifications: BTreeMap<Arc<str>, usize>,
+    /// The sum of their hashes: by which it shows that two lives differ in any of them.
+    pub(super) digest: u64,
 }
 
 /// A notification.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct Sent {
     pub(super) at: Timestamp,
     /// `team/webhook[0]`
@@ -58,6 +61,8 @@ pub(super) struct Fate {
     pub(super) notified: BTreeMap<Arc<str>, Timestamp>,
     /// What held it back before, and the rule.
     pub(super) held: Option<(String, Rule)>,
+    /// Whether somebody was notified that it fires in the time that is asked about.
+    pub(super) is_notified_since: bool,
 }
 
 impl Fate {
@@ -84,6 +89,14 @@ impl<'a> Finder<'a> {
         Self { recorded, first, by_alert }
     }
 
+    /// The firings that count: those that began in the time that is asked about, or are notified in it.
+    pub(super) fn counted(&self, lives: [&Life; 2]) -> Vec<usize> {
+        let counts = |place: &usize| {
+            *place >= self.first || lives.iter().any(|life| life.fates[*place].is_notified_since)
+        };
+        (0..self.recorded.firings.len()).filter(counts).collect()
+    }
+
     fn find(&self, alert: u64, at: Timestamp) -> Option<usize> {
         let places = self.by_alert.get(&alert)?;
         let is_known = |place: &&usize| self.recorded.firings[**place].1.accepted_at <= at;
@@ -99,7 +112,7 @@ impl<'a> Finder<'a> {
 impl Life {
     fn new(recorded: &Recorded) -> Self {
         let fates = vec![Fate::default(); recorded.firings.len()];
-        Self { fates, notifications: BTreeMap::new() }
+        Self { fates, notifications: BTreeMap::new(), digest: 0 }
     }
 
     /// That of these notifications.
@@ -158,10 +171,14 @@ impl Life {
         for (alert, _) in alerts.iter().filter(|(_, is_firing)| *is_firing) {
             if let Some(place) = finder.find(*alert, at) {
                 self.fates[place].notified.entry(Arc::clone(&to)).or_insert(at);
+                self.fates[place].is_notified_since |= at >= finder.recorded.since;
             }
         }
         if (finder.recorded.since..=finder.recorded.until).contains(&at) {
             *self.notifications.entry(Arc::clone(&to)).or_default() += 1;
+            let mut hasher = DefaultHasher::new();
+            sent.hash(&mut hasher);
+            self.digest = self.digest.wrapping_add(hasher.finish());
         }
     }
 }

@@ -89,10 +89,11 @@ impl Replay {
 
     /// The file of now.
     fn old(&self, recording: &Recording, new: &Path) -> anyhow::Result<PathBuf> {
-        let old = match &self.old {
-            Some(file) => file.clone(),
+        let (old, md5) = match &self.old {
+            Some(file) => (file.clone(), None),
             None => recording
                 .configuration()?
+                .map(|(file, md5)| (file, Some(md5)))
                 .context("the history names no alertmanager.yml: give the one of now with --old.file")?,
         };
         if matches!((new.canonicalize(), old.canonicalize()), (Ok(new), Ok(old)) if new == old) {
@@ -101,8 +102,18 @@ impl Replay {
                 old.display()
             );
         }
+        md5.map_or(Ok(()), |md5| is_as_loaded(&old, &md5))?;
         Ok(old)
     }
+}
+
+/// A file that was edited and never loaded is not what decides now.
+fn is_as_loaded(file: &Path, md5: &str) -> anyhow::Result<()> {
+    let text = std::fs::read(file).with_context(|| file.display().to_string())?;
+    if format!("{:x}", md5::compute(text)) != md5 {
+        bail!("{} has changed since tocsin loaded it: give the file of now with --old.file", file.display());
+    }
+    Ok(())
 }
 
 /// What the new file would have changed.
@@ -143,12 +154,13 @@ fn comparison<'a>(
     causes: Vec<Vec<Difference<'a>>>,
     checked: Option<(usize, usize)>,
 ) -> Comparison<'a> {
-    let alerts = recorded.firings.len() - finder.first;
+    let counted = finder.counted(lives.each_ref());
     let nobody = lives
         .each_ref()
-        .map(|life| life.fates[finder.first..].iter().filter(|fate| fate.notified.is_empty()).count());
+        .map(|life| counted.iter().filter(|place| life.fates[**place].notified.is_empty()).count());
+    let is_same = causes.is_empty() && lives[0].digest == lives[1].digest;
     let notifications = lives.map(|life| life.notifications);
-    Comparison { recorded, checked, alerts, nobody, notifications, causes }
+    Comparison { recorded, checked, is_same, alerts: counted.len(), nobody, notifications, causes }
 }
 
 #[cfg(test)]

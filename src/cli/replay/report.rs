@@ -18,6 +18,8 @@ pub(super) struct Comparison<'a> {
     /// If the first of them is what really happened: how many notifications are the same, and how many could not be
     /// compared.
     pub(super) checked: Option<(usize, usize)>,
+    /// Whether all notifications are the same, repeats too.
+    pub(super) is_same: bool,
     /// How many alerts fired.
     pub(super) alerts: usize,
     /// Of how many of them nobody was notified.
@@ -45,7 +47,8 @@ impl Comparison<'_> {
         let counts = lay_out(&[&heading, names[0], names[1]], counts.collect());
         let differ: usize = self.causes.iter().map(Vec::len).sum();
         let result = match (differ, self.checked) {
-            (0, None) => "The same people are notified of the same alerts, at the same time.".to_owned(),
+            (0, None) if self.is_same => "The same people are notified of the same alerts, at the same time.".to_owned(),
+            (0, None) => "Who first hears of each alert does not change, but notifications do: repeats, resolves or groups.".to_owned(),
             (_, None) => format!("{differ} of {} alerts would be notified otherwise.", self.alerts),
             (_, Some((same, unknown))) => {
                 let unknown = match unknown {
@@ -103,6 +106,7 @@ impl Comparison<'_> {
             "since": self.recorded.since.to_rfc3339_millis(),
             "until": self.recorded.until.to_rfc3339_millis(),
             "alerts": self.alerts,
+            "same": self.is_same,
             "checked": self.checked.map(|(same, unknown)| json!({ "same": same, "unknown": unknown })),
             "silences": self.silences(),
             "notifications": notifications.collect::<Vec<_>>(),

@@ -125,6 +125,32 @@ Deliveries are taken to succeed."
 }
 
 #[test]
+fn the_same_is_only_said_if_repeats_are_the_same_too() {
+    let day = recorded(vec![fired(&[("alertname", "Long")], 10, None)]);
+    assert!(compared(&day, OLD, OLD).0.contains("The same people"));
+    let (text, has_lost) =
+        compared(&day, OLD, &OLD.replace("  routes:", "  repeat_interval: 100h\n  routes:"));
+    assert!(text.contains("but notifications do") && !text.contains("same") && !has_lost, "{text}");
+}
+
+#[test]
+fn an_alert_that_began_earlier_can_be_lost() {
+    let day = Recorded { since: at(60), ..recorded(vec![fired(&[("alertname", "Gone")], 10, None)]) };
+    let (text, has_lost) = compared(&day, OLD, NEW);
+    assert!(has_lost && text.contains("1 of 1 alerts would be notified otherwise."), "{text}");
+}
+
+#[test]
+fn a_file_that_was_never_loaded_is_not_that_of_now() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let md5 = format!("{:x}", md5::compute(""));
+    assert!(is_as_loaded(file.path(), &md5).is_ok());
+    std::fs::write(file.path(), NEW).unwrap();
+    let error = is_as_loaded(file.path(), &md5).unwrap_err().to_string();
+    assert!(error.contains("has changed since tocsin loaded it"), "{error}");
+}
+
+#[test]
 fn labels_are_no_markup() {
     let table = report::markdown(&["a", "b"], vec![vec!["x|`@all\n".to_owned(), String::new()]]);
     assert_eq!(table, "| a | b |\n| --- | --- |\n| `x\\|'@all` |  |\n");
