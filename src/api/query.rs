@@ -11,6 +11,9 @@ use crate::model::{Allowance, MatcherMode, Matchers, Regex, RegexError};
 /// How many requests may compile and match their expressions at the same time.
 static MATCHING: Semaphore = Semaphore::const_new(2);
 
+/// How many that have no expressions may be answered beside them.
+static PLAIN: Semaphore = Semaphore::const_new(2);
+
 /// How much less than others their threads get while there is too little processor time, as nice(1) counts: a tenth.
 const NICENESS: i32 = 10;
 
@@ -18,7 +21,24 @@ const NICENESS: i32 = 10;
 pub(super) async fn matching<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, Box<Answer>> + Send + 'static,
 ) -> Result<T, Box<Answer>> {
-    let turn = MATCHING.acquire().await;
+    in_line(&MATCHING, work).await
+}
+
+/// As [`matching`], but without an expression in its `filter` a request does not wait for those that have one: who asks
+/// why nobody was paged needs the answer now.
+pub(super) async fn filtering<T: Send + 'static>(
+    query: Query,
+    work: impl FnOnce(Query) -> Result<T, Box<Answer>> + Send + 'static,
+) -> Result<T, Box<Answer>> {
+    let has_expression = query.values("filter").any(|filter| filter.contains('~'));
+    in_line(if has_expression { &MATCHING } else { &PLAIN }, move || work(query)).await
+}
+
+async fn in_line<T: Send + 'static>(
+    line: &'static Semaphore,
+    work: impl FnOnce() -> Result<T, Box<Answer>> + Send + 'static,
+) -> Result<T, Box<Answer>> {
+    let turn = line.acquire().await;
     let (answer, made) = oneshot::channel();
     // Whoever hangs up ends the wait, but not the work.
     let in_turn = move || {
@@ -84,6 +104,12 @@ impl Query {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test]
+    async fn a_plain_question_does_not_wait_for_expressions() {
+        let _taken = MATCHING.acquire_many(2).await.unwrap();
+        assert!(filtering(Query::new(Some("filter=alertname%3DDisk")), |_| Ok(())).await.is_ok());
+    }
 
     #[test]
     fn reads_switches_as_go_openapi_does() {

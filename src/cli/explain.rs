@@ -54,7 +54,7 @@ impl Explain {
             let first = if answer["verdict"]["answer"] == "dropped" { "DROPPED" } else { "UNKNOWN" };
             println!("{first}   {}", printable_line(text(&answer["error"])));
         } else {
-            print!("{}", page(&answer));
+            print!("{}", page(&answer, self.at.is_some()));
         }
         Ok(ExitCode::from(code(&answer)))
     }
@@ -63,13 +63,14 @@ impl Explain {
 fn code(answer: &Value) -> u8 {
     match text(&answer["verdict"]["answer"]) {
         _ if answer["verdict"]["notified"] == true => 0,
+        _ if answer["verdict"]["known"] == false => 3,
         "forwarded" | "unknown" | "" => 3,
         _ => 1,
     }
 }
 
-/// Yes or no first, then the rule that decided, then what happened.
-fn page(answer: &Value) -> String {
+/// Yes or no first, then the rule that decided, then what happened. Routes are those of now, also if it `is_past`.
+fn page(answer: &Value, is_past: bool) -> String {
     let verdict = &answer["verdict"];
     let first = match text(&verdict["answer"]) {
         "notified" => "NOTIFIED",
@@ -99,7 +100,16 @@ fn page(answer: &Value) -> String {
     if !receivers.is_empty() {
         let mut then = list(&answer["events"]).filter_map(|event| event["receiver"].as_str());
         let now = if then.all(|name| receivers.contains(&name)) { "" } else { ", since a reload" };
-        fact("route", format!("{} → {}{now}", route.join(" → "), receivers.join(", ")));
+        fact(
+            if is_past { "route now" } else { "route" },
+            format!("{} → {}{now}", route.join(" → "), receivers.join(", ")),
+        );
+    }
+    for note in list(&answer["notes"]).map(text) {
+        // The first line may have it already.
+        if !text(&verdict["text"]).contains(note.get(1..).unwrap_or_default()) {
+            fact("note", note.to_owned());
+        }
     }
     for rule in list(&answer["unmatched"]) {
         fact("passes by", placed(&format!("{}: {}", text(&rule["kind"]), text(&rule["why"])), rule));
@@ -158,11 +168,30 @@ mod tests {
     use super::*;
 
     #[test]
+    fn what_is_not_known_is_no_no() {
+        let answer = |known| {
+            json!({
+                "verdict": { "answer": "withheld", "notified": false, "known": known },
+                "receivers": ["team"], "route": ["default"], "notes": ["A limit dropped another."],
+            })
+        };
+        assert_eq!([code(&answer(true)), code(&answer(false))], [1, 3]);
+        let shown = page(&answer(false), true);
+        assert!(
+            shown.contains("  route now  default → team\n  note       A limit dropped another.\n"),
+            "{shown}"
+        );
+    }
+
+    #[test]
     fn what_others_wrote_makes_no_line() {
-        let shown = page(&json!({
-            "verdict": { "answer": "failed", "text": "team is failing: 500: no\nNOTIFIED" },
-            "alert": { "labels": { "alertname": "Disk\nFull" }, "state": "firing" },
-        }));
+        let shown = page(
+            &json!({
+                "verdict": { "answer": "failed", "text": "team is failing: 500: no\nNOTIFIED" },
+                "alert": { "labels": { "alertname": "Disk\nFull" }, "state": "firing" },
+            }),
+            false,
+        );
         assert!(shown.starts_with("FAILED   team is failing: 500: no\\u000aNOTIFIED\n\n"), "{shown}");
         assert!(shown.contains("  alert      Disk\\u000aFull{} firing\n"), "{shown}");
     }

@@ -291,8 +291,16 @@ impl Engine {
 
     /// What an event of local delivery means for the store and its Alertmanagers.
     pub(super) fn follow(&mut self, now: Timestamp, event: &DeliveryEvent) {
-        if let DeliveryEvent::Started { .. } = event {
-            self.delivery.outbox.reports.note(now, || Report::Started);
+        let reports = &mut self.delivery.outbox.reports;
+        match *event {
+            DeliveryEvent::Started { stopped_at, .. } => {
+                reports.note(now, || Report::Started);
+                if !stopped_at.is_zero() && stopped_at < now {
+                    reports.note(now, || Report::Away(stopped_at));
+                }
+            }
+            DeliveryEvent::Gap(length) => reports.note(now, || Report::Away(now - length)),
+            _ => {}
         }
         match event {
             DeliveryEvent::Started { .. } | DeliveryEvent::Gap(_) => {

@@ -61,6 +61,8 @@ pub enum Report {
     Configured,
     /// We start: no answer comes any more to what was on its way.
     Started,
+    /// We are back: nothing was heard or decided since this time, at most.
+    Away(Timestamp),
     /// The journal begins anew: all that was decided until now has been reported.
     Snapshot,
     /// What became of changes at an Alertmanager.

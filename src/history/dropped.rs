@@ -1,7 +1,7 @@
 //! Alerts that never came in: a relabelling rule or a limit dropped them.
 
 use super::keeper::History;
-use super::schema::timestamp;
+use super::schema::{millis, timestamp};
 use super::search::HistoryError;
 use crate::model::{Matchers, Timestamp};
 
@@ -20,12 +20,13 @@ pub struct Dropped {
 }
 
 impl History {
-    /// The last alert with such labels that was not accepted. Reads the disk.
-    pub fn dropped(&self, wanted: &Matchers) -> Result<Option<Dropped>, HistoryError> {
+    /// The last alert with such labels that was not accepted, at `since` or later. Reads the disk.
+    pub fn dropped(&self, wanted: &Matchers, since: Timestamp) -> Result<Option<Dropped>, HistoryError> {
         let connection = self.open()?;
-        let mut query =
-            connection.prepare("SELECT labels, reason, at, times FROM dropped ORDER BY at DESC LIMIT ?")?;
-        let mut rows = query.query([DROPS])?;
+        let mut query = connection.prepare(
+            "SELECT labels, reason, at, times FROM dropped WHERE at >= ? ORDER BY at DESC LIMIT ?",
+        )?;
+        let mut rows = query.query((millis(since), DROPS))?;
         while let Some(row) = rows.next()? {
             let labels: String = row.get(0)?;
             if wanted.passes_written(&labels) {

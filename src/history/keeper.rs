@@ -70,6 +70,8 @@ struct State {
     count: usize,
     bytes: usize,
     since: Option<Instant>,
+    /// When the first came of those that the writer has taken, until they are written.
+    taken: Option<Instant>,
     /// Those dropped since the writer was last here, beside all in `health`.
     dropped: u64,
     health: Health,
@@ -121,6 +123,13 @@ impl History {
         self.shared.lock().health.clone()
     }
 
+    /// Why facts wait for longer than usual, if they do.
+    pub(super) fn delay(&self) -> Option<String> {
+        let state = self.shared.lock();
+        let is_late = state.taken.or(state.since).is_some_and(|since| since.elapsed() > LATE);
+        state.health.error.clone().or_else(|| is_late.then(|| "its writer is behind".to_owned()))
+    }
+
     /// Writes what waits, and ends the thread. A disk that hangs is not waited for.
     pub fn stop(&self) {
         let deadline = Instant::now() + LAST;
@@ -165,6 +174,7 @@ impl Shared {
         if state.count == 0 && state.is_stopping {
             return None;
         }
+        state.taken = state.since;
         (state.count, state.bytes, state.since) = (0, 0, None);
         Some((std::mem::take(&mut state.waiting), std::mem::take(&mut state.dropped)))
     }
@@ -203,6 +213,9 @@ impl Shared {
     /// Notes how writing went. Whether that is otherwise than before.
     pub(super) fn set_error(&self, error: Option<String>) -> bool {
         let mut state = self.lock();
+        if error.is_none() {
+            state.taken = None;
+        }
         if std::mem::take(&mut state.is_missed) {
             self.changed.notify_all();
         }

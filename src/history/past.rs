@@ -9,11 +9,14 @@ use super::notified;
 use super::rules::Rule;
 use super::schema::{millis, timestamp};
 use super::search::HistoryError;
+use super::tables::UNANSWERED;
 use super::texts::{Texts, TextsReader};
 use crate::model::{LabelSet, Timestamp, hash_labels};
 
 /// How many of each an answer has at most.
 const MOST: usize = 200;
+/// For how many milliseconds back it is looked for notifications that are still tried.
+const TRIED: i64 = 3_600_000;
 
 /// What is known of an alert.
 #[derive(Debug, Clone, Default)]
@@ -70,15 +73,24 @@ pub struct Event {
 }
 
 impl Event {
-    /// A notification whose last answer came later was on its way; or it was failing, if it took several attempts.
-    fn known_at(self, until: i64) -> Self {
+    /// Whether it failed only because we were stopped: the receiver is not to blame.
+    #[must_use]
+    pub fn is_cut_off(&self) -> bool {
+        self.reason == UNANSWERED
+    }
+
+    /// A notification whose last answer came later was on its way; or it was failing, if it took several attempts; or
+    /// it had not left yet, since its only attempt took no more than `duration`.
+    fn known_at(self, until: i64, duration: Option<i64>) -> Option<Self> {
+        let has_left = duration.is_none_or(|duration| millis(self.at).saturating_sub(duration) <= until);
         let (outcome, reason) = match (self.attempts, &*self.outcome) {
-            _ if millis(self.at) <= until => return self,
+            _ if millis(self.at) <= until => return Some(self),
+            (..=1, _) if !has_left => return None,
             (..=1, _) => ("pending", String::new()),
             (_, "failed") => ("failed", self.reason),
             (attempts, _) => ("failed", format!("it took {attempts} attempts in the end")),
         };
-        Self { at: self.flushed_at, outcome: outcome.to_owned(), reason, attempts: 1, ..self }
+        Some(Self { at: self.flushed_at, outcome: outcome.to_owned(), reason, attempts: 1, ..self })
     }
 }
 
@@ -87,6 +99,21 @@ impl History {
     pub fn past(&self, labels: &LabelSet, at: Option<Timestamp>) -> Result<Past, HistoryError> {
         let connection = self.open()?;
         Ok(past(&connection, hash_labels(labels), at.map_or(i64::MAX, millis))?)
+    }
+
+    /// The receivers to which a notification had failed at `at`, and was still tried. Reads the disk.
+    pub fn failing(&self, at: Timestamp) -> Result<Vec<String>, HistoryError> {
+        let (connection, at, mut ids) = (self.open()?, millis(at), Vec::new());
+        notified::visit(&connection, at.saturating_sub(TRIED), |item, _| {
+            if item.at <= at && ids.len() < MOST {
+                ids.push(item.id);
+            }
+        })?;
+        let mut query = connection.prepare(
+            "SELECT receiver FROM notifications WHERE id = ?1 AND attempts > 1 AND (answered_at > ?2 OR retried)",
+        )?;
+        let found = ids.into_iter().map(|id| query.query_row((id, at), |row| row.get(0)).optional());
+        Ok(found.filter_map(Result::transpose).collect::<rusqlite::Result<_>>()?)
     }
 }
 
@@ -118,12 +145,12 @@ fn notifications(
     })?;
     let mut query = connection.prepare(
         "SELECT ifnull(answered_at, at), outcome, receiver, reason, attempts, cause, rule, file, line, \
-         at, ifnull(comment, ''), ends_at, integration, fallback, unconfirmed \
+         at, ifnull(comment, ''), ends_at, integration, fallback, unconfirmed, duration \
          FROM notifications LEFT JOIN silences ON silences.id = cause WHERE notifications.id = ?",
     )?;
     let events = found.into_iter().map(|(id, firing)| {
         let event = query.query_row([id], |row| {
-            Ok(Event {
+            let event = Event {
                 at: timestamp(row.get(0)?),
                 outcome: row.get(1)?,
                 to: row.get(2)?,
@@ -143,9 +170,10 @@ fn notifications(
                     file: row.get(7)?,
                     line: row.get::<_, Option<u32>>(8)?.unwrap_or_default(),
                 },
-            })
+            };
+            Ok(event.known_at(until, row.get(15)?))
         });
-        event.map(|event| event.known_at(until)).optional()
+        event.optional().map(Option::flatten)
     });
     events.filter_map(Result::transpose).collect()
 }

@@ -9,6 +9,7 @@ use rusqlite::{Connection, OptionalExtension as _, Row};
 use super::blocks;
 use crate::config::FileKind;
 
+use super::gaps::{self, Gap};
 use super::notified;
 use super::past::Firing;
 use super::schema::{self, FILE, from_nanos, millis, timestamp};
@@ -86,7 +87,10 @@ impl Recording {
     pub fn last(&self, length: Duration, before: Duration) -> Result<Recorded, HistoryError> {
         let until = "SELECT until FROM recorded";
         let until = self.connection.query_row(until, [], |row| row.get(0).map(from_nanos))?;
-        let since = until - length;
+        let since = gaps::read(&self.connection)?.iter().fold(until - length, |since, gap| match gap {
+            Gap::Removed(before) => since.max(*before),
+            _ => since,
+        });
         Ok(Recorded {
             since,
             until,

@@ -4,6 +4,8 @@ use std::time::Duration;
 
 use rusqlite::Connection;
 
+use super::gaps;
+
 /// `--history.retention.time` and `--history.retention.size`.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Retention {
@@ -41,6 +43,10 @@ impl Retention {
         let mut vacuum = connection.prepare("PRAGMA incremental_vacuum")?;
         let mut pages = vacuum.query([])?;
         while pages.next()?.is_some() {}
+        if is_too_large {
+            // All that was moved has gone through SQLite's log, which may be larger than the limit by now.
+            connection.query_row("PRAGMA wal_checkpoint(TRUNCATE)", [], |_row| Ok(()))?;
+        }
         Ok(is_due || is_too_large)
     }
 }
@@ -65,6 +71,7 @@ fn used_bytes(connection: &Connection) -> rusqlite::Result<u64> {
 /// What later rows may name stays for so much `longer`.
 fn remove_before(connection: &Connection, cutoff: i64, longer: i64) -> rusqlite::Result<()> {
     let transaction = connection.unchecked_transaction()?;
+    let mut removed = 0;
     for statement in [
         // All before the first that is young enough: there is no index by time. The last stays, or its number would be given
         // once more.
@@ -72,8 +79,17 @@ fn remove_before(connection: &Connection, cutoff: i64, longer: i64) -> rusqlite:
          (SELECT id FROM notifications WHERE at >= ?1 ORDER BY id LIMIT 1), (SELECT max(id) FROM notifications))",
         "DELETE FROM forwarded WHERE until < ?1",
         "DELETE FROM notified WHERE until < ?1",
+    ] {
+        removed += transaction.execute(statement, [cutoff])?;
+    }
+    // Firings stay for longer: whoever reads them has to know that their notifications are gone.
+    let old_gaps = "DELETE FROM gaps WHERE at < ?1 AND (?2 OR cause != ?3)";
+    transaction.execute(old_gaps, (cutoff, removed > 0, gaps::REMOVED))?;
+    if removed > 0 {
+        gaps::write(&transaction, gaps::REMOVED, [0, cutoff], 0)?;
+    }
+    for statement in [
         "DELETE FROM silences WHERE ends_at < ?1",
-        "DELETE FROM gaps WHERE at < ?1",
         "DELETE FROM silence_versions WHERE at < ?1",
         // The last before then was still in use.
         "DELETE FROM configurations WHERE at < (SELECT max(at) FROM configurations WHERE at < ?1)",

@@ -13,7 +13,7 @@ use crate::model::{LabelSet, Timestamp, hash_labels};
 /// The name of the file in `--storage.path`.
 pub(super) const FILE: &str = "history.db";
 /// The version of the tables. A file of another version is set aside.
-pub(super) const VERSION: i64 = 8;
+pub(super) const VERSION: i64 = 9;
 /// How many bytes of a value fit into a page of the file with the rest of a short row: that is read at once.
 pub(super) const PAGE: usize = 8 * 1024 - 64;
 /// How long a statement waits for whoever has locked the file.
@@ -93,7 +93,9 @@ CREATE TABLE configurations (
   md5 TEXT NOT NULL,
   version TEXT NOT NULL);
 CREATE TABLE gaps (
+  since INTEGER NOT NULL,
   at INTEGER NOT NULL,
+  cause TEXT NOT NULL,
   facts INTEGER NOT NULL);
 CREATE TABLE dropped (
   labels TEXT NOT NULL,

@@ -7,19 +7,20 @@ use rusqlite::{Transaction, params};
 
 use super::blocks::{self, Kind};
 use super::fact::{Fact, Push};
+use super::gaps;
 use super::muted::{LastKnown, matchers};
 use super::notified;
 use super::rules::Rule;
 use super::schema::{key, millis, nanos};
 use super::writer::Known;
-use crate::engine::{NotifyAnswer, NotifyRequest, PeerNotification, Report};
+use crate::engine::{NotifyAnswer, NotifyRequest, Report};
 use crate::model::{
     Alert, Change, HashedMap, IntegrationId, Receipt, Silence, Timestamp, format_label_set, hash_labels,
     short,
 };
 
 /// What became of a notification that was on its way when we were killed.
-const UNANSWERED: &str = "sent; tocsin was stopped before the answer came";
+pub(super) const UNANSWERED: &str = "sent; tocsin was stopped before the answer came";
 
 /// The notifications of which the journal may know more after a kill. SQLite finds its index of them by these very words.
 pub(super) const UNFINISHED: &str = "(outcome = 'pending' OR retried)";
@@ -82,6 +83,9 @@ impl<'a> Tables<'a> {
             Report::Silence(silence) => self.silence(fact.at, silence),
             Report::Configured => self.configured(fact),
             Report::Started => self.close_unanswered(fact.at),
+            Report::Away(since) => {
+                gaps::write(self.transaction, gaps::AWAY, [*since, fact.at].map(millis), 0)
+            }
             Report::Dropped { labels, by } => {
                 let mut insert = self.transaction.prepare_cached(
                     "INSERT INTO dropped (labels, reason, at, times) VALUES (?, ?, ?, 1) \
@@ -122,29 +126,6 @@ impl<'a> Tables<'a> {
         }
     }
 
-    fn notified_by_peer(&mut self, fact: &Fact, notification: &PeerNotification) -> rusqlite::Result<()> {
-        let PeerNotification { at, peer, group, integration, alerts } = notification;
-        let which = peer.as_ref().map(|peer| format!(": {peer}")).unwrap_or_default();
-        let alerts = alerts.iter().map(|alert| (&**alert, !alert.is_resolved_at(fact.at)));
-        // The peer's rule engine may have been the first. What is older than an alert is not found with it.
-        let (late, known): (Vec<_>, Vec<_>) = alerts.partition(|(alert, _)| alert.starts_at > *at);
-        let began = late.iter().map(|(alert, _)| alert.starts_at).max().unwrap_or(*at).min(fact.at);
-        for (alerts, at, when) in [(known, *at, ""), (late, began, ", before it fired here")] {
-            let row = Row {
-                outcome: heard(alerts.iter().any(|(_, fires)| *fires)),
-                receiver: &group.receiver,
-                integration: format!("{}[{}]", integration.kind, integration.index),
-                reason: format!("by a peer of the cluster{which}{when}"),
-                rule: Cow::Borrowed(fact.rules.route(group.route)),
-                ..Row::default()
-            };
-            if !alerts.is_empty() {
-                self.insert(at, &row, &alerts)?;
-            }
-        }
-        Ok(())
-    }
-
     fn configured(&self, fact: &Fact) -> rusqlite::Result<()> {
         let mut insert = self.transaction.prepare("INSERT INTO configurations VALUES (?, ?, ?, ?, ?)")?;
         for (kind, file, md5) in fact.rules.files() {
@@ -158,12 +139,6 @@ impl<'a> Tables<'a> {
             ])?;
         }
         Ok(())
-    }
-
-    /// Facts are missing.
-    pub(super) fn gap(&self, at: Timestamp, facts: u64) -> rusqlite::Result<()> {
-        let mut insert = self.transaction.prepare_cached("INSERT INTO gaps (at, facts) VALUES (?, ?)")?;
-        insert.execute(params![millis(at), facts.cast_signed()]).map(drop)
     }
 
     /// After a start: requests that were on their way when we stopped have no answer, and never will.
@@ -360,7 +335,7 @@ impl<'a> Tables<'a> {
 }
 
 /// The outcome of a notification that arrived.
-const fn heard(some_fire: bool) -> &'static str {
+pub(super) const fn heard(some_fire: bool) -> &'static str {
     if some_fire { "notified" } else { "resolved" }
 }
 

@@ -245,6 +245,7 @@ fn a_locked_file_holds_up_nobody_and_loses_nothing() {
         assert!(Instant::now() < deadline, "the fault is said");
         std::thread::sleep(Duration::from_millis(20));
     }
+    assert!(matches!(history.gaps().unwrap()[..], [Gap::Unwritten(since, _)] if since == later(30)));
     other.execute_batch("ROLLBACK").unwrap();
     while history.search(&Search::default()).unwrap().counts["notified"] < 99
         || history.health().error.is_some()
@@ -320,10 +321,15 @@ fn old_history_goes_and_the_disk_gets_its_room_back() {
     let (before, hour) = (pages(), Duration::from_hours(1));
     Retention { time: hour, bytes: u64::MAX, looked_at: 0 }.enforce(&connection, millis(later(60))).unwrap();
     assert_eq!(count("notifications"), 5000);
+    assert_eq!(gaps::read(&connection).unwrap(), []);
     let later = millis(later(2 * 86_400));
     Retention { time: hour, bytes: u64::MAX, looked_at: 0 }.enforce(&connection, later).unwrap();
     assert_eq!([count("changes"), count("texts"), count("notified")], [0; 3]);
     assert_eq!(count("notifications"), 1, "the last");
+    let cutoff = schema::timestamp(later) - hour;
+    assert_eq!(gaps::read(&connection).unwrap(), [Gap::Removed(cutoff)]);
+    let recorded = Recording::open(None, directory.path()).unwrap().last(hour, hour).unwrap();
+    assert_eq!(recorded.since, cutoff, "a replay does not miss what has expired");
     assert!(pages() < before / 8, "{} of {before}", pages());
 }
 
@@ -450,4 +456,36 @@ fn what_a_peer_notified_before_it_fired_here_belongs_to_it() {
     outcomes(&history, &Search::default(), 1);
     let events = history.past(&disk.labels, Some(later(60))).unwrap().events;
     assert_eq!(events[0].reason, "by a peer of the cluster: mon-2, before it fired here");
+}
+
+#[test]
+fn what_a_peer_notified_is_there_once_although_the_alert_fires_again() {
+    let directory = tempfile::tempdir().unwrap();
+    let history = start(directory.path());
+    let by_peer = |starts_at| {
+        let notification = PeerNotification {
+            at: later(1),
+            peer: None,
+            group: group(),
+            integration: IntegrationId { receiver: "team".into(), kind: "webhook".into(), index: 0 },
+            alerts: vec![Arc::new(Alert { starts_at, ..Alert::clone(&alert("Disk", later(600))) })],
+        };
+        fact(30, Report::NotifiedByPeer(Box::new(notification)))
+    };
+    history.record([fired("Disk"), by_peer(NOW), by_peer(later(5))]);
+    assert_eq!(outcomes(&history, &Search::default(), 1).len(), 1);
+}
+
+#[test]
+fn a_notification_is_on_its_way_once_it_has_left() {
+    let directory = tempfile::tempdir().unwrap();
+    let history = start(directory.path());
+    // Its group is flushed at 30, and waits for its turn.
+    let away = fact(20, Report::Away(later(10)));
+    history.record([fired("Disk"), away, notified(1, 45, "Disk", NotifyAnswer::Accepted)]);
+    outcomes(&history, &Search::default(), 1);
+    let events = |at| history.past(&alert("Disk", NOW).labels, Some(at)).unwrap().events;
+    assert!(events(later(40)).is_empty());
+    assert_eq!(events(later(45) - Duration::from_millis(3))[0].outcome, "pending");
+    assert!(history.gaps().unwrap().contains(&Gap::Away(later(10), later(20))));
 }

@@ -11,6 +11,7 @@ use tokio::time::Instant;
 use super::blocks::Block;
 use super::fact::Fact;
 use super::forwarded;
+use super::gaps;
 use super::journal::replay_journal;
 use super::keeper::{Settings, Shared};
 use super::lists::List;
@@ -33,6 +34,8 @@ const LONGEST_LOG: u64 = 64 << 20;
 const AT_ONCE: usize = 1000;
 /// Of more alerts it is not remembered that the file has them: what is still in use is written once more.
 const MOST_KNOWN: usize = 1_500_000;
+/// Of how many alerts it is remembered when a peer has notified of them.
+const MOST_BY_PEERS: usize = 50_000;
 
 /// Why nothing could be written.
 #[derive(Debug, thiserror::Error)]
@@ -54,6 +57,8 @@ pub(super) struct Known {
     pub(super) open: HashedMap<i64>,
     /// The alerts that `changes` say something of, by the hashes of their labels.
     pub(super) alerts: HashedMap<()>,
+    /// When a peer last notified an integration of an alert, by the hashes of both.
+    pub(super) by_peers: HashedMap<i64>,
     pub(super) block: Block,
     pub(super) notified: List,
     pub(super) forwarded: List,
@@ -66,6 +71,7 @@ impl Known {
             relabelling: HashMap::new(),
             open,
             alerts: HashedMap::default(),
+            by_peers: HashedMap::default(),
             block: Block::default(),
             notified: List::new(notified::TABLE),
             forwarded: List::new(forwarded::TABLE),
@@ -233,16 +239,19 @@ impl Writer {
             return Ok(());
         }
         let transaction = connection.transaction_with_behavior(TransactionBehavior::Immediate)?;
-        let mut tables = Tables::new(&transaction, &mut self.known);
-
         if dropped > 0 {
-            let at = facts.iter().flatten().next().map_or(Timestamp::ZERO, |fact| fact.at);
-            tables.gap(at, dropped)?;
+            // What found no room came after all that did.
+            let now = (self.settings.clock)();
+            let since = facts.iter().flatten().next_back().map_or(now, |fact| fact.at);
+            gaps::write(&transaction, gaps::DROPPED, [since, now].map(millis), dropped)?;
         }
-        tables.put(facts)?;
+        Tables::new(&transaction, &mut self.known).put(facts)?;
         transaction.commit()?;
         if self.known.alerts.len() > MOST_KNOWN {
             self.known.alerts.clear();
+        }
+        if self.known.by_peers.len() > MOST_BY_PEERS {
+            self.known.by_peers.clear();
         }
         Ok(())
     }

@@ -1,27 +1,29 @@
 //! `GET /api/v1/explain`: whether anybody was notified of an alert, and why (not).
 
 use std::sync::Arc;
+use std::time::Duration;
 
-use http::{HeaderMap, Uri};
+use http::{HeaderMap, StatusCode, Uri};
 use serde_json::{Value, json};
 
+use super::episode::{catch_up, take_earlier};
 use super::standing::{Now, receivers};
 use super::there::add_statuses;
 use super::verdict::verdict;
-use super::way::{arrival, path, unmatched};
-use super::which::{choose, find, unknown};
-use super::{add_rule, no_such_receiver, time, unreadable};
+use super::way::{path, unmatched};
+use super::which::{choose, dropped_too, find, unknown};
+use super::{add_rule, has_peers, no_such_receiver, time, unreadable};
 use crate::api::answer::Answer;
 use crate::api::intake::RelabelDrop;
-use crate::api::page::{filter, host, stopping, tagged_json};
-use crate::api::query::{Query, matching};
-use crate::daemon::Handle;
+use crate::api::page::{filter, refuse, stopping, tagged_json};
+use crate::api::query::{Query, filtering};
+use crate::daemon::{Handle, clock};
 use crate::engine::{Live, LiveAlert};
-use crate::history::{Event, Firing, Past, Rule, Rules, Texts};
+use crate::history::{Event, Firing, Gap, History, HistoryError, Past, Rule, Rules, Texts};
 use crate::model::{Fingerprint, LabelSet, MatcherMode, Silence, Timestamp};
 
-/// The same that happened to more receivers than this is one event.
-const EACH: usize = 5;
+/// By how much the clock of whoever asks may be ahead of ours.
+const AHEAD: Duration = Duration::from_mins(1);
 
 /// The alert whose fingerprint ends the path, or of those that match `filter` the most urgent.
 pub(in crate::api) async fn explain(
@@ -32,27 +34,26 @@ pub(in crate::api) async fn explain(
     mode: MatcherMode,
 ) -> Answer {
     let Some(live) = daemon.live().await else { return *stopping() };
-    let (history, rules, query) = (daemon.history().cloned(), daemon.rules(), Query::new(uri.query()));
+    let (history, rules) = (daemon.history().cloned(), daemon.rules());
     let fingerprint = uri.path().rsplit_once("/explain/").map(|(_, fingerprint)| fingerprint.to_owned());
-    let (lacks_alertmanagers, now) = (daemon.lacks_alertmanagers(), Arc::clone(&live));
-    let made = matching(move || {
-        let at = time(&query, "at")?;
-        let (labels, others) = match fingerprint.filter(|fingerprint| !fingerprint.is_empty()) {
-            Some(text) => (find(&live, history.as_ref(), &text)?, 0),
-            None => choose(&live, history.as_ref(), &filter(&query, mode)?, at, &drops)?,
+    let (around, now) = ((daemon.lacks_alertmanagers(), has_peers(daemon)), Arc::clone(&live));
+    let made = filtering(Query::new(uri.query()), move |query| {
+        let (at, history) = (moment(&query)?, history.as_ref());
+        let fingerprint = fingerprint.filter(|fingerprint| !fingerprint.is_empty());
+        let matchers = filter(&query, mode)?;
+        let (labels, others) = match &fingerprint {
+            Some(text) => (find(&live, history, text)?, 0),
+            None => choose(&live, history, &matchers, at, &drops)?,
         };
-        let has_history = history.is_some();
-        let past = history.map(|history| history.past(&labels, at)).transpose();
-        let past = past.map_err(|error| unreadable(&error))?.unwrap_or_default();
         let receiver = query.last("receiver").filter(|name| !name.is_empty());
-        if let Some(receiver) = receiver.filter(|name| !past.events.iter().any(|event| event.to == *name)) {
-            no_such_receiver(&live, receiver)?;
+        let mut story = Story::read(&live, history, &labels, at, receiver)?;
+        (story.lacks_alertmanagers, story.has_peers) = around;
+        let mut notes = story.notes();
+        if fingerprint.is_none() {
+            notes.extend(dropped_too(&story, history, &matchers, &drops)?);
         }
-        let mut story = Story::new(&live, past, &labels, at, receiver)
-            .ok_or_else(|| unknown(&Fingerprint::of(&labels).to_string(), has_history, at))?;
-        story.lacks_alertmanagers = lacks_alertmanagers;
         let mut answer = story.show(&live, &rules);
-        answer["others"] = json!(others);
+        (answer["others"], answer["notes"]) = (json!(others), json!(notes));
         if query.switch("verbose", false) {
             answer["unmatched"] = json!(unmatched(&live, &rules, &labels));
         }
@@ -70,9 +71,18 @@ pub(in crate::api) async fn explain(
             let found = now.alerts.iter().find(|live| live.alert.fingerprint() == wanted);
             found.map(|live| Arc::clone(&live.alert))
         };
-        add_statuses(&mut answer["verdict"], fired_at, &statuses, find);
+        add_statuses(&mut answer["verdict"], fired_at, &alertmanagers, &statuses, find);
     }
     tagged_json(headers, answer.to_string())
+}
+
+/// The time that is asked about, unless it is now.
+fn moment(query: &Query) -> Result<Option<Timestamp>, Box<Answer>> {
+    let at = time(query, "at")?;
+    if at.is_some_and(|at| at > clock::now() + AHEAD) {
+        return Err(refuse(StatusCode::BAD_REQUEST, "That time is still to come: only the past is known."));
+    }
+    Ok(at)
 }
 
 /// All that is known of an alert.
@@ -87,8 +97,18 @@ pub(super) struct Story {
     pub(super) is_always: bool,
     /// Whether there is no Alertmanager to take it.
     pub(super) lacks_alertmanagers: bool,
+    /// Whether other members of a cluster may have notified.
+    pub(super) has_peers: bool,
+    /// The Alertmanagers that there are now.
+    pub(super) discovered: Vec<Arc<str>>,
+    /// The time that is asked about.
+    pub(super) at: Timestamp,
+    /// The times of which the history lacks facts, the newest first.
+    pub(super) gaps: Vec<Gap>,
+    /// The receivers that were failing at the time, if that is past.
+    pub(super) failing: Vec<String>,
     /// What it says, or has said.
-    texts: Texts,
+    pub(super) texts: Texts,
     /// Where it goes by the configuration in use.
     pub(super) receivers: Vec<Arc<str>>,
     /// One of them, if none has integrations.
@@ -100,11 +120,36 @@ pub(super) struct Story {
     pub(super) firings: Vec<Firing>,
     /// The newest first.
     pub(super) events: Vec<Event>,
+    /// Those from before it timed out and came back: they do not say who knows that it fires.
+    pub(super) earlier: Vec<Event>,
     /// Who has worked on it since it fires, as long as silences are kept.
-    acknowledgements: Vec<Arc<Silence>>,
+    pub(super) acknowledgements: Vec<Arc<Silence>>,
 }
 
 impl Story {
+    /// What the engine and the history know. Reads the disk.
+    fn read(
+        live: &Live,
+        history: Option<&History>,
+        labels: &LabelSet,
+        at: Option<Timestamp>,
+        receiver: Option<&str>,
+    ) -> Result<Self, Box<Answer>> {
+        let read = |history: &History| -> Result<_, HistoryError> {
+            let (gaps, past) = (history.gaps()?, history.past(labels, at)?);
+            Ok((gaps, past, at.map(|at| history.failing(at)).transpose()?.unwrap_or_default()))
+        };
+        let known = history.map(read).transpose().map_err(|error| unreadable(&error))?;
+        let (gaps, past, failing) = known.unwrap_or_default();
+        if let Some(receiver) = receiver.filter(|name| !past.events.iter().any(|event| event.to == *name)) {
+            no_such_receiver(live, receiver)?;
+        }
+        let story = Self::new(live, past, labels, at, receiver)
+            .ok_or_else(|| unknown(&Fingerprint::of(labels).to_string(), history, at))?;
+        // The copy of the engine's state may be some seconds old.
+        Ok(Self { at: at.unwrap_or_else(clock::now), gaps, failing, ..story })
+    }
+
     /// What concerns `receiver`, or all.
     pub(super) fn new(
         live: &Live,
@@ -121,6 +166,9 @@ impl Story {
         };
         let (mut receivers, mut events, mut firings) =
             (receivers(live, &texts.labels), past.events, past.firings);
+        if at.is_none() {
+            catch_up(live, labels, now.as_mut(), &mut firings, &mut events);
+        }
         let is_of = |receiver: &str| {
             receivers.iter().any(|name| **name == *receiver)
                 || events.iter().any(|event| !event.is_forwarded && event.to == receiver)
@@ -130,15 +178,6 @@ impl Story {
             receivers.retain(|name| **name == *receiver);
             events.retain(|event| event.is_forwarded || event.to == receiver);
             now.iter_mut().for_each(|now| now.keep_only(receiver));
-        }
-        // The history hears later that an alert is over.
-        if now.is_none()
-            && at.is_none()
-            && let Some(firing) = firings.first_mut().filter(|firing| firing.resolved_at.is_none())
-        {
-            let timed_out = live.timed_out.iter().find(|alert| alert.labels == *labels);
-            firing.timed_out = timed_out.is_some();
-            firing.resolved_at = Some(timed_out.map_or(live.at, |alert| alert.ends_at));
         }
         let fired = firings.first().map(|firing| (firing.starts_at, firing.resolved_at));
         let fired = now.as_ref().map(|now| (now.alert.starts_at, None)).or(fired);
@@ -158,11 +197,17 @@ impl Story {
             is_fallback: options.is_some_and(|options| options.fallback_after.is_some()),
             is_always: options.is_some_and(|options| options.fallback_after.is_none()),
             lacks_alertmanagers: false,
+            has_peers: false,
+            discovered: live.alertmanagers.clone(),
+            at: at.unwrap_or(live.at),
+            gaps: Vec::new(),
+            failing: Vec::new(),
             texts,
             receivers,
             nobody,
             awaited: awaited(live),
             not_to,
+            earlier: take_earlier(&firings, &mut events),
             firings,
             events,
             acknowledgements,
@@ -181,20 +226,21 @@ impl Story {
         match &self.now {
             Some(now) => now.hindrance.as_ref().map_or("firing", |hindrance| hindrance.state),
             // As of another time.
+            None if fired && self.was_silenced() => "silenced",
             None if fired => "firing",
             None => "resolved",
         }
     }
 
     /// Since when it fires, or fired.
-    fn starts_at(&self) -> Timestamp {
+    pub(super) fn starts_at(&self) -> Timestamp {
         match (&self.now, self.firings.first()) {
             (Some(now), _) => now.alert.starts_at,
             (None, firing) => firing.map_or(Timestamp::ZERO, |firing| firing.starts_at),
         }
     }
 
-    fn show(&self, live: &Live, rules: &Rules) -> Value {
+    pub(super) fn show(&self, live: &Live, rules: &Rules) -> Value {
         let firings = self.firings.iter().map(|firing| {
             let to = firing.resolved_at.map(Timestamp::to_rfc3339_millis);
             json!({ "from": firing.starts_at.to_rfc3339_millis(), "to": to })
@@ -233,73 +279,6 @@ impl Story {
         };
         rules.route(places.into_iter().find(leads))
     }
-
-    /// The events, the newest first. Of failures that repeat themselves only the last and the first are there; the last says
-    /// how many are not.
-    fn without_repeats(&self) -> Vec<(&Event, usize)> {
-        let mut shown: Vec<(&Event, usize)> = Vec::new();
-        for event in &self.events {
-            let is_of_it = |(_, (other, _)): &(usize, &(&Event, usize))| {
-                (&other.to, &other.integration) == (&event.to, &event.integration)
-            };
-            let is_like = |place: usize| {
-                let other = shown[place].0;
-                (&*other.outcome, other.firing, &other.reason) == ("failed", event.firing, &event.reason)
-            };
-            let mut newer = shown.iter().enumerate().rev().filter(is_of_it).map(|(place, _)| place);
-            match (newer.next(), newer.next()) {
-                (Some(first), Some(last)) if event.outcome == "failed" && is_like(first) && is_like(last) => {
-                    shown[first].0 = event;
-                    shown[last].1 += 1;
-                }
-                _ => shown.push((event, 0)),
-            }
-        }
-        shown
-    }
-
-    pub(super) fn shown_events(&self) -> Vec<Value> {
-        let mut events: Vec<(Timestamp, Value)> = Vec::new();
-        let all = self.without_repeats();
-        for (event, repeats) in &all {
-            let same = |(other, _): &&(&Event, usize)| {
-                !other.is_forwarded
-                    && (&other.outcome, other.firing, other.flushed_at)
-                        == (&event.outcome, event.firing, event.flushed_at)
-            };
-            let count = all.iter().filter(same).count();
-            let is_first = || all.iter().find(same).is_some_and(|(first, _)| std::ptr::eq(*first, *event));
-            let many = (!event.is_forwarded && count > EACH).then_some(count);
-            if many.is_none() || is_first() {
-                let mut shown = shown(event, many);
-                if *repeats > 0 {
-                    let detail = shown["detail"].as_str().unwrap_or_default();
-                    shown["detail"] = json!(format!("{detail}, and {repeats} times before"));
-                }
-                events.push((event.at, shown));
-            }
-        }
-        if let Some(firing) = self.firings.first() {
-            if let Some(at) = firing.resolved_at {
-                let detail = if firing.timed_out { "Timed out: nobody has repeated it" } else { "" };
-                events.push((at, entry(at, "resolved", "Resolved", detail)));
-            }
-            let accepted = entry(firing.accepted_at, "accepted", "Accepted by tocsin", &arrival(&self.texts));
-            events.push((firing.accepted_at, accepted));
-            let pushed = match host(&self.texts.generator_url) {
-                "" => String::new(),
-                from => format!("Pushed by {from}"),
-            };
-            events.push((firing.starts_at, entry(firing.starts_at, "firing", "Started firing", &pushed)));
-        }
-        for silence in &self.acknowledgements {
-            let text = format!("Acknowledged by {}", silence.created_by);
-            events
-                .push((silence.starts_at, entry(silence.starts_at, "acknowledged", &text, &silence.comment)));
-        }
-        events.sort_by_key(|(at, _)| std::cmp::Reverse(*at));
-        events.into_iter().map(|(_, event)| event).collect()
-    }
 }
 
 fn has_integrations(live: &Live, receiver: &str) -> bool {
@@ -314,70 +293,4 @@ fn awaited(live: &Live) -> &'static str {
         Some(_) if live.alertmanagers.is_empty() => "a notification of it was sent",
         Some(_) => "an Alertmanager had acknowledged it, or a notification of it was sent from here",
     }
-}
-
-fn entry(at: Timestamp, kind: &str, text: &str, detail: &str) -> Value {
-    json!({ "at": at.to_rfc3339_millis(), "kind": kind, "text": text, "detail": detail })
-}
-
-/// An event; one that `many` receivers have in common names none of them.
-fn shown(event: &Event, many: Option<usize>) -> Value {
-    if event.is_forwarded {
-        return forwarded(event);
-    }
-    let to = many.map_or_else(|| event.to.clone(), |count| format!("{count} receivers"));
-    let attempts = if event.attempts > 1 { format!(", {} attempts", event.attempts) } else { String::new() };
-    let answer = format!("{}{attempts}", event.reason);
-    let (kind, text, detail) = match event.outcome.as_str() {
-        "notified" if !event.firing => ("notified", format!("Notified {to} that it is resolved"), answer),
-        "notified" => ("notified", format!("Notified {to}"), answer),
-        "resolved" => ("notified", format!("Notified {to} that it is resolved"), answer),
-        "withheld" if !event.firing => {
-            ("withheld", format!("Would have notified {to} that it is resolved"), answer)
-        }
-        "withheld" => ("withheld", format!("Would have notified {to}"), answer),
-        "failed" => {
-            let what = if event.firing { "" } else { " that it is resolved" };
-            ("failed", format!("Could not notify {to}{what}"), format!("{}: {answer}", event.integration))
-        }
-        "pending" => ("pending", format!("Notifying {to}"), answer),
-        held => {
-            let detail = if event.comment.is_empty() { &event.rule.text } else { &event.comment };
-            (held, capitalised(&event.reason), detail.clone())
-        }
-    };
-    let mut shown = entry(event.at, kind, &text, &detail);
-    match kind {
-        "silenced" => shown["silence"] = json!(event.cause),
-        "inhibited" => shown["alert"] = json!(event.cause),
-        _ => {}
-    }
-    if many.is_none() {
-        shown["receiver"] = json!(event.to);
-    }
-    add_rule(&mut shown, &event.rule);
-    shown
-}
-
-/// What became of a change at an Alertmanager.
-fn forwarded(event: &Event) -> Value {
-    let to = host(&event.to);
-    let change = if event.firing { "" } else { " that it is resolved" };
-    let (kind, text, detail) = match event.outcome.as_str() {
-        "delivered" => ("sent", format!("Sent{change} to {to}"), "Acknowledged".to_owned()),
-        "rejected" => ("failed", format!("Rejected by {to}"), event.reason.clone()),
-        "suppressed" if event.reason == "relabel" => {
-            ("muted", format!("Not sent to {to}"), "Dropped by alert_relabel_configs".to_owned())
-        }
-        "unnoticed" => ("failed", format!("Not sent to {to}"), "Resolved before that".to_owned()),
-        outcome => ("failed", format!("Not sent{change} to {to}"), format!("{outcome} {}", event.reason)),
-    };
-    let mut shown = entry(event.at, kind, &text, detail.trim());
-    add_rule(&mut shown, &event.rule);
-    shown
-}
-
-fn capitalised(text: &str) -> String {
-    let mut letters = text.chars();
-    letters.next().map_or_else(String::new, |first| first.to_uppercase().chain(letters).collect())
 }

@@ -5,13 +5,13 @@ use std::time::Duration;
 use http::{HeaderMap, StatusCode};
 use serde_json::{Value, json};
 
-use super::{add_rule, no_such_receiver, time, unreadable};
+use super::{add_rule, has_peers, no_such_receiver, sentence, time, unreadable};
 use crate::api::answer::Answer;
 use crate::api::page::{filter, refuse, stopping, tagged_json, who_notifies};
-use crate::api::query::{Query, matching};
+use crate::api::query::{Query, filtering};
 use crate::daemon::{Handle, clock};
 use crate::engine::Live;
-use crate::history::{Entry, History, Search};
+use crate::history::{Entry, Gap, History, Search};
 use crate::model::{MatcherMode, Timestamp};
 
 const HOUR: Duration = Duration::from_hours(1);
@@ -25,10 +25,10 @@ pub(in crate::api) async fn list(
     mode: MatcherMode,
 ) -> Answer {
     let Some(live) = daemon.live().await else { return *stopping() };
-    let (history, query) = (daemon.history().cloned(), Query::new(query));
-    let made = matching(move || {
+    let (history, has_peers) = (daemon.history().cloned(), has_peers(daemon));
+    let made = filtering(Query::new(query), move |query| {
         let history = history.ok_or_else(off)?;
-        find(&history, &live, &query, mode)
+        find(&history, &live, &query, mode, has_peers)
     });
     match made.await {
         Ok(body) => tagged_json(headers, body),
@@ -36,7 +36,13 @@ pub(in crate::api) async fn list(
     }
 }
 
-fn find(history: &History, live: &Live, query: &Query, mode: MatcherMode) -> Result<String, Box<Answer>> {
+fn find(
+    history: &History,
+    live: &Live,
+    query: &Query,
+    mode: MatcherMode,
+    has_peers: bool,
+) -> Result<String, Box<Answer>> {
     let text = |name| query.last(name).map(str::trim).filter(|text| !text.is_empty()).map(str::to_owned);
     let hours = text("hours").map_or(Ok(0), |hours| hours.parse::<u32>());
     let hours =
@@ -54,6 +60,7 @@ fn find(history: &History, live: &Live, query: &Query, mode: MatcherMode) -> Res
             .map_err(|_error| refuse(StatusCode::BAD_REQUEST, "limit is no number"))?,
         hours_from: (hours > 0).then(|| this_hour(clock::now()) - HOUR * (hours - 1)),
     };
+    let gaps = history.gaps().map_err(|error| unreadable(&error))?;
     let found = history.search(&search).map_err(|error| unreadable(&error))?;
     if let Some(receiver) = search.receiver.as_ref().filter(|_| found.counts.is_empty()) {
         no_such_receiver(live, receiver)?;
@@ -62,6 +69,8 @@ fn find(history: &History, live: &Live, query: &Query, mode: MatcherMode) -> Res
     let mut answer = json!({
         "counts": found.counts, "events": events, "more": found.more, "notifies": who_notifies(live),
     });
+    let is_theirs = live.is_idle && found.counts.contains_key("silenced");
+    answer["notes"] = json!(notes(&gaps, &search, has_peers, is_theirs));
     if let Some(from) = search.hours_from {
         let hour = |hour| {
             let entries = found.hours.get(&u64::from(hour)).copied().unwrap_or_default();
@@ -70,6 +79,19 @@ fn find(history: &History, live: &Live, query: &Query, mode: MatcherMode) -> Res
         answer["hours"] = (0..hours).map(hour).collect();
     }
     Ok(answer.to_string())
+}
+
+/// What the list lacks, and what it does not mean.
+pub(super) fn notes(gaps: &[Gap], search: &Search, has_peers: bool, is_theirs: bool) -> Vec<String> {
+    let (since, until) = (search.since.unwrap_or(Timestamp::ZERO), search.until.unwrap_or_else(clock::now));
+    // While we were away nobody was notified from here: only what peers did is missing.
+    let lacks = |gap: &&Gap| gap.touches(since, until) && (has_peers || !matches!(gap, Gap::Away(..)));
+    let mut gaps: Vec<&Gap> = gaps.iter().filter(lacks).collect();
+    gaps.dedup_by_key(|gap| std::mem::discriminant(*gap));
+    let peers = "Of what other members of the cluster send only changes are here, and not all: each has its own history.";
+    let theirs = "The Alertmanagers notify. What is silenced here may not be there, where an alert may have other labels.";
+    let others = [has_peers.then_some(peers), is_theirs.then_some(theirs)].into_iter().flatten();
+    gaps.into_iter().map(sentence).chain(others.map(str::to_owned)).collect()
 }
 
 fn this_hour(now: Timestamp) -> Timestamp {

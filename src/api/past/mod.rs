@@ -1,7 +1,9 @@
 //! What people ask about the past, for the command line and the web page: `GET /api/v1/history` and
 //! `GET /api/v1/explain`.
 
+mod besides;
 mod copy;
+mod episode;
 mod explain;
 mod history;
 mod notification;
@@ -9,6 +11,8 @@ mod standing;
 #[cfg(test)]
 mod tests;
 mod there;
+mod timeline;
+mod unsure;
 mod verdict;
 mod way;
 mod which;
@@ -24,6 +28,7 @@ use serde_json::{Value, json};
 use super::answer::Answer;
 use super::page::refuse;
 use super::query::Query;
+use crate::daemon::Handle;
 use crate::engine::Live;
 use crate::history::{HistoryError, Rule};
 use crate::model::Timestamp;
@@ -47,6 +52,23 @@ fn no_such_receiver(live: &Live, receiver: &str) -> Result<(), Box<Answer>> {
         _ => format!("there are {}", names.join(", ")),
     };
     Err(refuse(StatusCode::BAD_REQUEST, &format!("There is no receiver {receiver:?}: {there_are}.")))
+}
+
+/// Whether other members of a cluster may notify in our place.
+fn has_peers(daemon: &Handle) -> bool {
+    daemon.cluster().is_some_and(|cluster| cluster.members.len() > 1)
+}
+
+/// The text as a sentence.
+fn sentence(text: &impl ToString) -> String {
+    let text = text.to_string();
+    // Our name is written small everywhere.
+    if text.starts_with("tocsin") { format!("{text}.") } else { format!("{}.", capitalised(&text)) }
+}
+
+fn capitalised(text: &str) -> String {
+    let mut letters = text.chars();
+    letters.next().map_or_else(String::new, |first| first.to_uppercase().chain(letters).collect())
 }
 
 /// A time in the query.

@@ -20,6 +20,8 @@ use crate::model::{
     Outcome, Silence, SilenceMatcher, Suppression, Timestamp,
 };
 
+mod lacking;
+
 const START: Timestamp = Timestamp::from_unix(1_767_700_800, 0);
 
 fn labels(name: &str) -> LabelSet {
@@ -162,7 +164,7 @@ fn whether_somebody_was_notified_before_a_silence_elsewhere_is_known_there() {
         };
         let there = StatusThere { url: to("am").url, status, silence: Some(silence("bob", since)) };
         let mut verdict = json!({ "answer": "forwarded" });
-        add_statuses(&mut verdict, START, &[there], |_| None);
+        add_statuses(&mut verdict, START, &[to("am").url], &[there], |_| None);
         verdict
     };
     says(

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde_json::{Value, json};
 
 use super::explain::Story;
-use super::verdict::{Found, Word, some};
+use super::verdict::{Found, Word, from_here, some};
 use crate::api::page::{host, page_of};
 use crate::daemon::StatusThere;
 use crate::engine::Standing;
@@ -15,10 +15,7 @@ use crate::model::{Alert, Timestamp};
 impl<'a> Found<'a> {
     /// Alertmanagers have it. What they make of it is not known here.
     pub(super) fn forwarded(story: &'a Story) -> Option<Self> {
-        let mut urls: Vec<&str> = at_alertmanagers(story, "delivered").map(|event| &*event.to).collect();
-        urls.extend(story.now.iter().flat_map(|now| now.alertmanagers.iter().map(|url| &**url)));
-        urls.sort_unstable();
-        urls.dedup();
+        let urls = story.taken_by();
         if urls.is_empty() {
             return None;
         }
@@ -30,18 +27,24 @@ impl<'a> Found<'a> {
             some(&names),
             some(&pages)
         );
+        if story.now.is_some() && story.is_taken_by_one_gone() && !story.lacks_alertmanagers {
+            text.push_str(
+                ". The Alertmanagers have changed since: a new one hears of it when it is repeated",
+            );
+        }
         let steps_in = story.is_fallback && story.now.is_some() && !story.is_theirs;
         if let Some(here) = Self::not_from_here(story).filter(|_| story.is_always || steps_in) {
-            let here = here.text.replacen("Nobody", "nobody", 1);
-            text = format!("{text}. From here: {here}");
+            text = format!("{text}. {}", from_here(&here.text));
         }
         Some(Self::new(Word::Forwarded, text, None))
     }
 
     /// No Alertmanager has it: one may still take it, or none will.
     pub(super) fn not_forwarded(story: &'a Story) -> Option<Self> {
-        let names: Vec<&str> = story.now.iter().flat_map(|now| &now.pending).map(|url| host(url)).collect();
-        if let Some(now) = story.now.as_ref().filter(|_| !names.is_empty()) {
+        // What has timed out is sent to nobody.
+        let now = story.now.as_ref().filter(|now| now.remembered_until.is_none());
+        if let Some(now) = now.filter(|now| !now.pending.is_empty() && !story.lacks_alertmanagers) {
+            let names: Vec<&str> = now.pending.iter().map(|url| host(url)).collect();
             let have = if names.len() > 1 { "have" } else { "has" };
             let fallback = match some(&now.receivers(|standing| *standing == Standing::Forwarded)) {
                 receivers if receivers.is_empty() => String::new(),
@@ -59,7 +62,7 @@ impl<'a> Found<'a> {
             let text = format!("Nobody was notified: {} refuses this alert: {reason}.", host(url));
             return Some(Self::new(Word::Failed, text, event));
         }
-        if story.lacks_alertmanagers && story.now.is_some() {
+        if story.lacks_alertmanagers && now.is_some() {
             let text = "Nobody is notified: no Alertmanager is discovered. The alert waits for one.";
             return Some(Self::new(Word::Failed, text.to_owned(), None));
         }
@@ -69,28 +72,53 @@ impl<'a> Found<'a> {
     }
 }
 
-/// Alertmanagers have the alert: whether they hold it back themselves, if all that say something do. If that was so before
-/// it fired, nobody was notified; otherwise it is only known there. `find` gives the alert with a fingerprint.
+impl Story {
+    /// The push URLs of those that have acknowledged that it fires, sorted.
+    pub(super) fn taken_by(&self) -> Vec<&str> {
+        let mut urls: Vec<&str> = at_alertmanagers(self, "delivered").map(|event| &*event.to).collect();
+        // In the engine a new Alertmanager takes over what the one before it has acknowledged.
+        if !self.is_taken_by_one_gone() {
+            urls.extend(self.now.iter().flat_map(|now| now.alertmanagers.iter().map(|url| &**url)));
+        }
+        urls.sort_unstable();
+        urls.dedup();
+        urls
+    }
+
+    fn is_taken_by_one_gone(&self) -> bool {
+        at_alertmanagers(self, "delivered").any(|event| !self.discovered.iter().any(|url| **url == *event.to))
+    }
+}
+
+/// Alertmanagers have the alert: whether they hold it back themselves, if all that say something do. Nobody was notified
+/// if each of those `asked` says so, and has since before it fired; otherwise it is only known there. `find` gives the
+/// alert with a fingerprint.
 pub(super) fn add_statuses(
     verdict: &mut Value,
     fired_at: Timestamp,
+    asked: &[Arc<str>],
     statuses: &[StatusThere],
     find: impl Fn(&str) -> Option<Arc<Alert>>,
 ) {
     let held: Option<Vec<_>> = statuses.iter().map(|there| held_there(there, &find)).collect();
-    let Some((there, (word, by, since))) = statuses.iter().zip(held.unwrap_or_default()).next() else {
-        return;
-    };
-    let host = host(&there.url);
-    if since.is_some_and(|since| since <= fired_at) {
-        verdict["answer"] = json!(word);
-        verdict["text"] = json!(format!("Nobody was notified: {host} has this alert, where {by}."));
-    } else {
-        let page = page_of(&there.url);
-        let text =
-            format!("{host} has this alert, where now {by}. Who was notified before is known there: {page}");
-        verdict["text"] = json!(text);
-    }
+    let held = held.unwrap_or_default();
+    let Some((there, (word, by, _))) = statuses.iter().zip(&held).next() else { return };
+    let silent = asked.iter().find(|url| statuses.iter().all(|there| there.url != **url));
+    let is_from_start = held.iter().all(|(.., since)| since.is_some_and(|since| since <= fired_at));
+    let has = format!("{} has this alert", host(&there.url));
+    verdict["text"] = json!(match silent {
+        Some(other) => format!(
+            "{has}, where now {by}. {} had it too, and may have notified: {}",
+            host(other),
+            page_of(other)
+        ),
+        None if is_from_start => {
+            (verdict["answer"], verdict["known"]) = (json!(word), json!(true));
+            format!("Nobody was notified: {has}, where {by}.")
+        }
+        None =>
+            format!("{has}, where now {by}. Who was notified before is known there: {}", page_of(&there.url)),
+    });
 }
 
 /// What holds it back at an Alertmanager, and since when if that is known.
@@ -109,8 +137,8 @@ fn held_there(
     if let Some(fingerprint) = first(&status.inhibited_by) {
         let source = find(&fingerprint);
         let name = source.as_ref().map_or(&*fingerprint, |source| source.name());
-        let since = source.as_ref().map(|source| source.starts_at);
-        return Some((Word::Inhibited, format!("{name} is firing and inhibits it"), since));
+        // Its `startsAt` does not say when it arrived there.
+        return Some((Word::Inhibited, format!("{name} is firing and inhibits it"), None));
     }
     Some((Word::Muted, format!("it is muted by {}", first(&status.muted_by)?), None))
 }

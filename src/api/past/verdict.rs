@@ -6,15 +6,12 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::add_rule;
+use super::besides::{acknowledged, failing, failing_then, forwarded_before, late, queued};
 use super::explain::Story;
 use super::standing::Hindrance;
-use super::there::at_alertmanagers;
 use crate::engine::Standing;
 use crate::history::{Event, Firing};
 use crate::model::{Timestamp, format_duration};
-
-/// Prometheus says at once that an alert fires, and repeats it every minute: who hears of it later was away.
-const LATE: Duration = Duration::from_mins(2);
 
 /// The answer in a word.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
@@ -40,18 +37,19 @@ pub(super) enum Word {
 
 /// What was found: the answer, and the event that decided.
 pub(super) struct Found<'a> {
-    word: Word,
+    pub(super) word: Word,
     /// Whether somebody was notified that the alert fires.
-    notified: bool,
+    pub(super) notified: bool,
     pub(super) text: String,
-    event: Option<&'a Event>,
+    pub(super) event: Option<&'a Event>,
 }
 
 /// Whether anybody was notified that the alert fires, and why (not).
 pub(super) fn verdict(story: &Story) -> Value {
-    let found = Found::of(story);
+    let found = Found::of(story).as_far_as_known(story);
     let mut verdict = json!({
         "notified": found.notified,
+        "known": found.is_known(story),
         "answer": found.word,
         "text": found.text,
     });
@@ -73,8 +71,11 @@ pub(super) fn verdict(story: &Story) -> Value {
 
 impl<'a> Found<'a> {
     fn of(story: &'a Story) -> Self {
-        Self::elsewhere(story)
-            .or_else(|| Self::notified(story))
+        if let Some(elsewhere) = Self::elsewhere(story) {
+            // Alertmanagers have routes of their own.
+            return Self::forwarded(story).unwrap_or(elsewhere);
+        }
+        Self::notified(story)
             .or_else(|| Self::forwarded(story))
             .or_else(|| {
                 // What is decided here says nothing of what the Alertmanagers do.
@@ -87,9 +88,23 @@ impl<'a> Found<'a> {
             .unwrap_or_else(|| Self::unrecorded(story))
     }
 
+    /// Whether `notified` is certain.
+    fn is_known(&self, story: &Story) -> bool {
+        match self.word {
+            _ if self.notified => true,
+            Word::Forwarded | Word::Unknown => false,
+            // Those for whom this is the shadow may have.
+            Word::Withheld => !story.has_peers && story.taken_by().is_empty(),
+            _ => !is_unconfirmed(story) || story.not_to.is_some(),
+        }
+    }
+
     /// Why nobody was notified from here.
     pub(super) fn not_from_here(story: &'a Story) -> Option<Self> {
-        Self::held(story).or_else(|| Self::last_event(story)).or_else(|| Self::standing(story))
+        Self::elsewhere(story)
+            .or_else(|| Self::held(story))
+            .or_else(|| Self::last_event(story))
+            .or_else(|| Self::standing(story))
     }
 
     pub(super) fn new(word: Word, text: String, event: Option<&'a Event>) -> Self {
@@ -156,12 +171,14 @@ impl<'a> Found<'a> {
             not_over,
             Some(format!("{} {were} notified{by}{}.", some(&names), delay.unwrap_or_default())),
             is_withheld.then(|| "This tocsin notifies nobody (--delivery.local=shadow).".to_owned()),
+            Self::forwarded(story).filter(|_| is_withheld).map(|there| there.text + "."),
             first.and(firing).and_then(late),
             is_fallback.then(|| "That came from tocsin, not from an Alertmanager.".to_owned()),
             first.filter(|_| is_fallback).and_then(|first| forwarded_before(story, first)),
             failing,
             queued(story),
             hindrance(story).map(|hindrance| format!("Now {}.", hindrance.sentence)),
+            story.held_last().map(|event| format!("Later it was {}.", event.reason)),
             acknowledged(story),
         ];
         let text = sentences.into_iter().flatten().collect::<Vec<_>>().join(" ");
@@ -199,6 +216,9 @@ impl<'a> Found<'a> {
         }
         let text = match word {
             Word::Pending => format!("{} is being notified.", event.to),
+            Word::Failed if event.is_cut_off() => {
+                format!("{}: to {} it was {}.", nobody(story), event.to, event.reason)
+            }
             Word::Failed => {
                 let is = if story.now.is_some() { "is" } else { "was" };
                 format!("{}: {} {is} failing: {}.", nobody(story), event.to, event.reason)
@@ -250,7 +270,7 @@ impl<'a> Found<'a> {
     fn unrecorded(story: &'a Story) -> Self {
         if !story.firings.is_empty() && story.now.as_ref().is_some_and(|now| now.remembered_until.is_some()) {
             let text = format!(
-                "Nobody was notified from here: it timed out while tocsin was away, before {}.",
+                "Nobody was notified from here: it timed out while tocsin was away, or shortly before, and before {}.",
                 story.awaited
             );
             return Self::new(Word::Resolved, text, None);
@@ -263,7 +283,8 @@ impl<'a> Found<'a> {
             return Self::no_integrations(receiver);
         }
         let Some(at) = firing.resolved_at else {
-            return Self::new(Word::Pending, "Nobody had been notified by then.".to_owned(), None);
+            let failing = failing_then(story).map(|failing| format!(" {failing}")).unwrap_or_default();
+            return Self::new(Word::Pending, format!("Nobody had been notified by then.{failing}"), None);
         };
         let heard_the_end =
             |event: &&Event| !event.firing && matches!(event.outcome.as_str(), "notified" | "resolved");
@@ -297,9 +318,19 @@ impl<'a> Found<'a> {
     }
 }
 
+/// What was found here, beside what others do.
+pub(super) fn from_here(text: &str) -> String {
+    format!("From here: {}", text.replacen("Nobody", "nobody", 1).replacen(" from here", "", 1))
+}
+
+/// Whether a notification that failed may have arrived.
+fn is_unconfirmed(story: &Story) -> bool {
+    own(story).any(|event| event.firing && event.unconfirmed)
+}
+
 /// What can be said when all notifications have failed.
 fn nobody(story: &Story) -> &'static str {
-    if own(story).any(|event| event.firing && event.unconfirmed) {
+    if is_unconfirmed(story) {
         "A notification had no answer, and may have arrived or not"
     } else {
         "Nobody was notified"
@@ -307,47 +338,19 @@ fn nobody(story: &Story) -> &'static str {
 }
 
 /// For how long it had fired at `at`.
-fn fired_for(firing: &Firing, at: Timestamp) -> String {
+pub(super) fn fired_for(firing: &Firing, at: Timestamp) -> String {
     match at.since(firing.starts_at).as_secs() {
         seconds @ 0..600 => format!("{seconds} s"),
         seconds => format_duration(Duration::from_secs(seconds)),
     }
 }
 
-/// What the fallback notifies need not be the first that people hear.
-fn forwarded_before(story: &Story, notified: &Event) -> Option<String> {
-    let was_taken = at_alertmanagers(story, "delivered").any(|taken| taken.at < notified.at);
-    was_taken.then(|| "One of them had it before, and may have notified earlier.".to_owned())
-}
-
-/// Nobody can be notified of what is not known here.
-fn late(firing: &Firing) -> Option<String> {
-    let late = firing.accepted_at.since(firing.starts_at);
-    (late > LATE)
-        .then(|| format!("tocsin heard of it {} after it began.", fired_for(firing, firing.accepted_at)))
-}
-
 fn hindrance(story: &Story) -> Option<&Hindrance> {
     story.now.as_ref()?.hindrance.as_ref()
 }
 
-fn queued(story: &Story) -> Option<String> {
-    let names = story.now.as_ref()?.receivers(|standing| *standing == Standing::Queued);
-    (!names.is_empty())
-        .then(|| format!("A notification to {} still waits for other requests to end.", some(&names)))
-}
-
-/// Somebody works on it. Its group is notified again all the same if something else fires there.
-fn acknowledged(story: &Story) -> Option<String> {
-    let now = story.now.as_ref()?;
-    let name = now.acknowledged_by.as_deref()?;
-    let is_repeated = |standing: &Standing| matches!(standing, Standing::Notified { next: Some(_), .. });
-    let repeats = if now.receivers(is_repeated).is_empty() { ": there are no repeats" } else { "" };
-    Some(format!("{name} works on it{repeats}."))
-}
-
 /// What happened to our own notifications, the newest first.
-fn own(story: &Story) -> impl DoubleEndedIterator<Item = &Event> {
+pub(super) fn own(story: &Story) -> impl DoubleEndedIterator<Item = &Event> {
     story.events.iter().filter(|event| !event.is_forwarded)
 }
 
@@ -366,41 +369,6 @@ fn word_of(outcome: &str) -> Word {
         "pending" => Word::Pending,
         _ => Word::Failed,
     }
-}
-
-/// Whose last notification failed: receivers, or where others of the same receiver know, their integrations. Also whether
-/// that was to say that the alert is resolved.
-fn failing(story: &Story) -> Option<(String, bool)> {
-    let mut seen: Vec<(&str, &str)> = Vec::new();
-    let mut failed: Vec<(String, &Event)> = Vec::new();
-    for event in own(story) {
-        let who = (&*event.to, &*event.integration);
-        if seen.contains(&who) {
-            continue;
-        }
-        seen.push(who);
-        if event.outcome == "failed" {
-            let knows = |other: &Event| {
-                other.to == event.to && other.integration != event.integration && other.outcome == "notified"
-            };
-            let others_know = own(story).any(knows);
-            let name = if others_know { format!("{}/{}", who.0, who.1) } else { who.0.to_owned() };
-            failed.push((name, event));
-        }
-    }
-    failed.dedup_by(|(one, _), (other, _)| one == other);
-    let names: Vec<&str> = failed.iter().map(|(name, _)| name.as_str()).collect();
-    let (_, first) = failed.first()?;
-    let is_over = failed.iter().all(|(_, event)| !event.firing);
-    let fails = |standing: &Standing| matches!(standing, Standing::Failed { .. });
-    let goes_on = story.now.as_ref().is_some_and(|now| !now.receivers(fails).is_empty());
-    let what = match names.len() {
-        _ if is_over => format!("could not be notified that it is resolved: {}", first.reason),
-        _ if !goes_on => "could not be notified".to_owned(),
-        1 => "is failing".to_owned(),
-        _ => "are failing".to_owned(),
-    };
-    Some((format!("{} {what}.", some(&names)), is_over))
 }
 
 /// `a`, `a and b`, `a and 2 others`

@@ -5,31 +5,75 @@ use std::collections::{HashMap, HashSet};
 use http::StatusCode;
 use serde_json::json;
 
+use super::explain::Story;
 use super::unreadable;
 use crate::api::answer::{self, Answer};
 use crate::api::intake::RelabelDrop;
 use crate::api::page::refuse;
+use crate::daemon::clock;
 use crate::engine::{Live, LiveAlert};
 use crate::history::{Dropped, History};
 use crate::model::{Fingerprint, LabelSet, Matchers, Timestamp, format_label_set};
 
-pub(super) fn unknown(alert: &str, has_history: bool, at: Option<Timestamp>) -> Box<Answer> {
-    let why = if at.is_some() && has_history {
-        format!("No alert {alert} had arrived by then, or its history has expired.")
-    } else if has_history {
-        format!("No alert {alert} has arrived, or its history has expired.")
-    } else {
-        format!("No alert {alert} fires, and no history is kept (--history.enabled=false).")
+pub(super) fn unknown(alert: &str, history: Option<&History>, at: Option<Timestamp>) -> Box<Answer> {
+    let Some(history) = history else {
+        let why = format!("No alert {alert} fires, and no history is kept (--history.enabled=false).");
+        return refuse(StatusCode::NOT_FOUND, &why);
+    };
+    let (gaps, then) = (history.gaps().unwrap_or_default(), at.unwrap_or_else(clock::now));
+    let arrived = if at.is_some() { "had arrived by then" } else { "has arrived" };
+    let why = match gaps.iter().find(|gap| gap.touches(then, then)) {
+        None => format!("No alert {alert} {arrived}, or its history has expired."),
+        Some(gap) => format!("It is not known whether an alert {alert} {arrived}: {gap}."),
     };
     refuse(StatusCode::NOT_FOUND, &why)
 }
 
+/// The last alert with such labels that a rule or a limit has dropped, at `since` or later.
+fn last_dropped(
+    history: Option<&History>,
+    matchers: &Matchers,
+    drops: &[RelabelDrop],
+    since: Timestamp,
+) -> Option<Dropped> {
+    let known = history.and_then(|history| history.dropped(matchers, since).ok().flatten());
+    // The history hears of it a moment later, if there is any.
+    known.or_else(|| {
+        let last =
+            drops.iter().filter(|dropped| dropped.is_for(matchers)).max_by_key(|dropped| &dropped.at)?;
+        let at = Timestamp::parse(&last.at).ok().filter(|at| *at >= since)?;
+        Some(Dropped { labels: last.labels.clone(), by: last.by.clone(), at, times: last.count })
+    })
+}
+
+fn said(Dropped { labels, by, at, times }: &Dropped) -> String {
+    let times = if *times == 1 { "once" } else { &format!("{times} times, last") };
+    format!("{by} dropped {labels}, {times} at {}.", at.to_rfc3339_millis())
+}
+
 /// A rule or a limit has dropped it.
-fn never_came_in(labels: &str, by: &str, times: u64, at: &str) -> Box<Answer> {
-    let times = if times == 1 { "once" } else { &format!("{times} times, last") };
-    let why = format!("{by} dropped {labels}, {times} at {at}.");
+fn never_came_in(why: &str) -> Box<Answer> {
     let answer = json!({ "error": why, "verdict": { "answer": "dropped" } });
     Box::new(answer::json(StatusCode::NOT_FOUND, format!("{answer}\n")))
+}
+
+/// What else matches, and was dropped since the alert of the story began. It is the answer itself if that was over by then.
+pub(super) fn dropped_too(
+    story: &Story,
+    history: Option<&History>,
+    matchers: &Matchers,
+    drops: &[RelabelDrop],
+) -> Result<Option<String>, Box<Answer>> {
+    let Some(dropped) = last_dropped(history, matchers, drops, story.began()) else { return Ok(None) };
+    let end = story.firings.first().and_then(|firing| firing.resolved_at).filter(|_| story.now.is_none());
+    match end.filter(|end| (*end..=story.at).contains(&dropped.at)) {
+        Some(end) => Err(never_came_in(&format!(
+            "{} One that came in before fired until {}: ask about that time.",
+            said(&dropped),
+            end.to_rfc3339_millis()
+        ))),
+        None => Ok(Some(said(&dropped))),
+    }
 }
 
 /// The labels of the alert with this fingerprint.
@@ -38,7 +82,7 @@ pub(super) fn find(
     history: Option<&History>,
     fingerprint: &str,
 ) -> Result<LabelSet, Box<Answer>> {
-    let unknown = || unknown(fingerprint, history.is_some(), None);
+    let unknown = || unknown(fingerprint, history, None);
     let wanted: Fingerprint = fingerprint.parse().map_err(|_error| unknown())?;
     let firing = live.alerts.iter().find(|live| live.alert.fingerprint() == wanted);
     let mut found = firing.map(|live| live.alert.labels.clone());
@@ -62,7 +106,6 @@ pub(super) fn choose(
     at: Option<Timestamp>,
     drops: &[RelabelDrop],
 ) -> Result<(LabelSet, usize), Box<Answer>> {
-    let has_history = history.is_some();
     let found = history.map(|history| history.alerts(matchers, at)).transpose();
     let mut found = found.map_err(|error| unreadable(&error))?.unwrap_or_default();
     let mut urgency: HashMap<&LabelSet, u8> = HashMap::new();
@@ -82,17 +125,12 @@ pub(super) fn choose(
         urgency(one).cmp(&urgency(other)).then_with(by_time)
     });
     first.map(|(_, labels)| (labels, others)).ok_or_else(|| {
-        let known = history.and_then(|history| history.dropped(matchers).ok().flatten());
-        if let Some(Dropped { labels, by, at, times }) = known {
-            return never_came_in(&labels, &by, times, &at.to_rfc3339_millis());
+        if let Some(dropped) = last_dropped(history, matchers, drops, Timestamp::ZERO) {
+            return never_came_in(&said(&dropped));
         }
-        // The history hears of it a moment later, if there is any.
-        match drops.iter().rev().find(|dropped| dropped.is_for(matchers)) {
-            Some(RelabelDrop { labels, by, at, count, .. }) => never_came_in(labels, by, *count, at),
-            None => match alike(live, matchers).filter(|_| at.is_none()) {
-                Some(labels) => refuse(StatusCode::NOT_FOUND, &not_as_pushed(matchers, labels)),
-                None => unknown(&matchers.to_string(), has_history, at),
-            },
+        match alike(live, matchers).filter(|_| at.is_none()) {
+            Some(labels) => refuse(StatusCode::NOT_FOUND, &not_as_pushed(matchers, labels)),
+            None => unknown(&matchers.to_string(), history, at),
         }
     })
 }

@@ -30,7 +30,7 @@ export function alertPanel(feed, { view, params }) {
   `;
 }
 
-function content({ alert, verdict, events, next, receivers, route, firings }, feed) {
+function content({ alert, verdict, events, next, receivers, route, firings, notes = [] }, feed) {
   const { labels, annotations, generatorURL } = alert;
   const filter = encodeURIComponent(printMatchers(matchersFor([labels])));
   const silenceLink = html`<a class="button main" href="#/silences/new?filter=${filter}&expected=1">Silence…</a>`;
@@ -50,6 +50,7 @@ function content({ alert, verdict, events, next, receivers, route, firings }, fe
     ${description && html`<p dir="auto">${description}</p>`}
 
     <h3>What happened</h3>
+    ${notes.map(note => html`<p class="faint">${note}</p>`)}
     <ol class="timeline">${next.map(nextItem)}${events.slice(0, EVENTS_SHOWN).map(eventItem)}</ol>
     ${!forwardsOnly && routeLine(route, receivers, filter)}
 

@@ -85,6 +85,11 @@ impl Export {
         let mut copied = history::Copied::create(&self.file).with_context(unwritten)?;
         self.running.stream("/api/v1/history/copy", |piece| copied.take(piece).with_context(unwritten))?;
         copied.finish().with_context(unwritten)?;
+        // The copy is made, whatever comes of this.
+        let now = [("since", jiff::Timestamp::now().to_string()), ("limit", "0".to_owned())];
+        if let Ok((_, answer)) = self.running.get("/api/v1/history", &now) {
+            say_notes(&answer);
+        }
         Ok(ExitCode::SUCCESS)
     }
 }
@@ -105,8 +110,9 @@ impl History {
         // What happened before the first line that is shown is not new either.
         let before = self.follow.then(|| self.ask(&query, RECENT, MOST)).transpose()?;
         let answer = self.ask(&query, self.since, self.limit)?;
-        let shown = if self.json { format!("{answer}\n") } else { page(&answer) };
+        let shown = if self.json { format!("{answer}\n") } else { page(&answer, self.failed) };
         print!("{}", printable(&shown));
+        say_notes(&answer);
         if let Some(before) = before {
             self.follow(&query, events(&before).chain(events(&answer)));
         }
@@ -192,12 +198,20 @@ fn row(event: &Value) -> [String; 6] {
     cells.map(|cell| printable_line(&cell))
 }
 
-fn page(answer: &Value) -> String {
+/// What the history lacks. Beside the list, which programs read.
+fn say_notes(answer: &Value) {
+    for note in answer["notes"].as_array().into_iter().flatten() {
+        eprintln!("Note: {}", printable_line(text(note)));
+    }
+}
+
+fn page(answer: &Value, only_failed: bool) -> String {
     let mut table = Table::new(&["ID", &format!("Time ({})", zone()), "To", "Alerts", "Why", "Result"]);
     for event in events(answer) {
         table.row(row(event));
     }
     let counts = answer["counts"].as_object().into_iter().flatten();
+    let counts = counts.filter(|(outcome, _)| !only_failed || *outcome == "failed");
     let counts: Vec<String> = counts.map(|(outcome, count)| format!("{count} {outcome}")).collect();
     let counts = match text(&answer["notifies"]) {
         _ if !counts.is_empty() => counts.join(", "),
@@ -220,6 +234,12 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn only_what_is_listed_is_counted() {
+        assert!(page(&json!({ "counts": { "notified": 2 } }), true).ends_with("\nnothing.\n"));
+        assert!(page(&json!({ "counts": { "notified": 2, "failed": 1 } }), true).ends_with("\n1 failed.\n"));
+    }
 
     #[test]
     fn an_event_is_one_line() {
