@@ -72,7 +72,9 @@ fn retry(wanted: &Wanted) -> anyhow::Result<ExitCode> {
     }
     let over = match answer["over"].as_u64().unwrap_or_default() {
         0 => String::new(),
-        over => format!(" {over} more no longer fire: there is nothing to send."),
+        over => format!(
+            " {over} more no longer fire, or the Alertmanager that refused them is gone: there is nothing to send."
+        ),
     };
     println!(
         "{} sent again; `tocsin rejected` says whether they are refused once more.{over}",

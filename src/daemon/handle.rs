@@ -389,7 +389,9 @@ impl Handle {
     pub async fn queues(&self) -> Value {
         let (queues, known) = tokio::join!(self.manager.queues(), self.engine.forwarding());
         let known = known.unwrap_or_default();
-        let waiting = known.balances.iter().filter(|(to, _)| to.url.is_empty());
+        // The last Alertmanager that is gone keeps what is owed to the next.
+        let is_discovered = |url: &str| queues.iter().any(|queue| queue.alertmanager == url);
+        let waiting = known.balances.iter().filter(|(to, _)| !is_discovered(&to.url));
         let reload = self.reloader.status();
         json!({
             "alertmanagers": queues.iter().map(|queue| known.complete(queue)).collect::<Vec<_>>(),

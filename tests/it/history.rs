@@ -247,6 +247,8 @@ async fn every_situation_is_explained_with_the_line_that_decided() {
     let text = String::from_utf8(nearly.stderr).unwrap();
     assert!(text.contains("no receiver \"teem\": there are team, failing, refusing, nobody"), "{text}");
     assert_eq!(nearly.status.code(), Some(2));
+    let tomorrow = tocsin.command(&["explain", "Notified", &format!("--at={}", ago(-86_400))]).await;
+    assert!(String::from_utf8(tomorrow.stderr).unwrap().contains("still to come"));
     let other = tocsin.command(&["explain", "Notified", "--receiver=failing"]).await;
     let text = String::from_utf8(other.stdout).unwrap();
     assert!(
@@ -325,7 +327,9 @@ async fn members_of_a_cluster_explain_each_other() {
     for name in ["Notified", "Alone", "Crowded"] {
         second.push(&firing(name)).await.expect("an answer");
     }
-    says(&second, "Alone", "it is the turn of other members of the cluster to notify team").await;
+    let waits = "ask the other members of the cluster too. From here: nobody is notified yet: \
+                 it is the turn of other members of the cluster to notify team";
+    says(&second, "Alone", waits).await;
     says(&second, "Crowded", "--dispatch.max-aggregation-groups").await;
     first.push(&firing("Notified")).await.expect("an answer");
     says(&second, "Notified", "team was notified by another member of the cluster after").await;
@@ -628,6 +632,21 @@ async fn what_no_alertmanager_took_is_explained_when_it_is_over() {
     .await;
 }
 
+#[tokio::test]
+async fn what_waits_is_counted_when_the_last_alertmanager_is_gone() {
+    let target = format!("127.0.0.1:{}", free_port());
+    let yaml = |targets: &str| {
+        format!("alerting: {{alertmanagers: [{{static_configs: [{{targets: [{targets}]}}]}}]}}")
+    };
+    let tocsin = TocsinBuilder::new(&yaml(&format!("'{target}'"))).start().await;
+    let count = async |name: &str| tocsin.json("/api/v1/queues").await["data"][name].clone();
+    eventually("it is discovered", || async { count("alertmanagers").await.get(0).map(drop) }).await;
+    tocsin.push(&firing("Waiting")).await.expect("an answer");
+    tocsin.set_config(&yaml(""));
+    assert_eq!(tocsin.reload().await.0, 200);
+    eventually("it waits", || async { (count("undiscovered").await == 1).then_some(()) }).await;
+}
+
 /// Why there is no answer.
 async fn explained(tocsin: &Tocsin, name: &str) -> String {
     let path = format!("/api/v1/explain?filter=alertname=%22{name}%22");
@@ -652,6 +671,8 @@ async fn a_locked_history_delays_no_notification() {
         notify(&tocsin, &sink, &name).await;
     }
     assert_eq!(tocsin.json("/api/v1/history").await["counts"], json!({}));
+    let listed = tocsin.command(&["history"]).await;
+    assert!(String::from_utf8(listed.stderr).unwrap().contains("Note: The history "));
     drop(other);
     wait_for_notified(&tocsin, 1 + more).await;
 }
