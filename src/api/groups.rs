@@ -94,7 +94,7 @@ fn written(
             json.extend_from_slice(std::mem::replace(&mut before_alert, ",").as_bytes());
             let receivers = receivers
                 .get(&alert.fingerprint.0)
-                .map_or(std::slice::from_ref(&group.receiver), Vec::as_slice);
+                .map_or_else(|| std::slice::from_ref(&group.receiver), Vec::as_slice);
             alert.push(&alert.view.status(Some(&delivery), now), receivers, &group.muted_by, json);
             return ControlFlow::Continue(());
         }

@@ -190,7 +190,7 @@ impl Alerts {
         self.slots.iter_mut().flatten().for_each(|stored| stored.alert = stored.alert.set_back(now, by));
     }
 
-    /// These are about to be put. To look for all of them at once saves a tenth of what a repeat costs.
+    /// These are about to be put. Among a million, to look for all at once saves a twentieth of what a repeat costs.
     pub(super) fn read_ahead(&self, alerts: &[Alert]) {
         let hashes: Vec<u64> = alerts.iter().map(|alert| (self.hash)(&alert.labels)).collect();
         let slots: Vec<Slot> = hashes.iter().filter_map(|hash| self.by_hash.get(hash).copied()).collect();

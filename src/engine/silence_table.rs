@@ -149,7 +149,6 @@ impl SilenceTable {
     }
 
     /// Whether there are none.
-    #[cfg(test)]
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.stored.is_empty()

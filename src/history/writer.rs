@@ -184,12 +184,12 @@ impl Writer {
         self.commit(facts, dropped)
     }
 
-    /// Writes what the journal has of the time between these.
+    /// Writes what the journal has of the time between these, and a gap if it does not reach back so far.
     fn recover(&mut self, since: Timestamp, until: Timestamp) -> Result<(), WriteError> {
         let Settings { directory, time, memory, .. } = self.settings.clone();
         let (mut facts, mut written) = (Vec::new(), Ok(()));
         // Without a journal the history begins empty.
-        drop(replay_journal(&directory, since.max(until - time), memory, |engine| {
+        let replayed = replay_journal(&directory, since.max(until - time), memory, |engine| {
             let reports = engine.take_reports();
             if !reports.is_empty() {
                 let rules = self.rules.under(engine.delivery().plan());
@@ -204,8 +204,13 @@ impl Writer {
                 written = self.commit(&[std::mem::take(&mut facts)], 0);
             }
             written.is_ok() && !self.shared.pause(Duration::ZERO)
-        }));
-        written.and_then(|()| self.commit(&[facts], 0))
+        });
+        written?;
+        let found = replayed.ok().and_then(|times| Some(*times.first()?.start())).unwrap_or(until);
+        if let Some(connection) = self.connection.as_ref().filter(|_| !since.is_zero() && since < found) {
+            gaps::write(connection, gaps::DROPPED, [since, found].map(millis), 0)?;
+        }
+        self.commit(&[facts], 0)
     }
 
     fn open(&mut self) -> rusqlite::Result<()> {

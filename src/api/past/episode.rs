@@ -50,7 +50,7 @@ fn interrupted(firings: &[Firing]) -> Option<&Firing> {
 
 /// Takes out what happened here before such an end. Who was notified then and never heard of the end still knows.
 pub(super) fn take_earlier(firings: &[Firing], events: &mut Vec<Event>) -> Vec<Event> {
-    let Some(back) = interrupted(firings).and(firings.first()).map(|last| last.accepted_at) else {
+    let Some(back) = interrupted(firings).and_then(|_| firings.first()).map(|last| last.accepted_at) else {
         return Vec::new();
     };
     let is_before = |event: &Event| !event.is_forwarded && event.flushed_at < back;

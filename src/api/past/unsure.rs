@@ -10,7 +10,7 @@ const UNKNOWN: &str = "It is not known whether anybody was notified";
 
 impl Found<'_> {
     /// No more than what is known.
-    pub(super) fn as_far_as_known(self, story: &Story) -> Self {
+    pub(super) fn or_unknown(self, story: &Story) -> Self {
         let is_no = !self.notified && !matches!(self.word, Word::Forwarded | Word::Withheld | Word::Unknown);
         // Of what fires the engine knows who was notified; of the rest only the history does.
         let gaps = || story.gaps_meanwhile().filter(|_| story.now.is_none());

@@ -46,7 +46,7 @@ pub(super) struct Found<'a> {
 
 /// Whether anybody was notified that the alert fires, and why (not).
 pub(super) fn verdict(story: &Story) -> Value {
-    let found = Found::of(story).as_far_as_known(story);
+    let found = Found::of(story).or_unknown(story);
     let mut verdict = json!({
         "notified": found.notified,
         "known": found.is_known(story),
