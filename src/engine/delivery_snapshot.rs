@@ -281,10 +281,10 @@ fn take_flush(
         let Taken(id, hash, updated_at, flags, bits, muted, ends_at) = reader.value("alert of a flush")?;
         let Some(stored) = alerts.get_by_id(id).filter(|_| known.insert(id)) else { continue };
         // What was sent is decided anew; of the state only its times matter.
-        let alert = if stored.alert.updated_at == updated_at {
+        let ends_at = ends_at.unwrap_or(stored.alert.ends_at);
+        let alert = if (stored.alert.updated_at, stored.alert.ends_at) == (updated_at, ends_at) {
             Arc::clone(&stored.alert)
         } else {
-            let ends_at = ends_at.unwrap_or(stored.alert.ends_at);
             Arc::new(Alert { updated_at, ends_at, ..Alert::clone(&stored.alert) })
         };
         let ((resolved, remembered, unmutable), (firing, over, pending)) = (flags, bits);

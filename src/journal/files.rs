@@ -138,12 +138,7 @@ pub trait Output: Send {
     fn append(&mut self, bytes: &[u8]) -> io::Result<()>;
 
     /// Prepares for appending `bytes`, and more of that size. Until the file is dropped it may end in zeros.
-    ///
-    /// # Errors
-    /// As [`Output::append`].
-    fn prepare(&mut self, _bytes: usize) -> io::Result<()> {
-        Ok(())
-    }
+    fn prepare(&mut self, _bytes: usize) {}
 
     /// Makes what was appended durable.
     ///
@@ -310,12 +305,12 @@ impl Output for NewFile {
 
     /// Small commits overwrite zeros. The sync of a file that has grown writes its length and its blocks' places too, and takes
     /// twice as long.
-    fn prepare(&mut self, bytes: usize) -> io::Result<()> {
+    fn prepare(&mut self, bytes: usize) {
         if bytes <= SMALL && self.end + bytes as u64 > self.zeros_end {
             self.zeros_end = self.end + ZEROS as u64;
-            self.file.write_all_at(&vec![0; ZEROS], self.end)?;
+            // The commit may find room where they do not.
+            drop(self.file.write_all_at(&vec![0; ZEROS], self.end));
         }
-        Ok(())
     }
 
     fn sync(&mut self) -> io::Result<()> {

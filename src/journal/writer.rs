@@ -127,9 +127,8 @@ impl Writer {
             kind = FrameKind::Record;
         }
         let name = FileKind::Log.name(segment.first);
-        let written =
-            segment.file.prepare(self.buffer.len()).and_then(|()| segment.file.append(&self.buffer));
-        self.attempt("write", &name, written)?;
+        segment.file.prepare(self.buffer.len());
+        self.attempt("write", &name, segment.file.append(&self.buffer))?;
         self.attempt("sync", &name, segment.file.sync())?;
         let bytes = self.buffer.len() as u64;
         segment.bytes += bytes;
