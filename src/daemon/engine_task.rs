@@ -451,7 +451,7 @@ impl EngineTask {
         }
     }
 
-    fn set_silence(&mut self, now: Timestamp, silence: Box<Silence>) -> SilenceResult {
+    fn set_silence(&mut self, now: Timestamp, mut silence: Box<Silence>) -> SilenceResult {
         let word = if silence.id.is_empty() { "create silence" } else { "update silence" };
         let in_place = self.parts.engine.delivery().notifying() == Notifying::Fallback;
         // An Alertmanager would take an acknowledgement for a silence.
@@ -460,7 +460,22 @@ impl EngineTask {
         } else {
             SmolStr::new(uuid::Uuid::new_v4().to_string())
         };
-        self.change_silence(now, Event::SilenceSet { silence, new_id }, word)
+        if !(in_place && self.is_copy(&silence.id)) {
+            return self.change_silence(now, Event::SilenceSet { silence, new_id }, word);
+        }
+        // Theirs may be over before they hear of the change.
+        let id = std::mem::take(&mut silence.id);
+        let set = self.change_silence(now, Event::SilenceSet { silence, new_id }, word);
+        if set.id.is_err() {
+            return set;
+        }
+        let ended = self.change_silence(now, Event::SilenceExpired(id), "expire silence");
+        SilenceResult { position: ended.position.or(set.position), ..set }
+    }
+
+    fn is_copy(&self, id: &str) -> bool {
+        let view = self.parts.engine.delivery().view().filter(|view| view.has_copies);
+        view.is_some_and(|view| view.silences().get(id).is_some_and(|silence| handover::is_theirs(silence)))
     }
 
     fn change_silence(&mut self, now: Timestamp, event: Event, word: &str) -> SilenceResult {

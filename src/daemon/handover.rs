@@ -2,7 +2,8 @@
 //! again: it notifies at once of what has fired for long. When all have them ours end, so that whoever ends the silence
 //! there ends it.
 //!
-//! Where somebody has ended one of theirs here meanwhile, or moved its end, they hear of that too.
+//! Where somebody has ended one of theirs here meanwhile, they hear of that too. To change one of theirs is to end it and to
+//! make one of ours.
 //!
 //! The ids of ours are UUIDs of version 8, so that a later run and the members of a cluster recognise them too.
 
@@ -33,7 +34,12 @@ pub(super) fn new_id() -> SmolStr {
     SmolStr::new(id.to_string())
 }
 
-pub(super) fn is_made_in_place(silence: &Silence) -> bool {
+/// Whether it has come from an Alertmanager, where silences are copies of theirs.
+pub(super) fn is_theirs(silence: &Silence) -> bool {
+    !silence.is_acknowledgement() && !is_made_in_place(silence)
+}
+
+fn is_made_in_place(silence: &Silence) -> bool {
     Uuid::parse_str(&silence.id).is_ok_and(|id| id.get_version_num() == 8)
 }
 
@@ -96,7 +102,7 @@ impl Handover {
                 }
             }
             for (silence, copies) in ours.iter().zip(copies) {
-                if self.is_theirs(silence, &copies, alertmanagers.len()).await {
+                if self.is_handed_over(silence, &copies, alertmanagers.len()).await {
                     self.engine.expire_silence(silence.id.clone()).await;
                 }
             }
@@ -105,7 +111,7 @@ impl Handover {
 
     /// Whether a silence is the Alertmanagers' business now: somebody has ended it there, or all of them have it and we
     /// have taken over theirs.
-    async fn is_theirs(&self, ours: &Silence, copies: &[Silence], alertmanagers: usize) -> bool {
+    async fn is_handed_over(&self, ours: &Silence, copies: &[Silence], alertmanagers: usize) -> bool {
         let now = clock::now();
         if copies.iter().any(|copy| copy.state_at(now) == SilenceState::Expired) {
             return true;
@@ -145,7 +151,7 @@ impl Handover {
             };
             let copies: Vec<Option<Silence>> = ours.iter().map(copy).collect();
             for (silence, _) in ours.iter().zip(&copies).filter(|(_, copy)| copy.is_none()) {
-                if let Err(reason) = post(client, &to.url, silence, None).await {
+                if let Err(reason) = post(client, &to.url, silence).await {
                     self.say_refused(to, silence, &reason);
                     continue;
                 }
@@ -162,36 +168,39 @@ impl Handover {
         let in_time = tokio::time::timeout(PATIENCE, given).await;
         in_time.unwrap_or_else(|_elapsed| Err(format!("no answer within {PATIENCE:?}")))
     }
-}
 
-/// Gives an Alertmanager the ends that somebody has set here for `theirs`.
-pub(super) async fn give_changes(
-    client: &HttpClient,
-    push_url: &str,
-    theirs: &[Silence],
-    copies: &SilenceTable,
-) {
-    let now = clock::now();
-    for theirs in theirs.iter().filter(|theirs| theirs.state_at(now) != SilenceState::Expired) {
-        // Their API says milliseconds.
-        let is_changed = |ours: &&Arc<Silence>| {
-            ours.updated_at.unix_millis() > theirs.updated_at.unix_millis()
-                && ours.ends_at.unix_millis() != theirs.ends_at.unix_millis()
+    /// Ends those of `theirs` at an Alertmanager whose `copies` somebody has ended here, once it has what may replace them.
+    pub(super) async fn give_ends(
+        &self,
+        client: &HttpClient,
+        push_url: &str,
+        theirs: &[Silence],
+        copies: &SilenceTable,
+    ) {
+        let now = clock::now();
+        let is_over = |silence: &Silence| silence.state_at(now) == SilenceState::Expired;
+        let is_to_come = |ours: &Arc<Silence>| {
+            !theirs.iter().any(|theirs| is_copy(theirs, ours))
+                && !self.refused.lock().unwrap_or_else(PoisonError::into_inner).contains(&ours.id)
         };
-        let Some(ours) = copies.get(&theirs.id).filter(is_changed) else { continue };
-        let given = match ours.state_at(now) {
-            SilenceState::Expired => delete(client, push_url, &ours.id).await,
-            _ => post(client, push_url, ours, Some(ours.id.to_string())).await,
-        };
-        if let Err(err) = given {
-            tracing::warn!(
-                component = "silences",
-                alertmanager = push_url,
-                silence = %ours.id,
-                err,
-                "An Alertmanager does not know that this silence was ended or changed here: do that there"
-            );
+        if self.ours().await.iter().any(is_to_come) {
             return;
+        }
+        for theirs in theirs.iter().filter(|theirs| !is_over(theirs)) {
+            // Their API says milliseconds.
+            let is_later = |copy: &Silence| copy.updated_at.unix_millis() > theirs.updated_at.unix_millis();
+            if copies.get(&theirs.id).is_some_and(|copy| is_over(copy) && is_later(copy))
+                && let Err(err) = delete(client, push_url, &theirs.id).await
+            {
+                tracing::warn!(
+                    component = "silences",
+                    alertmanager = push_url,
+                    silence = %theirs.id,
+                    err,
+                    "An Alertmanager does not know that this silence was ended here: end it there"
+                );
+                return;
+            }
         }
     }
 }
@@ -203,7 +212,11 @@ fn is_copy(theirs: &Silence, ours: &Silence) -> bool {
         let matchers = silence.matcher_sets.iter().flatten();
         matchers.map(ToString::to_string).collect::<BTreeSet<_>>()
     };
-    (theirs.ends_at.unix_millis() == ours.ends_at.unix_millis() || theirs.updated_at >= ours.updated_at)
+    // What is given late begins when it is given.
+    let starts = ours.starts_at.unix_seconds()..=ours.starts_at.max(theirs.updated_at).unix_seconds();
+    let has_our_times = starts.contains(&theirs.starts_at.unix_seconds())
+        && theirs.ends_at.unix_millis() == ours.ends_at.unix_millis();
+    (has_our_times || theirs.updated_at >= ours.updated_at)
         && (&theirs.created_by, &theirs.comment) == (&ours.created_by, &ours.comment)
         && matchers(theirs) == matchers(ours)
 }
@@ -214,16 +227,10 @@ async fn delete(client: &HttpClient, push_url: &str, id: &str) -> Result<(), Str
     if answer.status.is_success() { Ok(()) } else { Err(answer.status_text()) }
 }
 
-/// Makes the silence there, or with an `id` changes that one.
-async fn post(
-    client: &HttpClient,
-    push_url: &str,
-    silence: &Silence,
-    id: Option<String>,
-) -> Result<(), String> {
+async fn post(client: &HttpClient, push_url: &str, silence: &Silence) -> Result<(), String> {
     let url = api_url(push_url, &["silences"])?;
     let shown = GettableSilence::new(silence, clock::now());
-    let new = PostableSilence { id, ..PostableSilence::from(&shown) };
+    let new = PostableSilence { id: None, ..PostableSilence::from(&shown) };
     let mut request = Request::new(Method::POST, url, PATIENCE);
     request.headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
     request.body = serde_json::to_vec(&new).map_err(|error| error.to_string())?.into();

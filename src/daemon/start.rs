@@ -115,6 +115,7 @@ impl Daemon {
             let upstream = Upstream {
                 engine: handle.engine.clone(),
                 manager: handle.manager.clone(),
+                handover: wiring.handover.clone(),
                 clients: handle.upstream.clone(),
                 retention: options.retention,
                 id: Arc::clone(&handle.id),

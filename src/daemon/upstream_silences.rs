@@ -18,8 +18,9 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 use url::Url;
 
+use super::clock;
+use super::handover::{self, Handover};
 use super::mailbox::EngineHandle;
-use super::{clock, handover};
 use crate::config::{Config, Coordinator};
 use crate::engine::{DeliveryEvent, DeliveryView, Event};
 use crate::forward::{Manager, TOCSIN_PATH, Tocsin};
@@ -76,6 +77,7 @@ pub(super) fn subscribe(coordinator: &mut Coordinator) -> watch::Receiver<Arc<Cl
 pub(super) struct Upstream {
     pub(super) engine: EngineHandle,
     pub(super) manager: Manager,
+    pub(super) handover: Handover,
     pub(super) clients: watch::Receiver<Arc<Clients>>,
     pub(super) retention: Duration,
     /// Who we are.
@@ -124,7 +126,7 @@ impl Upstream {
                     );
                 }
             }
-            missing = if have_answered { self.end_missing(&said, &missing).await } else { HashSet::new() };
+            missing = if have_answered { self.forget_missing(&said, &missing).await } else { HashSet::new() };
             let now: BTreeSet<Arc<str>> = said.values().flat_map(|said| &said.receivers).cloned().collect();
             if now != all_receivers {
                 all_receivers.clone_from(&now);
@@ -148,7 +150,7 @@ impl Upstream {
         }
         let silences: Vec<Silence> = listed.into_iter().map(Silence::from).collect();
         if let Some(view) = self.copies().await {
-            handover::give_changes(client, url, &silences, view.silences()).await;
+            self.handover.give_ends(client, url, &silences, view.silences()).await;
         }
         let before = std::mem::take(&mut said.silences);
         for silence in silences {
@@ -163,9 +165,9 @@ impl Upstream {
         Ok(())
     }
 
-    /// Ends the copies of silences that no Alertmanager has any more, nor had when they were asked `before`: one that is killed
+    /// Forgets the copies of silences that no Alertmanager has any more, nor had when they were asked `before`: one that is killed
     /// forgets them. Gives those that are missing.
-    async fn end_missing(
+    async fn forget_missing(
         &self,
         said: &HashMap<Arc<str>, Said>,
         before: &HashSet<SmolStr>,
@@ -173,22 +175,18 @@ impl Upstream {
         let (Some(view), now) = (self.copies().await, clock::now()) else { return HashSet::new() };
         let is_missing = |silence: &&Arc<Silence>| {
             silence.state_at(now) != SilenceState::Expired
-                && !silence.is_acknowledgement()
-                && !handover::is_made_in_place(silence)
+                && handover::is_theirs(silence)
                 && said.values().all(|said| !said.silences.contains_key(&silence.id))
         };
         let missing: Vec<_> = view.silences().iter().map(|(silence, _)| silence).filter(is_missing).collect();
         for silence in missing.iter().filter(|silence| before.contains(&silence.id)) {
-            tracing::warn!(
+            tracing::info!(
                 component = "silences",
                 silence = %silence.id,
                 comment = silence.comment,
-                "No Alertmanager has this silence any more: it ends here too"
+                "No Alertmanager has this silence any more: it does not hold here either"
             );
-            // Nobody has changed it: any later version is newer.
-            let updated_at = silence.updated_at + Duration::from_nanos(1);
-            let (starts_at, old) = (silence.starts_at.min(now), Silence::clone(silence));
-            self.share(Silence { starts_at, ends_at: now, updated_at, wire: None, ..old }).await;
+            self.engine.happened(Event::Delivery(DeliveryEvent::SilenceGone(silence.id.clone()))).await;
         }
         missing.into_iter().map(|silence| silence.id.clone()).collect()
     }

@@ -150,6 +150,8 @@ pub enum DeliveryEvent {
     AlertmanagerReceivers(BTreeSet<Arc<str>>),
     /// We are about to stop: no more requests are asked for.
     Stopping,
+    /// With the fallback: no Alertmanager has the silence with this id any more.
+    SilenceGone(SmolStr),
 }
 
 /// What the metrics of the pipeline read.

@@ -297,6 +297,7 @@ impl LocalDelivery {
             DeliveryEvent::PeerSilence { silence, expires_at } => {
                 self.merge_silence(*silence, expires_at, now)
             }
+            DeliveryEvent::SilenceGone(id) => self.forget_silence(&id, now),
             DeliveryEvent::PeerEntry { key, entry } => self.merge_entry(key, entry, now),
             DeliveryEvent::ClusterChanged(cluster) => self.set_cluster(now, cluster),
             DeliveryEvent::AlertmanagerAnswers => {
@@ -423,6 +424,21 @@ impl LocalDelivery {
             self.outbox.push(Action::GossipSilence(Arc::clone(silence), expires_at));
         }
         changed
+    }
+
+    /// Leaves no ended version: that would win over the silence itself, here and at every peer, if it turns up again.
+    fn forget_silence(&mut self, id: &str, now: Timestamp) -> bool {
+        let Some(silence) = self.silences.forget(id) else { return false };
+        self.outbox.reports.note(now, || {
+            let (starts_at, ends_at) = (silence.starts_at.min(now), silence.ends_at.min(now));
+            Report::Silence(Arc::new(Silence {
+                starts_at,
+                ends_at,
+                updated_at: now,
+                ..Silence::clone(&silence)
+            }))
+        });
+        true
     }
 
     fn merge_entry(&mut self, key: LogKey, entry: LogEntry, now: Timestamp) -> bool {

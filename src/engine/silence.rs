@@ -212,6 +212,13 @@ impl Silences {
         true
     }
 
+    /// Takes a silence out, as if it had never been heard of.
+    pub(super) fn forget(&mut self, id: &str) -> Option<Arc<Silence>> {
+        let silence = Arc::clone(self.get(id)?);
+        Arc::make_mut(&mut self.table).forget(id);
+        Some(silence)
+    }
+
     /// Says once that more has come than all may take together: a start would have to compile it.
     pub(super) fn is_snapshot_due(&mut self) -> bool {
         let is_due = self.merged > MOST_BYTES;

@@ -251,6 +251,12 @@ impl SilenceTable {
         }
     }
 
+    pub(super) fn forget(&mut self, id: &str) {
+        if let Some(number) = self.by_id.get(id) {
+            self.remove(*number);
+        }
+    }
+
     fn remove(&mut self, number: u32) {
         if let Some(stored) = self.stored.remove(&number) {
             self.bytes -= stored.bytes;

@@ -228,9 +228,35 @@ async fn a_silence_that_is_over_on_one_side_ends_on_the_other() {
             assert_eq!(ended.expect("an answer").status(), 200);
         }
         alertmanager.start_again().await;
-        only_silence(if forgets { &tocsin } else { &theirs }, "expired").await;
+        if forgets {
+            let none = || async { (tocsin.json("/api/v2/silences").await == json!([])).then_some(()) };
+            eventually("the copy is gone", none).await;
+        } else {
+            only_silence(&theirs, "expired").await;
+        }
     };
     tokio::join!(story(true), story(false));
+}
+
+/// The Alertmanager's own is over when it comes back.
+#[tokio::test]
+async fn a_silence_that_is_prolonged_here_meanwhile_holds_at_the_alertmanager() {
+    let hook = Server::start().await;
+    let yaml = alertmanager_yml(&hook);
+    let Some(mut alertmanager) = Alertmanager::start("0.33", &yaml).await else { return };
+    let theirs = Api::new(alertmanager.port());
+    silence_down(&theirs).await;
+    let tocsin = stepping_in(&alertmanager.address(), yaml).await;
+    only_silence(&tocsin, "active").await;
+    alertmanager.kill().await;
+    push(&tocsin, &[fires("shop", "Other", 3600.0)]).await;
+    heard(&hook, 1).await;
+    let mut silence = tocsin.json("/api/v2/silences").await[0].take();
+    silence["endsAt"] = json!(from_now(7200.0));
+    let changed = tocsin.request(Method::POST, "/api/v2/silences").json(&silence).send().await;
+    assert_eq!(changed.expect("an answer").status(), 200);
+    alertmanager.start_again().await;
+    only_silence(&theirs, "active").await;
 }
 
 /// Nobody pushes anything meanwhile. Its answers to questions must not be taken for those of the process that had the alert.
