@@ -144,11 +144,12 @@ impl SilenceTable {
 
     /// How many silences are kept.
     #[must_use]
-    pub fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.stored.len()
     }
 
     /// Whether there are none.
+    #[cfg(test)]
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.stored.is_empty()

@@ -406,7 +406,29 @@ async fn a_snapshot_leaves_no_gap() {
     tocsin.start().await;
     notify(&tocsin, &sink, "After").await;
     wait_for_notified(&tocsin, 3).await;
-    assert_eq!(tocsin.json("/api/v1/history").await["counts"], json!({ "notified": 3 }));
+    let history = tocsin.json("/api/v1/history").await;
+    assert_eq!((&history["counts"], &history["notes"]), (&json!({ "notified": 3 }), &json!([])));
+}
+
+/// What the history could not write has left the journal too.
+#[tokio::test]
+async fn what_nobody_has_any_more_is_said_to_be_missing() {
+    let sink = Sink::start().await;
+    let mut tocsin =
+        TocsinBuilder::new(&alertmanager_yml(&sink)).flag("--cluster.listen-address=").start().await;
+    notify(&tocsin, &sink, "Before").await;
+    wait_for_notified(&tocsin, 1).await;
+    let other = lock(&tocsin).await;
+    notify(&tocsin, &sink, "Locked").await;
+    assert_eq!(tocsin.stop().await, Some(0));
+    drop(other);
+    let first = tocsin.directory().join("data/journal/00000000000000000001.log");
+    std::fs::remove_file(first).expect("the records before the snapshot");
+    tocsin.start().await;
+    eventually("a note", || async {
+        tocsin.json("/api/v1/history").await["notes"].to_string().contains("could not keep all").then_some(())
+    })
+    .await;
 }
 
 async fn notify(tocsin: &Tocsin, sink: &Sink, name: &str) {
