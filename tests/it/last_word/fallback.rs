@@ -315,6 +315,7 @@ async fn an_incident_within_an_outage_is_notified_from_here_once() {
             sent(&alertmanager).contains(&format!("{name} firing")).then_some(())
         })
         .await;
+        tocsin.wait_for_log(&["An Alertmanager answers again"]).await;
     }
     tokio::time::sleep(super::A_WHILE).await;
     assert_eq!(hook.messages("/team"), ["Down firing", "Down resolved"]);
