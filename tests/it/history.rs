@@ -394,15 +394,7 @@ async fn a_kill_leaves_no_gap() {
 /// What the history could not write is not in the records behind the last snapshot, but before it.
 #[tokio::test]
 async fn a_snapshot_leaves_no_gap() {
-    let sink = Sink::start().await;
-    let mut tocsin =
-        TocsinBuilder::new(&alertmanager_yml(&sink)).flag("--cluster.listen-address=").start().await;
-    notify(&tocsin, &sink, "Before").await;
-    wait_for_notified(&tocsin, 1).await;
-    let other = lock(&tocsin).await;
-    notify(&tocsin, &sink, "Locked").await;
-    assert_eq!(tocsin.stop().await, Some(0));
-    drop(other);
+    let (mut tocsin, sink) = stopped_while_locked().await;
     tocsin.start().await;
     notify(&tocsin, &sink, "After").await;
     wait_for_notified(&tocsin, 3).await;
@@ -413,6 +405,18 @@ async fn a_snapshot_leaves_no_gap() {
 /// What the history could not write has left the journal too.
 #[tokio::test]
 async fn what_nobody_has_any_more_is_said_to_be_missing() {
+    let (mut tocsin, _sink) = stopped_while_locked().await;
+    let first = tocsin.directory().join("data/journal/00000000000000000001.log");
+    std::fs::remove_file(first).expect("the records before the snapshot");
+    tocsin.start().await;
+    eventually("a note", || async {
+        tocsin.json("/api/v1/history").await["notes"].to_string().contains("could not keep all").then_some(())
+    })
+    .await;
+}
+
+/// It has notified twice, and its history has only the first.
+async fn stopped_while_locked() -> (Tocsin, Sink) {
     let sink = Sink::start().await;
     let mut tocsin =
         TocsinBuilder::new(&alertmanager_yml(&sink)).flag("--cluster.listen-address=").start().await;
@@ -422,13 +426,7 @@ async fn what_nobody_has_any_more_is_said_to_be_missing() {
     notify(&tocsin, &sink, "Locked").await;
     assert_eq!(tocsin.stop().await, Some(0));
     drop(other);
-    let first = tocsin.directory().join("data/journal/00000000000000000001.log");
-    std::fs::remove_file(first).expect("the records before the snapshot");
-    tocsin.start().await;
-    eventually("a note", || async {
-        tocsin.json("/api/v1/history").await["notes"].to_string().contains("could not keep all").then_some(())
-    })
-    .await;
+    (tocsin, sink)
 }
 
 async fn notify(tocsin: &Tocsin, sink: &Sink, name: &str) {

@@ -76,6 +76,11 @@ impl Story {
         self.firings.first().map_or(self.at, |firing| firing.accepted_at).min(self.starts_at())
     }
 
+    /// When its last firing ended, unless it fires now.
+    pub(super) fn ended(&self) -> Option<Timestamp> {
+        self.firings.first()?.resolved_at.filter(|_| self.now.is_none())
+    }
+
     /// The firing that the last one goes on with.
     pub(super) fn interrupted(&self) -> Option<&Firing> {
         interrupted(&self.firings)

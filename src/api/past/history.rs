@@ -5,7 +5,8 @@ use std::time::Duration;
 use http::{HeaderMap, StatusCode};
 use serde_json::{Value, json};
 
-use super::{add_rule, has_peers, no_such_receiver, sentence, time, unreadable};
+use super::unsure::gap_notes;
+use super::{add_rule, has_peers, no_such_receiver, time, unreadable};
 use crate::api::answer::Answer;
 use crate::api::page::{filter, refuse, stopping, tagged_json, who_notifies};
 use crate::api::query::{Query, filtering};
@@ -86,12 +87,10 @@ pub(super) fn notes(gaps: &[Gap], search: &Search, has_peers: bool, is_theirs: b
     let (since, until) = (search.since.unwrap_or(Timestamp::ZERO), search.until.unwrap_or_else(clock::now));
     // While we were away nobody was notified from here: only what peers did is missing.
     let lacks = |gap: &&Gap| gap.touches(since, until) && (has_peers || !matches!(gap, Gap::Away(..)));
-    let mut gaps: Vec<&Gap> = gaps.iter().filter(lacks).collect();
-    gaps.dedup_by_key(|gap| std::mem::discriminant(*gap));
     let peers = "Of what other members of the cluster send only changes are here, and not all: each has its own history.";
     let theirs = "The Alertmanagers notify. What is silenced here may not be there, where an alert may have other labels.";
     let others = [has_peers.then_some(peers), is_theirs.then_some(theirs)].into_iter().flatten();
-    gaps.into_iter().map(sentence).chain(others.map(str::to_owned)).collect()
+    gap_notes(gaps.iter().filter(lacks)).into_iter().chain(others.map(str::to_owned)).collect()
 }
 
 fn this_hour(now: Timestamp) -> Timestamp {

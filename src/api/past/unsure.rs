@@ -54,16 +54,19 @@ impl Found<'_> {
 impl Story {
     /// The gaps of the history while it fired, and one that lasts until the time that is asked about.
     fn gaps_meanwhile(&self) -> impl Iterator<Item = &Gap> {
-        let end = self.firings.first().and_then(|firing| firing.resolved_at).filter(|_| self.now.is_none());
-        self.gaps.iter().filter(move |gap| {
-            gap.touches(self.began(), end.unwrap_or(self.at)) || gap.touches(self.at, self.at)
-        })
+        let end = self.ended().unwrap_or(self.at);
+        self.gaps.iter().filter(move |gap| gap.touches(self.began(), end) || gap.touches(self.at, self.at))
     }
 
-    /// What the timeline may lack: the newest gap of each kind.
+    /// What the timeline may lack.
     pub(super) fn notes(&self) -> Vec<String> {
-        let mut gaps: Vec<&Gap> = self.gaps_meanwhile().collect();
-        gaps.dedup_by_key(|gap| std::mem::discriminant(*gap));
-        gaps.into_iter().map(sentence).collect()
+        gap_notes(self.gaps_meanwhile())
     }
+}
+
+/// A sentence for each gap; of several of a kind in a row only for the first.
+pub(super) fn gap_notes<'a>(gaps: impl Iterator<Item = &'a Gap>) -> Vec<String> {
+    let mut gaps: Vec<&Gap> = gaps.collect();
+    gaps.dedup_by_key(|gap| std::mem::discriminant(*gap));
+    gaps.into_iter().map(sentence).collect()
 }

@@ -65,8 +65,7 @@ pub(super) fn dropped_too(
     drops: &[RelabelDrop],
 ) -> Result<Option<String>, Box<Answer>> {
     let Some(dropped) = last_dropped(history, matchers, drops, story.began()) else { return Ok(None) };
-    let end = story.firings.first().and_then(|firing| firing.resolved_at).filter(|_| story.now.is_none());
-    match end.filter(|end| (*end..=story.at).contains(&dropped.at)) {
+    match story.ended().filter(|end| (*end..=story.at).contains(&dropped.at)) {
         Some(end) => Err(never_came_in(&format!(
             "{} One that came in before fired until {}: ask about that time.",
             said(&dropped),

@@ -207,17 +207,23 @@ async fn only_silence(at: &Api, state: &str) -> String {
     .await
 }
 
+/// A real Alertmanager with a silence, its fallback with the copy, and the silence's id.
+async fn with_a_copy(hook: &Server) -> Option<(Alertmanager, Tocsin, String)> {
+    let yaml = alertmanager_yml(hook);
+    let alertmanager = Alertmanager::start("0.33", &yaml).await?;
+    silence_down(&Api::new(alertmanager.port())).await;
+    let tocsin = stepping_in(&alertmanager.address(), yaml).await;
+    let id = only_silence(&tocsin, "active").await;
+    Some((alertmanager, tocsin, id))
+}
+
 /// Somebody ends it here while the Alertmanager is away, or that one forgets it.
 #[tokio::test]
 async fn a_silence_that_is_over_on_one_side_ends_on_the_other() {
     let story = async |forgets: bool| {
         let hook = Server::start().await;
-        let yaml = alertmanager_yml(&hook);
-        let Some(mut alertmanager) = Alertmanager::start("0.33", &yaml).await else { return };
+        let Some((mut alertmanager, tocsin, id)) = with_a_copy(&hook).await else { return };
         let theirs = Api::new(alertmanager.port());
-        silence_down(&theirs).await;
-        let tocsin = stepping_in(&alertmanager.address(), yaml).await;
-        let id = only_silence(&tocsin, "active").await;
         if forgets {
             alertmanager.kill().await;
         } else {
@@ -242,12 +248,8 @@ async fn a_silence_that_is_over_on_one_side_ends_on_the_other() {
 #[tokio::test]
 async fn a_silence_that_is_prolonged_here_meanwhile_holds_at_the_alertmanager() {
     let hook = Server::start().await;
-    let yaml = alertmanager_yml(&hook);
-    let Some(mut alertmanager) = Alertmanager::start("0.33", &yaml).await else { return };
+    let Some((mut alertmanager, tocsin, _)) = with_a_copy(&hook).await else { return };
     let theirs = Api::new(alertmanager.port());
-    silence_down(&theirs).await;
-    let tocsin = stepping_in(&alertmanager.address(), yaml).await;
-    only_silence(&tocsin, "active").await;
     alertmanager.kill().await;
     push(&tocsin, &[fires("shop", "Other", 3600.0)]).await;
     heard(&hook, 1).await;

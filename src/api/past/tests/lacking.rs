@@ -213,7 +213,9 @@ async fn a_drop_is_not_hidden_by_another_match() {
         let story = story(&later(), past(&[firing], &[event(1, "notified")]), then);
         dropped_too(&story, Some(&history), &all, &[])
     };
+    let began = tokio::time::Instant::now();
     while matches!(ask(fired(0, None), Some(30)), Ok(None)) {
+        assert!(began.elapsed() < Duration::from_mins(1), "the drop is never written");
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
     assert!(ask(fired(0, None), Some(30)).ok().flatten().unwrap().starts_with("a rule dropped"));
