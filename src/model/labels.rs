@@ -7,6 +7,7 @@
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::fmt;
+use std::ops::Range;
 use std::sync::Arc;
 
 use serde::{Serialize, Serializer};
@@ -18,7 +19,7 @@ use super::short;
 ///
 /// Serves alert labels, annotations and target labels. An empty value is kept here (annotations may have one);
 /// whoever accepts alerts removes labels with empty values, since Prometheus takes them for absent.
-#[derive(Clone, PartialEq, Eq, Hash)]
+#[derive(Clone, Default, PartialEq, Eq, Hash)]
 pub struct LabelSet(Arc<str>);
 
 impl LabelSet {
@@ -159,12 +160,6 @@ impl LabelSet {
     }
 }
 
-impl Default for LabelSet {
-    fn default() -> Self {
-        Self(Arc::from(""))
-    }
-}
-
 impl Serialize for LabelSet {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.collect_map(self)
@@ -210,25 +205,47 @@ impl<'a> Iterator for Iter<'a> {
 }
 
 /// Makes one set after the other of labels that come in the order of their names.
-#[derive(Default)]
 pub(super) struct SortedLabels<'a> {
     packed: String,
     last: &'a str,
+    /// The set before this one.
+    before: LabelSet,
 }
 
 impl<'a> SortedLabels<'a> {
-    /// `None` if the label is out of order.
-    #[inline]
-    pub(super) fn push(&mut self, name: &'a str, value: &str) -> Option<()> {
-        let is_next = std::mem::replace(&mut self.last, name).bytes().lt(name.bytes());
-        is_next.then(|| push_label(&mut self.packed, name, value))
+    pub(super) fn new() -> Self {
+        Self { packed: String::with_capacity(512), last: "", before: LabelSet::default() }
     }
 
+    /// Says where the label is in the set; `None` if it is out of order.
+    #[inline]
+    pub(super) fn push(&mut self, name: &'a str, value: &str) -> Option<Range<usize>> {
+        let start = self.place_for(name)?;
+        push_label(&mut self.packed, name, value);
+        Some(start..self.packed.len())
+    }
+
+    /// The same for the label that was at `place` in the set before.
+    #[inline]
+    pub(super) fn push_again(&mut self, name: &'a str, place: Range<usize>) -> Option<Range<usize>> {
+        let start = self.place_for(name)?;
+        self.packed.push_str(self.before.0.get(place)?);
+        Some(start..self.packed.len())
+    }
+
+    #[inline]
+    fn place_for(&mut self, name: &'a str) -> Option<usize> {
+        std::mem::replace(&mut self.last, name).bytes().lt(name.bytes()).then_some(self.packed.len())
+    }
+
+    /// A set that is the same as the one before shares its text.
     pub(super) fn finish(&mut self) -> LabelSet {
-        let labels = LabelSet(Arc::from(self.packed.as_str()));
+        if *self.before.0 != *self.packed {
+            self.before = LabelSet(Arc::from(self.packed.as_str()));
+        }
         self.packed.clear();
         self.last = "";
-        labels
+        self.before.clone()
     }
 }
 

@@ -1,8 +1,11 @@
 //! Alerts as programs in Go write them: no blanks, labels in the order of their names, nothing unknown, nothing wrong. To read
 //! just these takes half the time. Whatever else there is in a body leaves all of it to `alerts`, which alone says
 //! what is refused and why.
+//!
+//! The alerts of one rule come together and are much alike. What is written as in the alert before is not read again.
 
 use std::borrow::Cow;
+use std::ops::Range;
 use std::sync::Arc;
 
 use memchr::memchr2;
@@ -22,10 +25,10 @@ pub(super) fn decode(body: &[u8]) -> Option<Vec<PostedAlert>> {
     if body.len() > LARGEST || body.iter().copied().fold(u8::MAX, u8::min) < b' ' {
         return None;
     }
-    let mut reader = Reader { rest: std::str::from_utf8(body).ok()?.strip_prefix('[')?, ..Reader::default() };
-    let mut alerts = Vec::new();
+    let mut reader = Reader { rest: std::str::from_utf8(body).ok()?.strip_prefix('[')? };
+    let (mut alerts, mut before) = (Vec::new(), Before::default());
     while alerts.len() < MOST_ALERTS {
-        alerts.push(reader.alert()?);
+        alerts.push(reader.alert(&mut before)?);
         if !reader.takes(",") {
             return (reader.rest == "]").then_some(alerts);
         }
@@ -33,86 +36,132 @@ pub(super) fn decode(body: &[u8]) -> Option<Vec<PostedAlert>> {
     None
 }
 
+/// The alert before.
 #[derive(Default)]
+struct Before<'a> {
+    labels: Set<'a>,
+    annotations: Set<'a>,
+    starts_at: Option<Written<'a, Timestamp>>,
+    ends_at: Option<Written<'a, Timestamp>>,
+    url: Option<Written<'a, Arc<str>>>,
+}
+
+/// Its labels or annotations: of each the name, and its place in the set.
+struct Set<'a> {
+    sorted: SortedLabels<'a>,
+    labels: Vec<Written<'a, (&'a str, Range<usize>)>>,
+}
+
+impl Default for Set<'_> {
+    fn default() -> Self {
+        Self { sorted: SortedLabels::new(), labels: Vec::with_capacity(16) }
+    }
+}
+
+/// A piece of the body that ends with a quote, and what it means.
+struct Written<'a, T> {
+    text: &'a str,
+    value: T,
+}
+
 struct Reader<'a> {
     rest: &'a str,
-    labels: SortedLabels<'a>,
-    /// The last URL as it is written, and what that means: the alerts of one rule share it.
-    url: Option<(&'a str, Arc<str>)>,
-    /// The same of the last start and the last end: one evaluation gives them to all.
-    times: [Option<(&'a str, Timestamp)>; 2],
 }
 
 impl<'a> Reader<'a> {
-    fn alert(&mut self) -> Option<PostedAlert> {
-        let before = self.rest.len();
+    fn alert(&mut self, before: &mut Before<'a>) -> Option<PostedAlert> {
+        let length = self.rest.len();
         let (mut labels, mut annotations, mut starts_at, mut ends_at, mut url) =
             (None, None, None, None, None);
-        self.object(|reader, name| {
-            let is_first = match name {
-                "labels" => labels.replace(reader.label_set()?).is_none(),
-                "annotations" => annotations.replace(reader.label_set()?).is_none(),
-                "startsAt" => starts_at.replace(reader.time(0)?).is_none(),
-                "endsAt" => ends_at.replace(reader.time(1)?).is_none(),
-                "generatorURL" => url.replace(reader.url()?).is_none(),
+        self.object(|reader| {
+            let is_first = match reader.name()? {
+                "labels" => {
+                    labels.replace(reader.set(&mut before.labels, |value| !value.is_empty())?).is_none()
+                }
+                "annotations" => {
+                    annotations.replace(reader.set(&mut before.annotations, |_| true)?).is_none()
+                }
+                "startsAt" => starts_at.replace(reader.like(&mut before.starts_at, Self::time)?).is_none(),
+                "endsAt" => ends_at.replace(reader.like(&mut before.ends_at, Self::time)?).is_none(),
+                "generatorURL" => url.replace(reader.like(&mut before.url, Self::url)?).is_none(),
                 _ => false,
             };
             is_first.then_some(())
         })?;
-        let (labels, has_empty) = labels?;
-        (!has_empty && before - self.rest.len() <= LONGEST).then(|| PostedAlert {
-            labels,
-            annotations: annotations.unwrap_or_default().0,
+        (length - self.rest.len() <= LONGEST).then_some(PostedAlert {
+            labels: labels?,
+            annotations: annotations.unwrap_or_default(),
             starts_at: starts_at.filter(|time| !time.is_zero()),
             ends_at: ends_at.filter(|time| !time.is_zero()),
             generator_url: url.unwrap_or_default(),
         })
     }
 
-    /// The set, and whether one of its values is empty.
-    fn label_set(&mut self) -> Option<(LabelSet, bool)> {
-        let mut has_empty = false;
-        self.object(|reader, name| {
-            let value = reader.text()?;
-            has_empty |= value.is_empty();
-            reader.labels.push(name, &value)
+    /// To take over the labels that are as in the set before saves a ninth of the instructions for a repeat.
+    fn set(&mut self, set: &mut Set<'a>, is_plain: impl Fn(&str) -> bool) -> Option<LabelSet> {
+        let (sorted, labels, mut count) = (&mut set.sorted, &mut set.labels, 0);
+        self.object(|reader| {
+            if let Some(Written { text, value: (name, place) }) = labels.get_mut(count)
+                && reader.takes(text)
+            {
+                *place = sorted.push_again(name, place.clone())?;
+            } else {
+                let label = reader.written(|reader| {
+                    let (name, value) = (reader.name()?, reader.text().filter(|value| is_plain(value))?);
+                    Some((name, sorted.push(name, &value)?))
+                })?;
+                match labels.get_mut(count) {
+                    Some(known) => *known = label,
+                    None => labels.push(label),
+                }
+            }
+            count += 1;
+            Some(())
         })?;
-        Some((self.labels.finish(), has_empty))
+        labels.truncate(count);
+        Some(sorted.finish())
     }
 
-    fn time(&mut self, which: usize) -> Option<Timestamp> {
-        let text = self.unescaped()?;
-        let last = &mut self.times[which];
-        if last.is_none_or(|(written, _)| written != text) {
-            *last = Some((text, Timestamp::parse(text).ok()?));
+    /// What `read` gives, unless it is written as `before`.
+    fn like<T: Clone>(
+        &mut self,
+        before: &mut Option<Written<'a, T>>,
+        read: impl FnOnce(&mut Self) -> Option<T>,
+    ) -> Option<T> {
+        match before {
+            Some(Written { text, value }) if self.takes(text) => Some(value.clone()),
+            _ => Some(before.insert(self.written(read)?).value.clone()),
         }
-        last.map(|(_, time)| time)
+    }
+
+    fn written<T>(&mut self, read: impl FnOnce(&mut Self) -> Option<T>) -> Option<Written<'a, T>> {
+        let text = self.rest;
+        let value = read(self)?;
+        Some(Written { text: text.get(..text.len() - self.rest.len())?, value })
+    }
+
+    fn time(&mut self) -> Option<Timestamp> {
+        Timestamp::parse(self.unescaped()?).ok()
     }
 
     fn url(&mut self) -> Option<Arc<str>> {
-        let before = self.rest;
-        if let Some((written, url)) = &self.url
-            && let Some(rest) = before.strip_prefix(written)
-        {
-            self.rest = rest;
-            return Some(Arc::clone(url));
-        }
-        let url: Arc<str> = self.text().filter(|url| is_uri(url))?.into();
-        self.url = Some((before.get(..before.len() - self.rest.len())?, Arc::clone(&url)));
-        Some(url)
+        self.text().filter(|url| is_uri(url)).map(Arc::from)
     }
 
-    /// `member` gets each name, and reads the value.
-    fn object(&mut self, mut member: impl FnMut(&mut Self, &'a str) -> Option<()>) -> Option<()> {
+    /// `member` reads each name with its value.
+    fn object(&mut self, mut member: impl FnMut(&mut Self) -> Option<()>) -> Option<()> {
         self.rest = self.rest.strip_prefix('{')?;
         let mut has_more = !self.rest.starts_with('}');
         while has_more {
-            let name = self.unescaped()?;
-            self.rest = self.rest.strip_prefix(':')?;
-            member(self, name)?;
+            member(self)?;
             has_more = self.takes(",");
         }
         self.takes("}").then_some(())
+    }
+
+    #[inline]
+    fn name(&mut self) -> Option<&'a str> {
+        self.unescaped().filter(|_| self.takes(":"))
     }
 
     #[inline]
@@ -137,13 +186,13 @@ impl<'a> Reader<'a> {
     }
 
     #[inline]
-    fn takes(&mut self, sign: &str) -> bool {
-        self.rest.strip_prefix(sign).map(|rest| self.rest = rest).is_some()
+    fn takes(&mut self, text: &str) -> bool {
+        self.rest.strip_prefix(text).map(|rest| self.rest = rest).is_some()
     }
 }
 
 /// Where the first quote or backslash is. Most texts are so short that to call a search costs more than to look at their first
-/// sixteen bytes as one number. With the times that are read only once, some 7 % of the instructions for an alert.
+/// sixteen bytes as one number. Some 5 % of the instructions for an alert.
 #[inline]
 fn end_of_text(bytes: &[u8]) -> Option<usize> {
     const ONES: u128 = u128::MAX / 0xff;
@@ -166,7 +215,9 @@ mod tests {
 
     const BODY: &str = concat!(
         r#"[{"annotations":{"a":"","b":"\"é\n"},"endsAt":"2026-01-02T03:04:05.678Z","startsAt":"0001-01-01T00:00:00Z","#,
-        r#""generatorURL":"h:/\u0026","labels":{"a":"1","b":"2"}},{"labels":{},"generatorURL":"h:/\u0026"}]"#
+        r#""generatorURL":"h:/\u0026","labels":{"a":"1","b":"2","c":"3"}},{"labels":{"a":"11","b":"2"},"#,
+        r#""endsAt":"2026-01-02T03:04:05.678Z","annotations":{"a":"","b":"\"é\n"},"generatorURL":"h:/\u0026"},"#,
+        r#"{"labels":{"a":"1","b":"2","c":"3"}},{"labels":{},"annotations":{"a":""}}]"#
     );
 
     #[test]
