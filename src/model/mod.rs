@@ -43,7 +43,7 @@ pub use json::{
     GettableAlert, GettableSilence, LONGEST_ESCAPE, PeerStatus, PostableAlert, PostableMatcher,
     PostableSilence, ReceiverReference, RequestError, Rfc3339Error, SilenceStatus, VersionInfo,
     decode_alerts, decode_silence, escaped_len, push_alert, push_alert_end, push_alerts, push_json,
-    push_labels, write_json,
+    push_labels, push_text, write_json,
 };
 pub use labels::{LabelSet, LabelSetBuilder, is_legacy_label_name, to_legacy_label_name};
 pub use log_entry::{IntegrationId, LogEntry, LogKey, NotifiedBy, ReceiverData, ReceiverValue};

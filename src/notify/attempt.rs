@@ -172,41 +172,19 @@ impl Attempt {
 
     /// Reveals a URL that is a secret; its path alone is kept out as well.
     pub(super) async fn secret_url(&mut self, field: &SecretField) -> Result<Secret, Failure> {
-        let secret = self.secret(field).await?;
-        if let Ok(url) = Url::parse(secret.expose()) {
-            self.hide(&Secret::new(url.as_str()));
-            let query = url.query().map(|query| format!("?{query}")).unwrap_or_default();
-            self.hide(&Secret::new(&format!("{}{query}", url.path())));
-            if let Some(password) = url.password() {
-                // A login keeps its plus signs.
-                let decoded = |text: &str| -> String {
-                    let text = text.replace('+', "%2B");
-                    form_urlencoded::parse(text.as_bytes()).map(|(text, _)| text.into_owned()).collect()
-                };
-                let (user, clear) = (decoded(url.username()), decoded(password));
-                self.hide(&Secret::new(password));
-                self.hide(&basic(&user, &clear));
-                self.hide(&Secret::new(&clear));
+        let secret = field.reveal(&self.data, &self.environment).await?;
+        match field {
+            SecretField::Fixed { forms, .. } => {
+                self.hidden.extend_from_slice(forms.get_or_init(|| forms_of_url(&secret)));
             }
-            // A service may repeat a token alone. What is short may be a word that the answer needs.
-            let values = url.query_pairs().filter(|(_, value)| value.len() >= LEAST_TOKEN);
-            for (_, value) in values {
-                self.hide(&Secret::new(&value));
-            }
+            _ => self.hidden.extend(forms_of_url(&secret)),
         }
         Ok(secret)
     }
 
-    /// Keeps a text out of whatever this attempt says from now on, as it is and as it stands in a query.
+    /// Keeps a text out of whatever this attempt says from now on.
     pub(super) fn hide(&mut self, secret: &Secret) {
-        if secret.expose().len() < LEAST_SECRET {
-            return;
-        }
-        self.hidden.push(secret.clone());
-        let encoded: String = form_urlencoded::byte_serialize(secret.expose().as_bytes()).collect();
-        if encoded != secret.expose() {
-            self.hidden.push(Secret::new(&encoded));
-        }
+        self.hidden.extend(forms_of(secret));
     }
 
     /// A text for people, without secrets.
@@ -226,4 +204,37 @@ impl Attempt {
     fn markup(&self, field: &Field, text: String) -> String {
         if field.is_html { plain::escape_html(&text) } else { text }
     }
+}
+
+/// A secret as it is, and as it stands in a query.
+fn forms_of(secret: &Secret) -> Vec<Secret> {
+    if secret.expose().len() < LEAST_SECRET {
+        return Vec::new();
+    }
+    let encoded: String = form_urlencoded::byte_serialize(secret.expose().as_bytes()).collect();
+    let encoded = (encoded != secret.expose()).then(|| Secret::new(&encoded));
+    std::iter::once(secret.clone()).chain(encoded).collect()
+}
+
+/// What a service may repeat of a URL that is a secret.
+fn forms_of_url(secret: &Secret) -> Vec<Secret> {
+    let mut parts = vec![secret.clone()];
+    if let Ok(url) = Url::parse(secret.expose()) {
+        let query = url.query().map(|query| format!("?{query}")).unwrap_or_default();
+        parts.extend([url.as_str(), &format!("{}{query}", url.path())].map(Secret::new));
+        if let Some(password) = url.password() {
+            // A login keeps its plus signs.
+            let decoded = |text: &str| -> String {
+                let text = text.replace('+', "%2B");
+                form_urlencoded::parse(text.as_bytes()).map(|(text, _)| text.into_owned()).collect()
+            };
+            let (user, clear) = (decoded(url.username()), decoded(password));
+            parts.extend([Secret::new(password), basic(&user, &clear), Secret::new(&clear)]);
+        }
+        // A service may repeat a token alone. What is short may be a word that the answer needs.
+        let values = url.query_pairs().filter(|(_, value)| value.len() >= LEAST_TOKEN);
+        parts.extend(values.map(|(_, value)| Secret::new(&value)));
+    }
+    parts.dedup();
+    parts.iter().flat_map(forms_of).collect()
 }

@@ -26,7 +26,7 @@ pub(super) fn data(
     environment: &Environment,
 ) -> Arc<Data> {
     let receiver = &notification.integration.receiver;
-    let group_labels = kv(&notification.group_labels);
+    let group_labels = Kv::from(&notification.group_labels);
     let fitting = fitting(notification);
     let all = fitting.iter().map(|alert| shown(notification, alert));
     let route = GroupRoute {
@@ -113,7 +113,7 @@ fn route_labels(
         route.receiver,
         REASON_OF_ROUTE_LABELS,
         &context.external_url,
-        kv(route.group_labels),
+        Kv::from(route.group_labels),
         Kv::default(),
         alerts.collect(),
     );
@@ -163,8 +163,8 @@ fn shown(notification: &Notification, alert: &Alert) -> template::Alert {
 fn template_alert(alert: &Alert, resolved: bool, ends_at: Timestamp) -> template::Alert {
     template::Alert {
         status: Text::from_static(if resolved { "resolved" } else { "firing" }),
-        labels: kv(&alert.labels),
-        annotations: kv(&alert.annotations),
+        labels: Kv::from(&alert.labels),
+        annotations: Kv::from(&alert.annotations),
         starts_at: time(alert.starts_at),
         ends_at: time(ends_at),
         generator_url: alert.generator_url.as_ref().into(),
@@ -175,20 +175,6 @@ fn template_alert(alert: &Alert, resolved: bool, ends_at: Timestamp) -> template
 /// A moment as templates show it, in UTC.
 pub(super) fn time(moment: Timestamp) -> Time {
     Time::new(moment.unix_seconds(), moment.subsec_nanos(), Zone::Utc)
-}
-
-fn kv(labels: &LabelSet) -> Kv {
-    let shared = Text::from_owner(Packed(labels.clone()));
-    labels.iter().map(|(name, value)| (shared.part(name), shared.part(value))).collect()
-}
-
-/// A label set as the bytes that its names and values lie in.
-struct Packed(LabelSet);
-
-impl AsRef<[u8]> for Packed {
-    fn as_ref(&self) -> &[u8] {
-        self.0.as_packed().as_bytes()
-    }
 }
 
 /// The lower-case hexadecimal SHA-256 of a group's key: by it services tell which notifications are about one

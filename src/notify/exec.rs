@@ -19,7 +19,6 @@ use super::attempt::Attempt;
 use super::failure::Failure;
 use super::integration::{BoxFuture, Build, BuildError, Delivered, Notifier};
 use super::message::Message;
-use super::service::json_body;
 use crate::config::Secret;
 use crate::config::alertmanager::ExecConfig;
 use crate::model::{FailureReason, format_duration};
@@ -83,7 +82,7 @@ impl Exec {
 impl Notifier for Exec {
     fn notify<'a>(&'a self, attempt: &'a mut Attempt) -> BoxFuture<'a, Result<Delivered, Failure>> {
         Box::pin(async move {
-            let input = json_body(&Message::new(attempt, VERSION))?;
+            let input = Message::new(attempt, VERSION).json();
             for value in self.environment.values() {
                 attempt.hide(value);
             }

@@ -2,7 +2,7 @@
 
 use std::fmt;
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use super::failure::Failure;
 use crate::config::{Secret, SecretUrl, Source};
@@ -40,7 +40,7 @@ enum Body {
 
 impl Field {
     pub(super) fn text(templates: &TemplateSet, key: &str, source: &str) -> Self {
-        let body = if source.contains("{{") {
+        let body = if is_template(source) {
             Body::new(templates.text(source))
         } else {
             Body::Literal(Arc::from(source))
@@ -96,8 +96,15 @@ impl Body {
 /// A secret: the text itself, or a file that is read for each notification, white space at both ends cut off.
 #[derive(Clone)]
 pub(super) enum SecretField {
-    /// From the configuration; a template if it is one there.
-    Inline(Field),
+    /// From the configuration, and always the same.
+    Fixed {
+        key: Arc<str>,
+        secret: Secret,
+        /// What is hidden of it if it is a URL. To work that out each time would be 3 % of a notification.
+        forms: OnceLock<Vec<Secret>>,
+    },
+    /// A template of the configuration.
+    Template(Field),
     File {
         /// The key in the configuration, such as `url_file`.
         key: Arc<str>,
@@ -112,7 +119,7 @@ impl SecretField {
     pub(super) fn literal(key: &str, source: &Source<Secret>) -> Self {
         match source {
             Source::Inline(secret) => {
-                Self::Inline(Field { is_secret: true, ..Field::literal(key, secret.expose()) })
+                Self::Fixed { key: key.into(), secret: secret.clone(), forms: OnceLock::new() }
             }
             Source::File(path) => {
                 Self::File { key: format!("{key}_file").into(), path: path.clone(), templates: None }
@@ -130,9 +137,10 @@ impl SecretField {
 
     pub(super) fn template(templates: &TemplateSet, key: &str, source: &Source<Secret>) -> Self {
         match source {
-            Source::Inline(secret) => {
-                Self::Inline(Field { is_secret: true, ..Field::text(templates, key, secret.expose()) })
+            Source::Inline(secret) if is_template(secret.expose()) => {
+                Self::Template(Field { is_secret: true, ..Field::text(templates, key, secret.expose()) })
             }
+            Source::Inline(_) => Self::literal(key, source),
             Source::File(path) => Self::File {
                 key: format!("{key}_file").into(),
                 path: path.clone(),
@@ -148,7 +156,8 @@ impl SecretField {
         environment: &Environment,
     ) -> Result<Secret, Failure> {
         let rendered = match self {
-            Self::Inline(field) => field.render(data, environment).map_err(|error| (&field.key, error)),
+            Self::Fixed { secret, .. } => return Ok(secret.clone()),
+            Self::Template(field) => field.render(data, environment).map_err(|error| (&field.key, error)),
             Self::File { key, path, templates } => {
                 let content = tokio::fs::read_to_string(path).await;
                 let content = content.map_err(|error| {
@@ -172,9 +181,14 @@ impl SecretField {
 
 impl fmt::Debug for SecretField {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (Self::Inline(Field { key, .. }) | Self::File { key, .. }) = self;
+        let (Self::Fixed { key, .. } | Self::Template(Field { key, .. }) | Self::File { key, .. }) = self;
         write!(f, "SecretField({key})")
     }
+}
+
+/// Whether there is anything to render in a text.
+pub(super) fn is_template(text: &str) -> bool {
+    text.contains("{{")
 }
 
 /// A template's error without any of its source.

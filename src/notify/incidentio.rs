@@ -53,7 +53,7 @@ impl Notifier for Incidentio {
                 Some(token) => Some(bearer(&attempt.secret(token).await?)?),
                 None => None,
             };
-            let mut request = service::request(Method::POST, url.expose(), body(attempt)?)?;
+            let mut request = service::request(Method::POST, url.expose(), body(attempt))?;
             request.headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
             if let Some(authorization) = authorization {
                 request.headers.insert(header::AUTHORIZATION, authorization);
@@ -72,14 +72,14 @@ fn bearer(token: &Secret) -> Result<HeaderValue, Failure> {
 }
 
 /// The message; of one that is too long the first alert, and that is sent whatever its size.
-fn body(attempt: &Attempt) -> Result<Vec<u8>, Failure> {
+fn body(attempt: &Attempt) -> Vec<u8> {
     let mut message = Message::new(attempt, VERSION);
-    let body = service::json_body(&message)?;
+    let body = message.json();
     if body.len() <= MOST_BYTES {
-        return Ok(body);
+        return body;
     }
     message.keep_first();
-    let shorter = service::json_body(&message)?;
+    let shorter = message.json();
     tracing::warn!(
         component = "notify",
         integration = "incidentio",
@@ -89,7 +89,7 @@ fn body(attempt: &Attempt) -> Result<Vec<u8>, Failure> {
         max_size = MOST_BYTES,
         "message is too long: only its first alert is sent"
     );
-    Ok(shorter)
+    shorter
 }
 
 #[derive(Debug, Default, Deserialize)]

@@ -6,7 +6,6 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::Semaphore;
 use tokio::time::Instant;
 use url::Url;
 
@@ -18,7 +17,7 @@ use super::failure::{Failure, Verdict};
 use super::field::{Field, SecretField};
 use super::kind::KINDS;
 use super::metrics::Metrics;
-use super::runner::AT_ONCE;
+use super::runner::Beginning;
 use super::sample::Sample;
 use super::service::{Service, USER_AGENT};
 #[cfg(test)]
@@ -88,8 +87,7 @@ pub struct Integration {
     broken: Option<Arc<str>>,
     fields: Vec<Field>,
     credentials: Credentials,
-    /// What is left of [`AT_ONCE`].
-    pub(super) beginning: Semaphore,
+    pub(super) beginning: Beginning,
 }
 
 impl Integration {
@@ -279,7 +277,7 @@ impl Build<'_> {
     /// The secret at `key` or in the file at `key_file`, a template.
     pub(super) fn secret_template(&mut self, key: &str, source: &Source<Secret>) -> SecretField {
         let field = SecretField::template(&self.context.templates, key, source);
-        if let SecretField::Inline(field) = &field {
+        if let SecretField::Template(field) = &field {
             self.keep(field.clone());
         }
         field
@@ -326,7 +324,7 @@ impl Build<'_> {
             context: Arc::clone(context),
             notifier,
             broken: None,
-            beginning: Semaphore::new(AT_ONCE),
+            beginning: Beginning::new(),
             fields,
             credentials: config.http_config.as_ref().map(Credentials::new).unwrap_or_default(),
         }

@@ -21,8 +21,10 @@ const TEXT_AT_ONCE: usize = 64 << 10;
 const PATIENCE: Duration = Duration::from_secs(2);
 
 /// How many attempts of an integration may just have begun, and for how long that is: 6,400 begin in a second at least.
-pub(super) const AT_ONCE: usize = 64;
+const AT_ONCE: usize = 64;
 const BEGINNING: Duration = Duration::from_millis(10);
+/// So many more need no turn. A timer for each would wake another thread: one waking in eight of a single page.
+const FEW: usize = 8;
 
 /// An attempt that has ended: whose, how, and what the service said.
 pub type Ended = (DeliveryId, DeliveryOutcome, Receipt);
@@ -101,7 +103,7 @@ impl Runner {
             recorded.await;
             let _room = room_for(text, bytes).await;
             let notify = || Box::pin(in_place_if_large(bytes, sender.notify(notification, &metrics)));
-            let (outcome, receipt) = in_turn(&sender.beginning, notify).await;
+            let (outcome, receipt) = sender.beginning.in_turn(notify).await;
             (delivery, outcome, receipt)
         };
         self.handles.insert(delivery, (self.running.spawn(attempt), integration));
@@ -172,17 +174,35 @@ impl Runner {
     }
 }
 
-/// Begins an attempt when few others have just begun. In a storm a service that answers quickly is then sent everything over
-/// some connections instead of thousands, with a third less memory. One that hangs holds up nobody: it has
-/// just begun for [`BEGINNING`] only.
-async fn in_turn<F: Future + Unpin>(beginning: &Semaphore, begin: impl FnOnce() -> F) -> F::Output {
-    let turn = beginning.acquire().await;
-    let mut attempt = begin();
-    if let Ok(ended) = timeout(BEGINNING, &mut attempt).await {
-        return ended;
+/// The attempts of one integration that have begun.
+#[derive(Debug)]
+pub(super) struct Beginning {
+    /// What is left of [`FEW`].
+    few: Semaphore,
+    /// What is left of [`AT_ONCE`].
+    turns: Semaphore,
+}
+
+impl Beginning {
+    pub(super) fn new() -> Self {
+        Self { few: Semaphore::new(FEW), turns: Semaphore::new(AT_ONCE) }
     }
-    drop(turn);
-    attempt.await
+
+    /// Begins an attempt when few others have just begun. In a storm a service that answers quickly is then sent everything
+    /// over some connections instead of thousands, with a third less memory. One that hangs holds up nobody: it has just
+    /// begun for [`BEGINNING`] only.
+    async fn in_turn<F: Future + Unpin>(&self, begin: impl FnOnce() -> F) -> F::Output {
+        if let Ok(_one) = self.few.try_acquire() {
+            return begin().await;
+        }
+        let turn = self.turns.acquire().await;
+        let mut attempt = begin();
+        if let Ok(ended) = timeout(BEGINNING, &mut attempt).await {
+            return ended;
+        }
+        drop(turn);
+        attempt.await
+    }
 }
 
 /// Waits until a notification about so many `bytes` of text may be written.

@@ -2,6 +2,7 @@
 //! query and kind of body, and presets for services that take no other than their own.
 
 use std::collections::BTreeMap;
+use std::fmt;
 
 use ::http::{HeaderName, HeaderValue, Method, header};
 use serde_json::Value;
@@ -9,7 +10,7 @@ use url::{Url, form_urlencoded};
 
 use super::attempt::Attempt;
 use super::failure::{Failure, Verdict};
-use super::field::{Field, SecretField};
+use super::field::{Field, SecretField, is_template};
 use super::integration::{BoxFuture, Build, BuildError, Delivered, Notifier, no_url};
 use super::message::Message;
 use super::preset::{self, Draft, Preset};
@@ -30,6 +31,7 @@ const TEXT: &str = "text/plain; charset=utf-8";
 pub(super) struct Webhook {
     service: Service,
     url: SecretField,
+    fixed_url: Option<FixedUrl>,
     max_alerts: usize,
     method: Method,
     query: Vec<(String, SecretField)>,
@@ -38,6 +40,15 @@ pub(super) struct Webhook {
     body: Body,
     preset: Option<&'static dyn Preset>,
     secret: Option<SecretField>,
+}
+
+/// A URL that is the same each time, read once. It is a secret.
+struct FixedUrl(Url);
+
+impl fmt::Debug for FixedUrl {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("<secret>")
+    }
 }
 
 #[derive(Debug)]
@@ -55,11 +66,12 @@ enum Body {
 
 impl Webhook {
     pub(super) fn new(config: &WebhookConfig, build: &mut Build<'_>) -> Result<Self, BuildError> {
-        if let Source::Inline(url) = &config.url
-            && !url.expose().contains("{{")
-        {
-            Url::parse(url.expose()).map_err(|error| no_url("url", error))?;
-        }
+        let fixed_url = match &config.url {
+            Source::Inline(url) if !is_template(url.expose()) => {
+                Some(FixedUrl(Url::parse(url.expose()).map_err(|error| no_url("url", error))?))
+            }
+            _ => None,
+        };
         let request = &config.request;
         let preset = request.preset.map(preset::of);
         let method = request.method.as_deref().and_then(|method| Method::from_bytes(method.as_bytes()).ok());
@@ -73,6 +85,7 @@ impl Webhook {
         Ok(Self {
             service: build.service_with(verdict, config.timeout)?,
             url: build.secret_template("url", &config.url),
+            fixed_url,
             max_alerts: usize::try_from(config.max_alerts).unwrap_or(usize::MAX),
             headers: headers.collect(),
             query: secrets(build, "query", &request.query),
@@ -89,7 +102,10 @@ impl Webhook {
         if url.is_empty() {
             return Err(Failure::lasting("webhook url is empty"));
         }
-        let mut url = service::parse(&self.method, url.expose())?;
+        let mut url = match &self.fixed_url {
+            Some(FixedUrl(url)) => url.clone(),
+            None => service::parse(&self.method, url.expose())?,
+        };
         for (name, value) in &self.query {
             let value = attempt.secret(value).await?;
             url.query_pairs_mut().append_pair(name, value.expose());
@@ -100,7 +116,7 @@ impl Webhook {
     async fn request(&self, attempt: &mut Attempt) -> Result<Request, Failure> {
         let mut draft = Draft { url: self.url(attempt).await?, body: Value::Null };
         let content = match &self.body {
-            Body::Message => Some((JSON, service::json_body(&Message::new(attempt, VERSION))?)),
+            Body::Message => Some((JSON, Message::new(attempt, VERSION).json())),
             Body::Payload(payload) => {
                 draft.body = payload.render(attempt);
                 None

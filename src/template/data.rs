@@ -1,17 +1,25 @@
 //! What a notification's template sees: Alertmanager's data model, as values that `notify` fills.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use serde::Serialize;
 
 use super::{text::Text, time::Time, value::Items};
+use crate::model::LabelSet;
 
 /// A set of name/value pairs (`template.KV`): label sets and annotations. Cheap to clone.
 ///
 /// Kept in the order in which templates show it, `alertname` first and the others by name, so that `.SortedPairs` costs
 /// nothing.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Kv(Option<Items<Pair>>);
+#[derive(Debug, Clone, Default)]
+pub struct Kv(Option<Arc<Pairs>>);
+
+/// A label set is taken apart when a template looks into it. A webhook writes it as it is ([`Data::push_members`]).
+#[derive(Debug)]
+struct Pairs {
+    labels: Option<LabelSet>,
+    shown: OnceLock<Items<Pair>>,
+}
 
 /// Up to this many pairs a look at each is faster than a search.
 const FEW: usize = 16;
@@ -29,7 +37,7 @@ impl Kv {
     /// Whether there is no pair.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.shown().is_empty()
+        self.0.is_none()
     }
 
     /// The value under a name.
@@ -61,11 +69,20 @@ impl Kv {
 
     /// The pairs with `alertname` first, the order in which templates show them.
     pub(super) fn sorted_pairs(&self) -> Items<Pair> {
-        self.0.clone().unwrap_or_else(|| Vec::new().into())
+        self.0.as_ref().map_or_else(|| Vec::new().into(), |pairs| pairs.shown().clone())
+    }
+
+    /// The label set that it was made of.
+    pub(super) fn labels(&self) -> Option<&LabelSet> {
+        self.0.as_ref()?.labels.as_ref()
+    }
+
+    fn of_shown(pairs: Vec<Pair>) -> Self {
+        Self((!pairs.is_empty()).then(|| Arc::new(Pairs { labels: None, shown: Items::from(pairs).into() })))
     }
 
     fn shown(&self) -> &[Pair] {
-        self.0.as_deref().unwrap_or_default()
+        self.0.as_ref().map_or(&[], |pairs| pairs.shown())
     }
 
     /// The pair that is shown first on account of its name, if there is one, and the others.
@@ -76,7 +93,14 @@ impl Kv {
 
     /// What is the same in both sets.
     fn common(&self, other: &Self) -> Self {
-        self.filter(|pair| other.get(&pair.name) == Some(&pair.value))
+        let (Some(labels), Some(others)) = (self.labels(), other.labels()) else {
+            return self.filter(|pair| other.get(&pair.name) == Some(&pair.value));
+        };
+        if labels.beside(others).all(|(_, value, other)| other == Some(value)) {
+            return self.clone();
+        }
+        let same = labels.beside(others).filter(|(_, value, other)| *other == Some(value));
+        Self::from(&same.map(|(name, value, _)| (name, value)).collect())
     }
 
     fn filter(&self, keep: impl Fn(&Pair) -> bool) -> Self {
@@ -85,7 +109,7 @@ impl Kv {
         }
         let mut kept = Vec::with_capacity(self.len());
         kept.extend(self.shown().iter().filter(|pair| keep(pair)).cloned());
-        Self((!kept.is_empty()).then(|| kept.into()))
+        Self::of_shown(kept)
     }
 }
 
@@ -99,7 +123,44 @@ impl<N: Into<Text>, V: Into<Text>> FromIterator<(N, V)> for Kv {
         pairs.reverse();
         pairs.dedup_by(|later, earlier| later.name == earlier.name);
         pairs.reverse();
-        Self((!pairs.is_empty()).then(|| pairs.into()))
+        Self::of_shown(pairs)
+    }
+}
+
+impl From<&LabelSet> for Kv {
+    fn from(labels: &LabelSet) -> Self {
+        let pairs = || Arc::new(Pairs { labels: Some(labels.clone()), shown: OnceLock::new() });
+        Self((!labels.is_empty()).then(pairs))
+    }
+}
+
+impl PartialEq for Kv {
+    fn eq(&self, other: &Self) -> bool {
+        self.shown() == other.shown()
+    }
+}
+
+impl Pairs {
+    fn shown(&self) -> &Items<Pair> {
+        self.shown.get_or_init(|| {
+            let labels = self.labels.clone().unwrap_or_default();
+            let shared = Text::from_owner(Packed(labels.clone()));
+            let pair = |(name, value)| Pair { name: shared.part(name), value: shared.part(value) };
+            let mut pairs: Vec<Pair> = labels.iter().map(pair).collect();
+            if let Some(first) = pairs.iter().position(|pair| pair.name.as_ref() == FIRST) {
+                pairs[..=first].rotate_right(1);
+            }
+            pairs.into()
+        })
+    }
+}
+
+/// A label set as the bytes that its names and values lie in.
+struct Packed(LabelSet);
+
+impl AsRef<[u8]> for Packed {
+    fn as_ref(&self) -> &[u8] {
+        self.0.as_packed().as_bytes()
     }
 }
 
@@ -250,5 +311,28 @@ impl ByStatus {
     /// Whether this is about that very list.
     pub(super) fn is_of(&self, alerts: &Items<Arc<Alert>>) -> bool {
         self.of.is_same(alerts)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_label_set_is_the_same_as_its_pairs() {
+        let sets: [&[(&str, &str)]; 4] = [
+            &[],
+            &[("Zone", "1"), ("a", ""), ("alertname", "x"), ("b", "é")],
+            &[("a", ""), ("alertname", "x"), ("b", "2"), ("c", "3")],
+            &[("c", "3")],
+        ];
+        let both =
+            sets.map(|pairs| (Kv::from(&pairs.iter().copied().collect()), Kv::from_iter(pairs.to_vec())));
+        for (packed, pairs) in &both {
+            assert_eq!((packed, packed.is_empty()), (pairs, pairs.is_empty()));
+            for (other_packed, other_pairs) in &both {
+                assert_eq!(packed.common(other_packed), pairs.common(other_pairs));
+            }
+        }
     }
 }

@@ -5,14 +5,67 @@ use std::io;
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use serde::{Serialize, Serializer, ser::Error as _};
 
-use super::{data::Kv, text::Text, time::Time, value::Items, value::Value};
-use crate::model::write_json;
+use super::data::{Alert, Data, Kv};
+use super::{text::Text, time::Time, value::Items, value::Value};
+use crate::model::{push_json, push_labels, push_text, write_json};
 
 /// Encodes a value; an error where the result would be longer than `limit` bytes, or JSON has no form for it.
 pub(super) fn encode(value: &Value, limit: usize) -> Result<Vec<u8>, String> {
     let mut bounded = Bounded { json: Vec::new(), limit };
     write_json(value, &mut bounded).map_err(|error| error.to_string())?;
     Ok(bounded.json)
+}
+
+impl Data {
+    /// Appends the members that `toJson` writes. By hand, and of label sets that are not taken apart, that saves a notification
+    /// by webhook an eighth of its instructions.
+    pub fn push_members(&self, json: &mut Vec<u8>) {
+        self.receiver.push_as(r#""receiver":"#, json);
+        self.status.push_as(r#","status":"#, json);
+        json.extend_from_slice(br#","alerts":["#);
+        for (place, alert) in self.alerts.iter().enumerate() {
+            json.extend((place > 0).then_some(b','));
+            alert.push(json);
+        }
+        self.notification_reason.push_as(r#"],"notification_reason":"#, json);
+        self.group_labels.push_as(r#","groupLabels":"#, json);
+        self.common_labels.push_as(r#","commonLabels":"#, json);
+        self.common_annotations.push_as(r#","commonAnnotations":"#, json);
+        self.route_labels.push_as(r#","routeLabels":"#, json);
+        self.external_url.push_as(r#","externalURL":"#, json);
+    }
+}
+
+impl Alert {
+    fn push(&self, json: &mut Vec<u8>) {
+        self.status.push_as(r#"{"status":"#, json);
+        self.labels.push_as(r#","labels":"#, json);
+        self.annotations.push_as(r#","annotations":"#, json);
+        json.extend_from_slice(br#","startsAt":"#);
+        push_json(&self.starts_at, json);
+        json.extend_from_slice(br#","endsAt":"#);
+        push_json(&self.ends_at, json);
+        self.generator_url.push_as(r#","generatorURL":"#, json);
+        self.fingerprint.push_as(r#","fingerprint":"#, json);
+        json.push(b'}');
+    }
+}
+
+impl Text {
+    fn push_as(&self, member: &str, json: &mut Vec<u8>) {
+        json.extend_from_slice(member.as_bytes());
+        push_text(&self.lossy(), json);
+    }
+}
+
+impl Kv {
+    fn push_as(&self, member: &str, json: &mut Vec<u8>) {
+        json.extend_from_slice(member.as_bytes());
+        match self.labels() {
+            Some(labels) => push_labels(labels, json),
+            None => push_json(self, json),
+        }
+    }
 }
 
 /// Lists may share their elements, so that little in memory is much in JSON.

@@ -57,7 +57,7 @@ fn count_escaped(bytes: &[u8]) -> usize {
 }
 
 /// Appends a text. Most need only Go's own escapes, such as the `&` of each generator URL: a tenth of a list of alerts.
-pub(super) fn push_text(text: &str, json: &mut Vec<u8>) {
+pub fn push_text(text: &str, json: &mut Vec<u8>) {
     if position(text.as_bytes(), is_escaped_by_all).is_some() {
         return push_json(text, json);
     }

@@ -17,5 +17,5 @@ pub use api_v2::{
     GettableAlert, GettableSilence, PeerStatus, PostableAlert, PostableMatcher, PostableSilence,
     ReceiverReference, SilenceStatus, VersionInfo, decode_silence,
 };
-pub use go::{LONGEST_ESCAPE, escaped_len, push_json, push_labels, write_json};
+pub use go::{LONGEST_ESCAPE, escaped_len, push_json, push_labels, push_text, write_json};
 pub use time::{ApiTime, Rfc3339Error};

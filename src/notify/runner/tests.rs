@@ -142,11 +142,11 @@ async fn large_notifications_wait_for_each_other_but_not_for_long() {
 
 #[tokio::test(start_paused = true)]
 async fn thousands_that_hang_hold_up_the_next_for_less_than_a_second() {
-    let (beginning, began) = (Arc::new(Semaphore::new(AT_ONCE)), tokio::time::Instant::now());
+    let (beginning, began) = (Arc::new(Beginning::new()), tokio::time::Instant::now());
     let mut attempts = JoinSet::new();
     for number in 0..=5000 {
         let (beginning, takes) = (Arc::clone(&beginning), Duration::from_secs(5000 - number));
-        attempts.spawn(async move { in_turn(&beginning, || Box::pin(sleep(takes))).await });
+        attempts.spawn(async move { beginning.in_turn(|| Box::pin(sleep(takes))).await });
     }
     attempts.join_next().await;
     assert!((BEGINNING..Duration::from_secs(1)).contains(&began.elapsed()), "{:?}", began.elapsed());

@@ -28,6 +28,16 @@ async fn posts_alertmanagers_json() {
     assert_eq!(sent.result.unwrap().answer, "200 OK: ok");
 }
 
+#[tokio::test]
+async fn the_message_begins_as_templates_write_its_data() {
+    let written = testing::send("webhook_configs: [{url: '$URL', body: '{{ toJson . }}'}]", mixed()).await;
+    let (written, message) = (written.body(), testing::send(PLAIN, mixed()).await);
+    assert!(
+        message.body().starts_with(&format!(r#"{},"version""#, &written[..written.len() - 1])),
+        "{written}"
+    );
+}
+
 /// The alerts beyond are counted, and part of nothing else.
 #[tokio::test]
 async fn shows_the_first_alerts() {
