@@ -1,6 +1,5 @@
 //! `GET /api/v2/alerts`.
 
-use std::io::Write as _;
 use std::sync::Arc;
 
 use super::alert_filter::AlertFilter;
@@ -67,8 +66,9 @@ impl ShownAlert {
         push_labels(&alert.annotations, json);
         json.extend_from_slice(br#","endsAt":""#);
         json.extend_from_slice(&alert.ends_at.rfc3339_millis());
-        // Memory takes everything.
-        let _ = write!(json, r#"","fingerprint":"{fingerprint}","receivers":["#);
+        json.extend_from_slice(br#"","fingerprint":""#);
+        json.extend_from_slice(&fingerprint.digits());
+        json.extend_from_slice(br#"","receivers":["#);
         for (place, name) in receivers.iter().enumerate() {
             json.extend((place > 0).then_some(b','));
             push_receiver(name, json);

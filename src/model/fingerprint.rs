@@ -55,6 +55,12 @@ impl Fingerprint {
         found.extend(rest.iter().map(|labels| Self::of(labels)));
         found
     }
+
+    /// As it is shown. The general way to print a number would be 3 % of a list of alerts.
+    #[must_use]
+    pub fn digits(self) -> [u8; 16] {
+        std::array::from_fn(|place| b"0123456789abcdef"[(self.0 >> (60 - 4 * place) & 0xf) as usize])
+    }
 }
 
 fn add(hash: u64, bytes: &[u8]) -> u64 {
@@ -63,7 +69,7 @@ fn add(hash: u64, bytes: &[u8]) -> u64 {
 
 impl fmt::Display for Fingerprint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:016x}", self.0)
+        f.write_str(std::str::from_utf8(&self.digits()).unwrap_or_default())
     }
 }
 

@@ -1,7 +1,7 @@
 //! Points in time: nanosecond precision over every year Go can print, with Go's zero time as a value.
 
 use std::fmt;
-use std::ops::{Add, Range, Sub};
+use std::ops::{Add, Sub};
 use std::time::Duration;
 
 use jiff::SignedDuration;
@@ -115,19 +115,21 @@ impl Timestamp {
     #[must_use]
     pub fn rfc3339_millis(self) -> [u8; 24] {
         let (civil, mut text) = (self.civil(), *b"0000-00-00T00:00:00.000Z");
-        let mut put = |places: Range<usize>, mut number: i16| {
-            for digit in text[places].iter_mut().rev() {
-                *digit += (number % 10) as u8;
-                number /= 10;
-            }
+        let (year, millis) = (civil.year().max(0), civil.millisecond());
+        let mut put = |place: usize, number: i16| {
+            let number = number as u8;
+            text[place] += number / 10;
+            text[place + 1] += number % 10;
         };
-        put(0..4, civil.year().max(0));
-        put(5..7, civil.month().into());
-        put(8..10, civil.day().into());
-        put(11..13, civil.hour().into());
-        put(14..16, civil.minute().into());
-        put(17..19, civil.second().into());
-        put(20..23, civil.millisecond());
+        put(0, year / 100);
+        put(2, year % 100);
+        put(5, civil.month().into());
+        put(8, civil.day().into());
+        put(11, civil.hour().into());
+        put(14, civil.minute().into());
+        put(17, civil.second().into());
+        put(20, millis / 10);
+        text[22] += (millis % 10) as u8;
         text
     }
 
