@@ -32,20 +32,26 @@ pub(super) fn is_accepted(headers: &HeaderMap) -> bool {
     })
 }
 
-/// The answer in gzip, unless it is small.
-pub(super) fn gzip(mut answer: Answer) -> Answer {
-    if answer.body().size_hint().upper().is_some_and(|size| size < SMALLEST) {
+/// The answer in gzip, unless it is small, or in gzip already.
+pub(super) fn gzip(answer: Answer) -> Answer {
+    let (headers, size) = (answer.headers(), answer.body().size_hint().upper());
+    if size.is_some_and(|size| size < SMALLEST) || headers.contains_key(CONTENT_ENCODING) {
         return answer;
     }
-    let headers = answer.headers_mut();
     // What a browser keeps for good is worth more time.
     let is_kept = headers.get(CACHE_CONTROL).is_some_and(|how| how.as_bytes().ends_with(b"immutable"));
     let level = if is_kept { Compression::best() } else { Compression::fast() };
+    let encoder = GzEncoder::new(Vec::new(), level);
+    marked(answer).map(|body| Compressed { body, encoder: Some(encoder), rest: Bytes::new() }.boxed_unsync())
+}
+
+/// The answer with the headers of one in gzip.
+pub(super) fn marked(mut answer: Answer) -> Answer {
+    let headers = answer.headers_mut();
     headers.remove(CONTENT_LENGTH);
     headers.insert(CONTENT_ENCODING, HeaderValue::from_static("gzip"));
     headers.append(VARY, HeaderValue::from_static("Accept-Encoding"));
-    let encoder = GzEncoder::new(Vec::new(), level);
-    answer.map(|body| Compressed { body, encoder: Some(encoder), rest: Bytes::new() }.boxed_unsync())
+    answer
 }
 
 struct Compressed {

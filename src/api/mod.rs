@@ -12,6 +12,7 @@ mod cors;
 mod get_limit;
 mod groups;
 mod intake;
+mod kept;
 mod metrics;
 mod openapi;
 mod operations;

@@ -22,6 +22,7 @@ use super::answer::{self, Answer};
 use super::cors::{self, Origins};
 use super::get_limit::{self, GetLimit};
 use super::intake::Intake;
+use super::kept::Lists;
 use super::pace::Outflow;
 use super::page::{self, Boards};
 use super::web::Web;
@@ -70,6 +71,7 @@ pub struct Api {
     config: ApiConfig,
     id: HeaderValue,
     boards: Arc<Boards>,
+    lists: Lists,
 }
 
 impl Api {
@@ -77,7 +79,7 @@ impl Api {
     #[must_use]
     pub fn new(config: ApiConfig) -> Self {
         let id = HeaderValue::from_str(config.intake.id()).unwrap_or(HeaderValue::from_static("tocsin"));
-        Self { config, id, boards: Arc::default() }
+        Self { config, id, boards: Arc::default(), lists: Lists::default() }
     }
 
     pub async fn handle<B>(&self, request: Request<B>) -> Answer
@@ -96,7 +98,7 @@ impl Api {
         }
         let origin = request.headers().get(ORIGIN).cloned();
         let came_through = tocsin_path(request.headers());
-        let takes_gzip = method == Method::GET && compress::is_accepted(request.headers());
+        let takes_gzip = takes_gzip(&request);
         let refusal = found.ok().and_then(|_route| self.config.origins.refuse(&request));
         let mut answer = match found {
             Ok(_) if refusal.is_some() => {
@@ -228,8 +230,14 @@ impl Api {
             Route::Routes => page::routes(daemon, request.uri().query(), request.headers(), mode).await,
             Route::Status => status::show(daemon),
             Route::Receivers => receivers::list(daemon, request.uri().query(), mode).await,
-            Route::GetAlerts => alerts::list(daemon, request.uri().query(), mode).await,
-            Route::Groups => groups::list(daemon, request.uri().query(), mode).await,
+            Route::GetAlerts => {
+                let list = alerts::list(daemon, request.uri().query(), mode);
+                self.lists.answer(daemon, request.uri(), takes_gzip(&request), list).await
+            }
+            Route::Groups => {
+                let list = groups::list(daemon, request.uri().query(), mode);
+                self.lists.answer(daemon, request.uri(), takes_gzip(&request), list).await
+            }
             Route::GetSilences => silences::list(daemon, request.uri().query(), mode).await,
             Route::PostSilences => silences::post(daemon, &self.config.limits, request).await,
             Route::GetSilence => silence::get(daemon, silence_id(request.uri().path())).await,
@@ -241,6 +249,10 @@ impl Api {
             Route::RemovedV1 => operations::removed_v1(),
         }
     }
+}
+
+fn takes_gzip<B>(request: &Request<B>) -> bool {
+    request.method() == Method::GET && compress::is_accepted(request.headers())
 }
 
 /// Whether a browser asks, which wants to show a page.

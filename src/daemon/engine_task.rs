@@ -9,7 +9,7 @@ use smol_str::SmolStr;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::Instant;
 
-use super::clock::SteppedClock;
+use super::clock::{self, SteppedClock};
 use super::cluster::Announcer;
 use super::debug_log;
 use super::delivery::PreparedDelivery;
@@ -21,7 +21,7 @@ use super::notices;
 use super::queues::{ForwardingView, Unheard};
 use super::state_files::SharedState;
 use crate::engine::{
-    Action, Cluster, DeliveryEvent, Detail, Engine, Event, Handled, Notifying, Report, SilenceError,
+    Action, Cluster, DeliveryEvent, Detail, Edition, Engine, Event, Handled, Notifying, Report, SilenceError,
     SilentRuleEngine,
 };
 use crate::events::Recorder;
@@ -83,6 +83,7 @@ pub(super) fn start(parts: Parts, commands: Commands) {
         receipts: Vec::new(),
         push: None,
         decided_by: Rules::default(),
+        configurations: 0,
         changes: commands.changes,
     };
     let is_recorded = task.parts.history.is_some() || task.parts.events.is_some();
@@ -117,6 +118,8 @@ struct EngineTask {
     push: Option<Arc<Push>>,
     /// The rules by which the engine decides, with their lines.
     decided_by: Rules,
+    /// How many have been applied.
+    configurations: u64,
     /// By which readers see that what they have is old.
     changes: Arc<AtomicU64>,
 }
@@ -230,6 +233,7 @@ impl EngineTask {
         // What was decided until now was decided by the old ones.
         self.report();
         self.decided_by = prepared.rules.clone();
+        self.configurations += 1;
         self.record(now, Report::Configured);
         let event_recorder = prepared.file.as_ref().and_then(|file| file.event_recorder.as_ref());
         match &self.parts.events {
@@ -366,6 +370,9 @@ impl EngineTask {
                 drop(reply.send(self.parts.engine.delivery().view()));
             }
             Command::Groups(reply) => drop(reply.send(self.parts.engine.delivery().groups())),
+            Command::Edition(reply) => {
+                let _gone = reply.send(self.edition());
+            }
             Command::Live(reply) => {
                 let now = self.now();
                 let _gone = reply.send(self.parts.engine.live(now));
@@ -380,6 +387,16 @@ impl EngineTask {
             }
             Command::Stop { reply } => drop(reply),
         }
+    }
+
+    fn edition(&mut self) -> Edition {
+        let now = self.now();
+        // Whoever has reloaded may ask at once.
+        if self.parts.prepared.has_changed().is_ok_and(|has_changed| has_changed) {
+            self.apply(now);
+        }
+        // Readers go by the wall clock, which may be a little behind ours.
+        self.parts.engine.edition(clock::now(), self.configurations)
     }
 
     fn forwarding(&mut self) -> ForwardingView {
@@ -540,7 +557,7 @@ impl EngineTask {
         self.parts.engine.poll(now);
         self.act();
         self.record(now, Report::Snapshot);
-        let snapshot = self.parts.engine.snapshot();
+        let snapshot = self.parts.engine.begin_snapshot();
         Box::new(move |out| snapshot.encode(out))
     }
 

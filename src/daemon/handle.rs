@@ -21,7 +21,7 @@ use super::metrics::DaemonMetrics;
 use super::reload::{NOBODY, Reloader};
 use super::upstream_silences::{self, Clients, StatusThere};
 use crate::config::AlertmanagerFile;
-use crate::engine::{AlertView, DeliveryView, GroupView, Live, Notifying, Report, SilenceError};
+use crate::engine::{AlertView, DeliveryView, Edition, GroupView, Live, Notifying, Report, SilenceError};
 use crate::events::Recorder;
 use crate::forward::Manager;
 use crate::gossip::ClusterView;
@@ -177,6 +177,11 @@ impl Handle {
     /// The aggregation groups with their alerts, oldest first.
     pub async fn groups(&self) -> Vec<GroupView> {
         self.engine.groups().await.unwrap_or_default()
+    }
+
+    /// By which whoever has listed alerts or groups sees that they are still so; `None` when the engine has stopped.
+    pub async fn edition(&self) -> Option<Edition> {
+        self.engine.edition().await
     }
 
     /// What fires, who was notified of it and who will be; the same copy for everybody until something changes. `None`

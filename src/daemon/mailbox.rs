@@ -11,7 +11,7 @@ use super::figures::EngineFigures;
 use super::queues::ForwardingView;
 use super::state_files::SharedState;
 use crate::engine::{
-    AlertView, DeliveryView, Event, GroupView, Live, Notifying, SilenceError, SilentRuleEngine,
+    AlertView, DeliveryView, Edition, Event, GroupView, Live, Notifying, SilenceError, SilentRuleEngine,
 };
 use crate::history::Push;
 use crate::journal::{Durability, Position};
@@ -79,6 +79,7 @@ pub(super) enum Command {
     Alerts(oneshot::Sender<Vec<AlertView>>),
     Delivery(oneshot::Sender<Option<DeliveryView>>),
     Groups(oneshot::Sender<Vec<GroupView>>),
+    Edition(oneshot::Sender<Edition>),
     Live(oneshot::Sender<Live>),
     SharedState(oneshot::Sender<SharedState>),
     Figures(oneshot::Sender<EngineFigures>),
@@ -97,6 +98,7 @@ impl Command {
             Self::Alerts(reply) => reply.is_closed(),
             Self::Delivery(reply) => reply.is_closed(),
             Self::Groups(reply) => reply.is_closed(),
+            Self::Edition(reply) => reply.is_closed(),
             Self::Live(reply) => reply.is_closed(),
             Self::Figures(reply) => reply.is_closed(),
             _ => false,
@@ -226,6 +228,10 @@ impl EngineHandle {
 
     pub(super) async fn groups(&self) -> Option<Vec<GroupView>> {
         self.ask(Command::Groups).await
+    }
+
+    pub(super) async fn edition(&self) -> Option<Edition> {
+        self.ask(Command::Edition).await
     }
 
     /// What fires, and who knows.

@@ -65,12 +65,17 @@ fn bytes_of(alert: &Alert) -> usize {
     OVERHEAD + alert.text_bytes()
 }
 
+/// A state that is about to be put, with the hash of its labels.
+#[derive(Debug)]
+pub(super) struct Hashed {
+    pub(super) alert: Alert,
+    pub(super) hash: u64,
+}
+
 /// What [`Alerts::put`] did.
 #[derive(Debug)]
 pub(super) struct Put {
     pub(super) slot: Slot,
-    /// The hash of its labels.
-    pub(super) hash: u64,
     /// The state as received, with shared texts.
     pub(super) received: Arc<Alert>,
     pub(super) change: Option<Change>,
@@ -129,8 +134,12 @@ impl Alerts {
     }
 
     /// Whether the alert is known, or fits in.
-    pub(super) fn has_room(&self, alert: &Alert, room: Room) -> bool {
-        self.fits(bytes_of(alert), room) && self.len() < room.alerts || self.slot_of(&alert.labels).is_some()
+    pub(super) fn has_room(&self, Hashed { alert, hash }: &Hashed, room: Room) -> bool {
+        self.has_room_for_another(alert, room) || self.slot_with(&alert.labels, *hash).is_some()
+    }
+
+    fn has_room_for_another(&self, alert: &Alert, room: Room) -> bool {
+        self.fits(bytes_of(alert), room) && self.len() < room.alerts
     }
 
     fn fits(&self, more: usize, room: Room) -> bool {
@@ -190,10 +199,14 @@ impl Alerts {
         self.slots.iter_mut().flatten().for_each(|stored| stored.alert = stored.alert.set_back(now, by));
     }
 
+    pub(super) fn hashed(&self, alert: Alert) -> Hashed {
+        Hashed { hash: (self.hash)(&alert.labels), alert }
+    }
+
     /// These are about to be put. Among a million, to look for all at once saves a twentieth of what a repeat costs.
-    pub(super) fn read_ahead(&self, alerts: &[Alert]) {
-        let hashes: Vec<u64> = alerts.iter().map(|alert| (self.hash)(&alert.labels)).collect();
-        let slots: Vec<Slot> = hashes.iter().filter_map(|hash| self.by_hash.get(hash).copied()).collect();
+    pub(super) fn read_ahead(&self, alerts: &[Hashed]) {
+        let slots: Vec<Slot> =
+            alerts.iter().filter_map(|alert| self.by_hash.get(&alert.hash).copied()).collect();
         read_ahead(slots.iter().filter_map(|slot| Some(&*self.at(*slot)?.alert)));
     }
 
@@ -214,16 +227,15 @@ impl Alerts {
     /// accepted, but keeps its old texts if there is no room for longer ones.
     pub(super) fn put(
         &mut self,
-        mut received: Alert,
+        Hashed { alert: mut received, hash }: Hashed,
         sequence: Sequence,
         path: Option<Arc<str>>,
         id: Option<AlertId>,
         room: Room,
     ) -> Result<Put, Full> {
         let now = received.updated_at;
-        let hash = (self.hash)(&received.labels);
         let Some(slot) = self.slot_with(&received.labels, hash) else {
-            if !self.has_room(&received, room) {
+            if !self.has_room_for_another(&received, room) {
                 return Err(Full);
             }
             let phase = phase_at(&received, now);
@@ -233,7 +245,7 @@ impl Alerts {
             let alert = Arc::clone(&received);
             let stored = Stored { id, alert, phase, changed: sequence, newest: sequence, path };
             let slot = self.insert_unknown(stored, hash);
-            return Ok(Put { slot, hash, received, change: Some(phase), previous: None });
+            return Ok(Put { slot, received, change: Some(phase), previous: None });
         };
         let Some(old) = self.at(slot).map(|stored| Arc::clone(&stored.alert)) else {
             return Err(Full);
@@ -259,7 +271,7 @@ impl Alerts {
             stored.phase = phase;
             stored.changed = sequence;
         }
-        Ok(Put { slot, hash, received, change, previous: Some(old) })
+        Ok(Put { slot, received, change, previous: Some(old) })
     }
 
     /// Gives the alert the URL text of the one before it, if that is the same.
@@ -356,7 +368,7 @@ mod tests {
     }
 
     fn put(alerts: &mut Alerts, alert: Alert, sequence: u64) -> Put {
-        alerts.put(alert, Sequence(sequence), None, None, Room::ANY).expect("there is room")
+        alerts.put(alerts.hashed(alert), Sequence(sequence), None, None, Room::ANY).expect("there is room")
     }
 
     #[test]
@@ -396,8 +408,9 @@ mod tests {
         let two = 2 * bytes_of(&state("a", 0, 9, 0));
         for room in [Room { alerts: 2, ..Room::ANY }, Room { bytes: two, ..Room::ANY }] {
             let mut alerts = Alerts::default();
-            let mut put =
-                |alert, sequence| alerts.put(alert, Sequence(sequence), None, None, room).map(|_| ());
+            let mut put = |alert, sequence| {
+                alerts.put(alerts.hashed(alert), Sequence(sequence), None, None, room).map(|_| ())
+            };
             for (sequence, name) in (1..).zip(["a", "b"]) {
                 assert_eq!(put(state(name, 0, 9, 0), sequence), Ok(()));
             }
@@ -414,7 +427,7 @@ mod tests {
         for (sequence, text) in (1..).zip(texts) {
             let alert =
                 Alert { annotations: LabelSet::from_iter([("summary", text)]), ..state("a", 0, 9, sequence) };
-            let put = alerts.put(alert, Sequence(sequence as u64), None, None, room);
+            let put = alerts.put(alerts.hashed(alert), Sequence(sequence as u64), None, None, room);
             let shown = put.map(|put| put.received.annotations.get("summary").map(str::to_owned));
             assert_eq!(shown.ok().flatten().as_deref(), Some(if sequence == 2 { texts[0] } else { text }));
             assert_eq!(alerts.bytes(), alerts.iter().map(|stored| bytes_of(&stored.alert)).sum::<usize>());

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::action::{Action, DeliveryEvent, Notice};
 use super::alertname_limit::AlertnameLimit;
-use super::alerts::{Alerts, Room};
+use super::alerts::{Alerts, Hashed, Room};
 use super::codec::DecodeError;
 use super::delivery_replay::DeliveryFact;
 use super::event::{Event, Handled};
@@ -30,7 +30,7 @@ use crate::model::{
 /// long, and so on: each gets its turn.
 const WAIT: Duration = Duration::from_millis(10);
 /// So many states of alerts are replayed in about two seconds.
-const MOST_REPLAYED: u64 = 1_000_000;
+const MOST_REPLAYED: u64 = 2_000_000;
 
 /// Alertmanager's state as a pure function of events and their times.
 #[derive(Debug)]
@@ -42,7 +42,7 @@ pub struct Engine {
     pub(super) delivery: LocalDelivery,
     pub(super) rule_engines: RuleEngines,
     pub(super) sequence: Sequence,
-    /// The last state before a snapshot was due.
+    /// The last state before a snapshot was due, or begun.
     in_snapshot: Sequence,
     pub(super) swept: Timestamp,
     /// The last sweep after which alerts left.
@@ -107,6 +107,12 @@ impl Engine {
     #[must_use]
     pub fn snapshot(&self) -> Snapshot {
         Snapshot::of(self)
+    }
+
+    /// The same, for the journal: what has been accepted so far is not replayed any more.
+    pub fn begin_snapshot(&mut self) -> Snapshot {
+        self.in_snapshot = self.sequence;
+        self.snapshot()
     }
 
     /// Says once that a start would have too many states to replay. The journal cannot tell by its size: a repeat is five bytes.
@@ -368,20 +374,21 @@ impl Engine {
         let mut record = AlertsRecord::new(now, path.as_deref());
         let mut handled = Handled { accepted: Vec::with_capacity(alerts.len()), ..Handled::default() };
         let (room, mut may_make_room) = (self.limits.room(), true);
+        let hashed = |alert| self.alerts.hashed(Alert { updated_at: now, ..alert });
+        let alerts: Vec<Hashed> = alerts.into_iter().map(hashed).collect();
         self.alerts.read_ahead(&alerts);
-        for mut alert in alerts {
-            alert.updated_at = now;
-            if !self.has_room(&alert, now) {
+        for hashed in alerts {
+            if !self.has_room(&hashed.alert, now) {
                 handled.limited += 1;
                 let by = format!("--alerts.per-alertname-limit={}", self.limits.per_alertname);
-                let dropped = || Report::Dropped { labels: alert.labels.clone(), by };
+                let dropped = || Report::Dropped { labels: hashed.alert.labels.clone(), by };
                 self.delivery.outbox.reports.note(now, dropped);
                 continue;
             }
-            while may_make_room && !self.alerts.has_room(&alert, room) {
+            while may_make_room && !self.alerts.has_room(&hashed, room) {
                 may_make_room = self.make_room(now, &mut record);
             }
-            match self.accept(alert, path.clone(), None, room) {
+            match self.accept(hashed, path.clone(), None, room) {
                 Some((accepted, previous)) => {
                     if let Some(previous) = &previous
                         && let Some(replaced) = self.rule_engines.pushed(previous, &accepted.alert)
@@ -457,14 +464,14 @@ impl Engine {
 
     pub(super) fn accept(
         &mut self,
-        alert: Alert,
+        hashed: Hashed,
         path: Option<Arc<str>>,
         id: Option<AlertId>,
         room: Room,
     ) -> Option<(Accepted, Option<Arc<Alert>>)> {
         let sequence = Sequence(self.sequence.0 + 1);
-        let now = alert.updated_at;
-        let put = self.alerts.put(alert, sequence, path.clone(), id, room).ok()?;
+        let (now, hash) = (hashed.alert.updated_at, hashed.hash);
+        let put = self.alerts.put(hashed, sequence, path.clone(), id, room).ok()?;
         self.sequence = sequence;
         self.ledger.accept(put.slot, put.change);
         let stored = self.alerts.at(put.slot)?;
@@ -483,7 +490,7 @@ impl Engine {
             self.delivery.outbox.reports.note(now, || Report::TimedOut(Arc::clone(old)));
         }
         if let Some(change) = put.change {
-            let report = || Report::Changed { alert: Arc::clone(&stored), hash: put.hash, change };
+            let report = || Report::Changed { alert: Arc::clone(&stored), hash, change };
             self.delivery.outbox.reports.note(now, report);
         }
         if put.change == Some(Change::Firing) && timed_out.is_some() {
@@ -492,7 +499,7 @@ impl Engine {
         if put.previous.as_ref().is_some_and(|old| self.delivery.memory.has_missed_end(old, &put.received)) {
             self.delivery.fires_anew(id, &put.received);
         }
-        self.delivery.put(now, id, &stored, put.change);
+        self.delivery.put(now, (put.slot, id), &stored, put.change);
         let accepted = Accepted { id, sequence, alert: put.received, change: put.change, path };
         Some((accepted, put.previous))
     }

@@ -11,6 +11,7 @@ use std::time::Duration;
 use smol_str::SmolStr;
 
 use super::action::{Action, Cluster, DeliveryEvent, Notice, PipelineCounts};
+use super::alerts::Slot;
 use super::dispatch::{Dispatcher, GroupSlot};
 use super::flush::{FlushEvent, bit_of};
 use super::gate::Gate;
@@ -118,7 +119,13 @@ impl LocalDelivery {
 
     /// Takes the newest state of an alert, as the store has merged it: into the inhibitor and into the group of
     /// every route that it reaches.
-    pub fn put(&mut self, now: Timestamp, id: AlertId, alert: &Arc<Alert>, change: Option<Change>) {
+    pub(super) fn put(
+        &mut self,
+        now: Timestamp,
+        (stored, id): (Slot, AlertId),
+        alert: &Arc<Alert>,
+        change: Option<Change>,
+    ) {
         let Some(plan) = self.plan.clone() else { return };
         self.inhibitor.update(&plan, id, alert);
         self.counts.inhibitor_writes += 1;
@@ -126,8 +133,14 @@ impl LocalDelivery {
         if plan.options().fallback_after.is_some() {
             self.gate.sent(id, change.is_some(), now);
         }
-        for place in plan.routes.matching(&alert.labels) {
-            self.group_alert(&plan, place, now, id, alert, change);
+        if let Some(slot) = self.dispatcher.only_group(stored, id) {
+            self.insert(slot, now, id, alert, change);
+        } else {
+            let (places, mut last) = (plan.routes.matching(&alert.labels), None);
+            for place in &places {
+                last = self.group_alert(&plan, *place, now, id, alert, change);
+            }
+            self.dispatcher.set_only_group(stored, last.filter(|_| places.len() == 1));
         }
         for slot in self.dispatcher.orphans.get(&id).cloned().unwrap_or_default() {
             self.insert(slot, now, id, alert, change);
@@ -168,7 +181,7 @@ impl LocalDelivery {
             .collect()
     }
 
-    /// Puts an alert into its group under the route at `place`.
+    /// Puts an alert into its group under the route at `place`, and says which that is.
     pub(super) fn group_alert(
         &mut self,
         plan: &Plan,
@@ -177,8 +190,8 @@ impl LocalDelivery {
         id: AlertId,
         alert: &Arc<Alert>,
         change: Option<Change>,
-    ) {
-        let Some(route) = plan.routes.get(place) else { return };
+    ) -> Option<GroupSlot> {
+        let route = plan.routes.get(place)?;
         let labels = route.options.group_labels(&alert.labels);
         let found = self.dispatcher.find(place, &labels);
         // A repeat of what is over is for those who have heard of the alert, not for whom it is routed to since.
@@ -186,12 +199,12 @@ impl LocalDelivery {
             && !self.memory.is_firing(alert, now)
             && found.is_some_and(|slot| !self.has_heard(slot, id, alert))
         {
-            return;
+            return None;
         }
-        let Some(slot) = found.or_else(|| self.dispatcher.create(plan, place, labels)) else { return };
+        let slot = found.or_else(|| self.dispatcher.create(plan, place, labels))?;
         let groups = self.dispatcher.len();
         self.insert(slot, now, id, alert, change);
-        let Some(group) = self.dispatcher.group(slot) else { return };
+        let group = self.dispatcher.group(slot)?;
         if !group.admitted {
             self.counts.group_limit_reached += 1;
             self.outbox.push(Action::Notice(Notice::GroupLimitReached {
@@ -203,6 +216,7 @@ impl LocalDelivery {
             let at = first_flush(group, now);
             self.dispatcher.schedule(slot, Some(at));
         }
+        Some(slot)
     }
 
     /// Whether an alert is in a group, or its receiver was notified of it.

@@ -112,7 +112,7 @@ pub use silence_table::{SilenceCounts, SilenceQuery, SilenceTable};
 pub use standing::{LiveGroup, LiveMember, Standing};
 pub use stopwatch::Stopwatch;
 pub use time_interval::TimeIntervals;
-pub use view::{AlertView, DeliveryView, GroupView};
+pub use view::{AlertView, DeliveryView, Edition, GroupView};
 #[cfg(test)]
 pub use {
     alerts::Stored,

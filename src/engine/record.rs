@@ -301,7 +301,7 @@ pub(super) fn decode(record: &[u8]) -> Result<(Timestamp, Fact), DecodeError> {
 }
 
 fn start(kind: u8, now: Timestamp) -> Writer {
-    let mut writer = Writer::default();
+    let mut writer = Writer { bytes: Vec::with_capacity(64) };
     writer.byte(VERSION);
     writer.byte(kind);
     writer.time(now);

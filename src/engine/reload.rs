@@ -215,6 +215,7 @@ impl Dispatcher {
     /// Forgets which group is whose, for a reload: the groups stay in their slots with their timers.
     pub(crate) fn clear_lookup(&mut self) {
         self.lookup.clear();
+        self.only_groups.clear();
         self.orphans.clear();
     }
 

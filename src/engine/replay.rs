@@ -103,12 +103,12 @@ impl Engine {
         match entry {
             Entry::Unknown { id, alert } => {
                 self.make_way(now, id, &alert.labels);
-                self.accept(alert, path, Some(id), Room::ANY).is_some()
+                self.accept(self.alerts.hashed(alert), path, Some(id), Room::ANY).is_some()
             }
             Entry::Known { id, ends_at, timeout, changes } => {
                 let Some(stored) = self.alerts.get_by_id(id) else { return false };
                 let alert = changes.apply(&stored.alert, ends_at, timeout, now);
-                self.accept(alert, path, None, Room::ANY).is_some()
+                self.accept(self.alerts.hashed(alert), path, None, Room::ANY).is_some()
             }
             Entry::Left(id, outcome) => self.evict(now, id, outcome),
         }

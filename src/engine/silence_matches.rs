@@ -216,7 +216,7 @@ mod tests {
                 generator_url: "".into(),
                 timeout: false,
             };
-            alerts.put(alert, Sequence(1), None, None, Room::ANY).unwrap();
+            alerts.put(alerts.hashed(alert), Sequence(1), None, None, Room::ANY).unwrap();
         }
         alerts
     }

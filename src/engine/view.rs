@@ -14,7 +14,7 @@ use super::plan::Plan;
 use super::route::RouteOptions;
 use super::silence_matches::Matching;
 use super::silence_table::SilenceTable;
-use crate::model::{Alert, AlertId, Fingerprint, LabelSet, Timestamp};
+use crate::model::{Alert, AlertId, Fingerprint, LabelSet, Sequence, Timestamp};
 
 /// How far ahead the end of a muted time is looked for.
 const DAYS_AHEAD: u32 = 8;
@@ -53,6 +53,19 @@ pub struct GroupView {
     pub alerts: Vec<AlertView>,
     /// The names of the time intervals that muted it at its last flush.
     pub muted_by: Vec<Arc<str>>,
+}
+
+/// While this is the same, so are the views of alerts and groups, and what they say of their status.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Edition {
+    sequence: Sequence,
+    changes: u64,
+    /// How often the configuration was read: not all of it is in the plan.
+    configuration: u64,
+    /// When the engine does something by itself next.
+    due: Option<Timestamp>,
+    /// When time alone may change a status next.
+    until: Option<Timestamp>,
 }
 
 impl AlertView {
@@ -148,6 +161,28 @@ impl Engine {
     pub fn firing(&self, now: Timestamp) -> Vec<AlertView> {
         let firing = self.alerts.iter().filter(|stored| self.delivery.memory.is_firing(&stored.alert, now));
         firing.map(|stored| self.delivery.alert_view(stored.id, &stored.alert)).collect()
+    }
+
+    /// The edition of `now`.
+    #[must_use]
+    pub fn edition(&self, now: Timestamp, configuration: u64) -> Edition {
+        let (delivery, memory) = (&self.delivery, self.delivery.memory);
+        let alerts = self.alerts.iter().map(|stored| &stored.alert);
+        let ends =
+            alerts.flat_map(|alert| [alert.ends_at, memory.end_of(alert), memory.inhibits_until(alert)]);
+        let silences = delivery.silences().table().iter();
+        let silences = silences.flat_map(|(silence, _)| [silence.starts_at, silence.ends_at]);
+        // The labels of a route are templates, which may look at the clock.
+        let routes = delivery.plan().into_iter().flat_map(|plan| plan.routes.iter());
+        let templates = routes.filter(|route| !route.options.labels.is_empty()).map(|_| now);
+        let until = ends.chain(silences).chain(templates).filter(|at| *at >= now).min();
+        Edition {
+            sequence: self.sequence,
+            changes: self.changes(),
+            configuration,
+            due: self.next_timeout(),
+            until,
+        }
     }
 }
 

@@ -182,6 +182,34 @@ async fn refusals_are_those_of_alertmanager() {
     }
 }
 
+#[tokio::test]
+async fn a_list_that_is_asked_for_again_in_gzip_is_what_is_so() {
+    let tocsin = TocsinBuilder::new(CONFIG).start().await;
+    let unpacked = async |path: &str| {
+        let answer = tocsin.request(Method::GET, path).header("accept-encoding", "gzip").send().await;
+        let packed = answer.expect("an answer").bytes().await.expect("a body");
+        std::io::read_to_string(flate2::read::GzDecoder::new(&packed[..])).ok()
+    };
+    let assert_true = async |after: &str| {
+        let paths = ["/api/v2/alerts", "/api/v2/alerts/groups", "/api/v2/alerts?receiver_matchers=tier=1"];
+        for path in paths.iter().chain(&paths) {
+            assert_eq!(unpacked(path).await, tocsin.get(path).await, "{path} after {after}");
+        }
+    };
+    assert_true("the start").await;
+    for summary in ["new", "repeated"] {
+        let alerts = json!([{ "labels": { "a": "b" }, "annotations": { "summary": summary } }]);
+        assert_eq!(tocsin.push(&alerts).await, Ok(200));
+        assert_true(summary).await;
+    }
+    let silence = format!("{{\"matchers\":[{MATCHER}],{TIMES}}}");
+    assert!(ask(&tocsin, Method::POST, "/api/v2/silences", Some(&silence)).await.starts_with("200"));
+    assert_true("a silence").await;
+    tocsin.set_config(&CONFIG.replace("{name: default}", "{name: default, labels: {tier: '1'}}"));
+    assert_eq!(tocsin.reload().await.0, 200);
+    assert_true("a reload").await;
+}
+
 /// Alerts in every state: silenced, inhibited, muted, in two groups, ended.
 async fn fill(api: &Api) {
     let alert = |labels: Value, starts_at: &str, ends_at: &str| json!({ "labels": labels, "startsAt": starts_at, "endsAt": ends_at });

@@ -8,12 +8,9 @@ use bytes::Bytes;
 
 use super::facets::Facets;
 use crate::api::answer::Answer;
+use crate::api::kept::Answers;
 use crate::engine::{Held, Live, LiveAlert, LiveGroup, LiveMember, Target, muted_in_all};
 use crate::model::{Alert, AlertId, LabelSet, Silence, Timestamp};
-
-/// How many answers are kept for other viewers.
-const ANSWERS: usize = 64;
-const ANSWER_BYTES: usize = 8 << 20;
 
 /// The newest board.
 #[derive(Debug, Default)]
@@ -155,7 +152,7 @@ pub(super) struct Board {
     muted: Vec<Option<Arc<Muted>>>,
     /// The groups that each alert is in, alert by alert.
     memberships: Vec<Membership>,
-    answers: Mutex<HashMap<String, Bytes>>,
+    answers: Answers,
 }
 
 impl Board {
@@ -198,7 +195,7 @@ impl Board {
         }
         let (rows, facets) =
             (rows.rows, Facets::of(&live.alerts, before.map(|before| &before.facets), &known));
-        Self { entries, rows, facets, muted, memberships, answers: Mutex::default(), live }
+        Self { entries, rows, facets, muted, memberships, answers: Answers::default(), live }
     }
 
     /// The alerts with what is known of them.
@@ -229,16 +226,11 @@ impl Board {
         question: &str,
         make: impl FnOnce() -> Result<Bytes, Box<Answer>>,
     ) -> Result<Bytes, Box<Answer>> {
-        let answers = || self.answers.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(answer) = answers().get(question) {
-            return Ok(answer.clone());
+        if let Some(answer) = self.answers.get(question) {
+            return Ok(answer);
         }
         let answer = make()?;
-        let mut answers = answers();
-        if answers.len() >= ANSWERS || answers.values().map(Bytes::len).sum::<usize>() > ANSWER_BYTES {
-            answers.clear();
-        }
-        answers.insert(question.to_owned(), answer.clone());
+        self.answers.keep(question.to_owned(), answer.clone());
         Ok(answer)
     }
 }

@@ -10,8 +10,8 @@ use proptest::test_runner::RngSeed;
 
 use super::sim::{Answer, Sim, matcher, plan, receiver, root, secs, silence_matcher};
 use crate::engine::{
-    Cluster, DeliveryEvent, Engine, Event, InhibitRuleDefinition, PlanDefinition, RouteDefinition, Shares,
-    StoreLimits,
+    AlertView, Cluster, DeliveryEvent, Engine, Event, InhibitRuleDefinition, PlanDefinition, RouteDefinition,
+    Shares, StoreLimits,
 };
 use crate::model::{Silence, Timestamp};
 
@@ -276,6 +276,22 @@ impl Life {
         Ok(())
     }
 
+    /// What API v2 lists. Every group has the newest state of each of its alerts.
+    fn listed(&self) -> Result<String, TestCaseError> {
+        let (engine, now) = (&self.sim.engine, self.sim.now);
+        let (delivery, mut lines) = (engine.delivery().view(), Vec::new());
+        let line = |view: &AlertView| format!("{:?} {:?}", view.alert, view.status(delivery.as_ref(), now));
+        lines.extend(engine.firing(now).iter().map(line));
+        for group in engine.delivery().groups() {
+            for view in group.alerts.iter().filter(|view| view.alert.ends_at >= now) {
+                let stored = engine.alerts().get(&view.alert.labels).map(|stored| stored.alert.updated_at);
+                prop_assert_eq!(stored, Some(view.alert.updated_at));
+                lines.push(format!("{:?} {} {}", group.labels, group.receiver, line(view)));
+            }
+        }
+        Ok(lines.join("\n"))
+    }
+
     /// All receivers are well, all alerts end, and time passes.
     fn finish(&mut self) -> Result<(), TestCaseError> {
         self.sim.answers.clear();
@@ -373,6 +389,19 @@ proptest! {
         let mut life = Life::live(&steps, false, true)?;
         life.finish()?;
         life.check()?;
+    }
+
+    #[test]
+    fn lists_are_the_same_while_their_edition_is(steps in prop::collection::vec(step(), 1..40)) {
+        let (mut life, mut last) = (Life::live(&[], true, true)?, None);
+        for step in steps.iter().flat_map(|step| [step, &Step::Advance { seconds: 3 }, &Step::Advance { seconds: 7 }]) {
+            life.step(step)?;
+            let (edition, listed) = (life.sim.engine.edition(life.sim.now, 0), life.listed()?);
+            if let Some((_, before)) = last.filter(|(before, _)| *before == edition) {
+                prop_assert_eq!(&before, &listed);
+            }
+            last = Some((edition, listed));
+        }
     }
 
     #[test]

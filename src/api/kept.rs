@@ -1,0 +1,121 @@
+//! Answers that are kept for whoever asks the same while nothing has changed.
+
+use std::collections::HashMap;
+use std::convert::Infallible;
+use std::ops::ControlFlow;
+use std::pin::Pin;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::task::{Context, Poll, ready};
+
+use bytes::Bytes;
+use http::{StatusCode, Uri};
+use http_body_util::BodyExt as _;
+use hyper::body::{Body, Frame};
+
+use super::answer::{self, Answer};
+use super::{compress, pieces};
+use crate::daemon::Handle;
+use crate::engine::Edition;
+
+/// How many answers are kept, and beyond how many bytes of them no further one.
+const MOST: usize = 64;
+const MOST_BYTES: usize = 8 << 20;
+
+/// Answers by their questions.
+#[derive(Debug, Default)]
+pub(super) struct Answers(Mutex<HashMap<String, Bytes>>);
+
+impl Answers {
+    pub(super) fn get(&self, question: &str) -> Option<Bytes> {
+        self.lock().get(question).cloned()
+    }
+
+    pub(super) fn keep(&self, question: String, answer: Bytes) {
+        let mut answers = self.lock();
+        if answers.len() >= MOST || answers.values().map(Bytes::len).sum::<usize>() > MOST_BYTES {
+            answers.clear();
+        }
+        answers.insert(question, answer);
+    }
+
+    fn lock(&self) -> MutexGuard<'_, HashMap<String, Bytes>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// The lists of API v2 of the last edition that was asked for. They are kept in gzip only, which browsers and all clients in Go
+/// take: a plain list would take as much memory as its alerts do.
+#[derive(Debug, Default)]
+pub(super) struct Lists(Mutex<Option<(Edition, Arc<Answers>)>>);
+
+impl Lists {
+    /// The list at `uri` as it was sent before, or else `list`.
+    pub(super) async fn answer(
+        &self,
+        daemon: &Handle,
+        uri: &Uri,
+        takes_gzip: bool,
+        list: impl Future<Output = Answer>,
+    ) -> Answer {
+        // Asked before the list is made: one that is newer than its edition is not found again.
+        let edition = if takes_gzip { daemon.edition().await } else { None };
+        let Some(edition) = edition else { return list.await };
+        let (answers, question) = (self.of(edition), uri.to_string());
+        if let Some(kept) = answers.get(&question) {
+            return compress::marked(sent_again(kept));
+        }
+        let list = list.await;
+        if list.status() != StatusCode::OK {
+            return list;
+        }
+        let keeper = Some(Keeper { answers, question, bytes: Vec::new() });
+        compress::gzip(list).map(|body| Keeping { body, keeper }.boxed_unsync())
+    }
+
+    fn of(&self, edition: Edition) -> Arc<Answers> {
+        let mut last = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        last.take_if(|(known, _)| *known != edition);
+        Arc::clone(&last.get_or_insert_with(|| (edition, Arc::default())).1)
+    }
+}
+
+/// In pieces, so that a client which does not read counts among those that are being answered.
+fn sent_again(mut kept: Bytes) -> Answer {
+    pieces::json(move |piece| {
+        piece.extend_from_slice(&kept.split_to(kept.len().min(4096)));
+        if kept.is_empty() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+    })
+}
+
+/// A body that is kept once all of it has been sent, unless it is too long.
+struct Keeping {
+    body: answer::Body,
+    keeper: Option<Keeper>,
+}
+
+struct Keeper {
+    answers: Arc<Answers>,
+    question: String,
+    bytes: Vec<u8>,
+}
+
+impl Body for Keeping {
+    type Data = Bytes;
+    type Error = Infallible;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, Infallible>>> {
+        let frame = ready!(Pin::new(&mut self.body).poll_frame(context));
+        let data = frame.iter().flatten().find_map(Frame::data_ref);
+        if let Some((keeper, data)) = self.keeper.as_mut().zip(data) {
+            keeper.bytes.extend_from_slice(data);
+        }
+        self.keeper.take_if(|keeper| keeper.bytes.len() > MOST_BYTES);
+        if let Some(Keeper { answers, question, bytes }) = self.keeper.take_if(|_| frame.is_none()) {
+            answers.keep(question, bytes.into_boxed_slice().into());
+        }
+        Poll::Ready(frame)
+    }
+}
