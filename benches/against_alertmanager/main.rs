@@ -3,14 +3,15 @@
 //!     TOCSIN_PEERS=$(tests/peers.sh) cargo bench --bench against_alertmanager [-- WORK… PROGRAM… --runs=N]
 //!
 //! [`WORKS`] has the names of the works. The programs are `tocsin` (`TOCSIN_BINARY` names another build), `no-history` (the
-//! same with `--history.enabled=false`), `before` (the build that `TOCSIN_BEFORE` names) and `alertmanager`. Without names
-//! all are measured that are there. Processor time and resident memory are the kernel's for the server's process; the
-//! journal is in the build directory, and every answer waits for it.
+//! same with `--history.enabled=false`), `before` (the build that `TOCSIN_BEFORE` names), `floor` (`floor.rs`) and
+//! `alertmanager`. Without names all are measured that are there. Processor time and resident memory are the kernel's for
+//! the server's process; the journal is in the build directory, and every answer waits for it.
 //!
 //! With `--test` a hundredth of the work is done once, to see that it runs. With `--gate` it is a fifth, and a failure if
 //! tocsin takes more than its share of what Alertmanager takes: that holds on any machine. `instructions` counts
 //! instructions instead of time (`instructions.rs`).
 
+mod floor;
 mod instructions;
 mod notifying;
 mod reading;
@@ -29,7 +30,7 @@ const FIRING: &str = "2099-08-21T10:11:12.345Z";
 /// Does the work with a program and says what it cost; nothing if the program cannot do it.
 type Work = fn(&Program, Size) -> Vec<Figure>;
 
-const WORKS: [(&str, Work); 11] = [
+const WORKS: [(&str, Work); 12] = [
     ("rest", receiving::rest),
     ("intake", receiving::intake),
     ("million", receiving::million),
@@ -40,6 +41,7 @@ const WORKS: [(&str, Work); 11] = [
     ("silences", notifying::silences),
     ("inhibition", notifying::inhibition),
     ("list", reading::list),
+    ("gzip", reading::gzip),
     ("refresh", reading::refresh),
 ];
 
@@ -47,6 +49,9 @@ fn main() {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     if let Some(limits) = arguments.strip_prefix(&["instructions".to_owned()]) {
         return instructions::count(limits);
+    }
+    if let Some(address) = arguments.last().and_then(|last| last.strip_prefix("--web.listen-address=")) {
+        return floor::serve(address);
     }
     let has = |name: &str| arguments.iter().any(|argument| argument == name);
     let size = if has("--test") {
@@ -63,7 +68,7 @@ fn main() {
         let mut results = vec![Vec::new(); programs.len()];
         for _run in 0..runs {
             for ((_, program), results) in programs.iter().zip(&mut results) {
-                results.push(work(program, size));
+                results.push(if program.can_do(name) { work(program, size) } else { Vec::new() });
             }
         }
         let medians: Vec<Vec<Figure>> = results.iter().map(|runs| medians(runs)).collect();
@@ -153,6 +158,7 @@ impl Size {
 enum Program {
     /// A build, and its flags.
     Tocsin(String, &'static [&'static str]),
+    Floor,
     Alertmanager(PathBuf),
 }
 
@@ -163,8 +169,13 @@ impl Program {
             ("no-history", Self::Tocsin(support::program(), &["--history.enabled=false"])),
         ];
         all.extend(std::env::var("TOCSIN_BEFORE").map(|program| ("before", Self::Tocsin(program, &[]))));
+        all.push(("floor", Self::Floor));
         all.extend(real_alertmanager().map(|program| ("alertmanager", Self::Alertmanager(program))));
         all
+    }
+
+    fn can_do(&self, work: &str) -> bool {
+        !matches!(self, Self::Floor) || floor::WORKS.contains(&work)
     }
 
     fn is_tocsin(&self) -> bool {
@@ -174,6 +185,9 @@ impl Program {
     fn start(&self, configuration: &str) -> Server {
         match self {
             Self::Tocsin(program, flags) => Server::start(Command::new(program), configuration, flags),
+            Self::Floor => {
+                Server::start(Command::new(std::env::current_exe().expect("this bench")), configuration, &[])
+            }
             Self::Alertmanager(program) => Server::alertmanager(program, configuration),
         }
     }

@@ -15,9 +15,25 @@ pub(super) fn list(program: &Program, size: Size) -> Vec<Figure> {
     ]
 }
 
+/// The same as Grafana, karma and amtool ask for it: each time after one alert more, then after nothing.
+pub(super) fn gzip(program: &Program, size: Size) -> Vec<Figure> {
+    if !program.is_tocsin() {
+        return Vec::new();
+    }
+    let server = filled(program, size, "");
+    let cost = |path| changed_and_not(&server, 5, || server.get_with(path, "Accept-Encoding: gzip\r\n"));
+    let ([alerts, alerts_again], [groups, groups_again]) =
+        (cost("/api/v2/alerts"), cost("/api/v2/alerts/groups"));
+    vec![
+        Figure::new("as alerts, CPU-ms", alerts),
+        Figure::new("again, CPU-ms", alerts_again),
+        Figure::new("as groups, CPU-ms", groups),
+        Figure::new("again, CPU-ms", groups_again),
+    ]
+}
+
 /// That of the web page: each time after one alert more, then after nothing.
 pub(super) fn refresh(program: &Program, size: Size) -> Vec<Figure> {
-    const TIMES: usize = 20;
     if !program.is_tocsin() {
         return Vec::new();
     }
@@ -26,18 +42,24 @@ pub(super) fn refresh(program: &Program, size: Size) -> Vec<Figure> {
     let server = filled(program, size, rule);
     let ask = || server.get("/api/v1/groups");
     let first = server.cost(ask);
+    let [changed, unchanged] = changed_and_not(&server, 20, ask);
+    vec![
+        Figure::new("the first list, CPU-ms", first * 1e3),
+        Figure::new("after a change, CPU-ms", changed),
+        Figure::new("after none, CPU-ms", unchanged),
+    ]
+}
+
+/// The CPU-ms of a question after an alert has come, and after nothing.
+fn changed_and_not(server: &Server, times: usize, ask: impl Fn()) -> [f64; 2] {
     let changed = server.cost(|| {
-        for number in 0..TIMES {
+        for number in 0..times {
             server.connect().post_alerts(1, |_| in_group(900_000 + number, &now()));
             ask();
         }
     });
-    let unchanged = server.cost(|| (0..TIMES).for_each(|_| ask()));
-    vec![
-        Figure::new("the first list, CPU-ms", first * 1e3),
-        Figure::new("after a change, CPU-ms", changed * 1e3 / TIMES as f64),
-        Figure::new("after none, CPU-ms", unchanged * 1e3 / TIMES as f64),
-    ]
+    let unchanged = server.cost(|| (0..times).for_each(|_| ask()));
+    [changed, unchanged].map(|seconds| seconds * 1e3 / times as f64)
 }
 
 fn filled(program: &Program, size: Size, more: &str) -> Server {

@@ -85,9 +85,13 @@ impl Server {
 
     /// The answer to a GET request, with its head.
     pub(crate) fn ask(&self, path: &str) -> std::io::Result<Vec<u8>> {
+        self.ask_with(path, "")
+    }
+
+    fn ask_with(&self, path: &str, headers: &str) -> std::io::Result<Vec<u8>> {
         let mut stream = TcpStream::connect(("127.0.0.1", self.port))?;
         stream.write_all(
-            format!("GET {path} HTTP/1.1\r\nHost: bench\r\nConnection: close\r\n\r\n").as_bytes(),
+            format!("GET {path} HTTP/1.1\r\nHost: bench\r\n{headers}Connection: close\r\n\r\n").as_bytes(),
         )?;
         let mut answer = Vec::new();
         stream.read_to_end(&mut answer)?;
@@ -96,7 +100,12 @@ impl Server {
 
     /// Asks for something that must be there.
     pub(crate) fn get(&self, path: &str) {
-        let answer = self.ask(path).expect("an answer");
+        self.get_with(path, "");
+    }
+
+    /// The same with more headers, each with its line break.
+    pub(crate) fn get_with(&self, path: &str, headers: &str) {
+        let answer = self.ask_with(path, headers).expect("an answer");
         assert!(answer.starts_with(b"HTTP/1.1 200"), "{:?}", String::from_utf8_lossy(&answer));
     }
 
