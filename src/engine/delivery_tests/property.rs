@@ -277,8 +277,8 @@ impl Life {
     }
 
     /// What API v2 lists. Every group has the newest state of each of its alerts.
-    fn listed(&self) -> Result<String, TestCaseError> {
-        let (engine, now) = (&self.sim.engine, self.sim.now);
+    fn listed(&self, now: Timestamp) -> Result<String, TestCaseError> {
+        let engine = &self.sim.engine;
         let (delivery, mut lines) = (engine.delivery().view(), Vec::new());
         let line = |view: &AlertView| format!("{:?} {:?}", view.alert, view.status(delivery.as_ref(), now));
         lines.extend(engine.firing(now).iter().map(line));
@@ -396,7 +396,11 @@ proptest! {
         let (mut life, mut last) = (Life::live(&[], true, true)?, None);
         for step in steps.iter().flat_map(|step| [step, &Step::Advance { seconds: 3 }, &Step::Advance { seconds: 7 }]) {
             life.step(step)?;
-            let (edition, listed) = (life.sim.engine.edition(life.sim.now, 0), life.listed()?);
+            // Another process has kept nothing.
+            last.take_if(|_| matches!(step, Step::Kill { .. }));
+            // At the very instant of their end alerts are over, and silences are not.
+            let now = life.sim.now + Duration::from_nanos(1);
+            let (edition, listed) = (life.sim.engine.edition(now, 0), life.listed(now)?);
             if let Some((_, before)) = last.filter(|(before, _)| *before == edition) {
                 prop_assert_eq!(&before, &listed);
             }
