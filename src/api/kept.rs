@@ -17,7 +17,7 @@ use super::{compress, pieces};
 use crate::daemon::Handle;
 use crate::engine::Edition;
 
-/// How many answers are kept, and beyond how many bytes of them no further one.
+/// Beyond so many answers, or bytes of them, all are forgotten. A list that is longer is not kept.
 const MOST: usize = 64;
 const MOST_BYTES: usize = 8 << 20;
 

@@ -254,7 +254,7 @@ impl AggregationGroup {
     pub(crate) fn take_alerts(&mut self, at: Timestamp, memory: Memory) -> Vec<FlushAlert> {
         let all = self.all_bits();
         let orphans_too = self.orphans_due(memory).is_some_and(|due| due <= at);
-        // Room for four would be an eighth of what a group of one takes in a storm.
+        // Room for four would be some 200 bytes more of the 2,400 that a group of one takes in a storm.
         let mut alerts = Vec::with_capacity(self.members.len());
         let members = self.members.iter_mut().filter(|member| !member.orphaned || orphans_too);
         alerts.extend(members.map(|member| FlushAlert::of(member, all, memory, at)));

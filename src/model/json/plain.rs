@@ -192,7 +192,7 @@ impl<'a> Reader<'a> {
 }
 
 /// Where the first quote or backslash is. Most texts are so short that to call a search costs more than to look at their first
-/// sixteen bytes as one number. Some 5 % of the instructions for an alert.
+/// sixteen bytes as one number. With the times that are read only once, some 7 % of the instructions for an alert.
 #[inline]
 fn end_of_text(bytes: &[u8]) -> Option<usize> {
     const ONES: u128 = u128::MAX / 0xff;
