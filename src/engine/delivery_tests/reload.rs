@@ -37,6 +37,21 @@ fn the_same_group_keeps_its_timers_and_notifies_nothing_twice() {
 }
 
 #[test]
+fn an_alert_that_a_reload_leads_to_a_second_group_is_resolved_in_both() {
+    let mut sim = Sim::new(two_routes(300));
+    sim.fire(&[("name", "a"), ("team", "db")]);
+    let mut both = two_routes(300);
+    both.routes[1].continues = true;
+    both.routes.push(RouteDefinition::default());
+    sim.apply(both);
+    sim.advance(secs(30));
+    assert_eq!(sim.take_sent(), [sent(30, &["a"]), sent(30, &["a"])]);
+    sim.resolve(&[("name", "a"), ("team", "db")]);
+    sim.advance(secs(300));
+    assert_eq!(sim.take_sent(), [sent(330, &["-a"]), sent(330, &["-a"])]);
+}
+
+#[test]
 fn a_request_in_flight_finishes() {
     let mut sim = Sim::new(two_routes(300));
     sim.latency = secs(5);
