@@ -31,8 +31,7 @@ impl Hasher for HashedKey {
     }
 
     fn write_u64(&mut self, value: u64) {
-        // A map takes the bucket from the low and a tag from the high bits: a counter needs both filled. Eight numbers in a row
-        // stay neighbours, or each new alert would wait for memory once more.
-        self.0 = (value >> 3).wrapping_mul(0x9e37_79b9_7f4a_7c15) << 3 | value & 7;
+        // A map takes the bucket from the low and a tag from the high bits: a counter needs both filled.
+        self.0 = value.wrapping_mul(0x9e37_79b9_7f4a_7c15);
     }
 }
