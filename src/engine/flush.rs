@@ -92,6 +92,12 @@ impl FlushAlert {
         }
     }
 
+    /// For which integrations its change gets an outcome now. A resolve that is only remembered is still owed to those for
+    /// which the alert goes on firing.
+    pub(crate) fn decided(&self) -> u64 {
+        if self.resolved { self.pending & !self.firing } else { self.pending }
+    }
+
     /// Whether it may leave the group once everybody is notified.
     pub(crate) fn is_over(&self, was_looked_at: bool) -> bool {
         if self.remembered {

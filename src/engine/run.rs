@@ -380,14 +380,15 @@ impl Run {
             } else {
                 outcome
             };
-            record_outcome(context.balance, outcome, alert.pending & mask);
-            alert.pending &= !mask;
+            let decided = alert.decided() & mask;
+            record_outcome(context.balance, outcome, decided);
+            alert.pending &= !decided;
         }
     }
 
     /// Reports of which changes a peer has notified the integration.
     fn report_peer(&self, content: &Content, context: &mut Context<'_>) {
-        let is_pending = |alert: &&FlushAlert| alert.pending & self.mask() != 0 && self.tells(alert);
+        let is_pending = |alert: &&FlushAlert| alert.decided() & self.mask() != 0 && self.tells(alert);
         let alerts: Vec<_> =
             content.kept().filter(is_pending).map(|alert| Arc::clone(&alert.alert)).collect();
         if !alerts.is_empty() {

@@ -73,6 +73,28 @@ fn the_first_change_after_a_start_comes_with_what_is_remembered() {
     assert_eq!(sim.take_sent(), [sent(680, &["a", "-b"])]);
 }
 
+/// It was accepted just before the stop, and may be outdated by now: a rule engine has to say it again.
+#[test]
+fn a_resolve_that_is_only_remembered_is_pending_until_it_is_notified() {
+    for (is_repeated, notified_at) in [(true, 630), (false, 1230)] {
+        let mut sim = Sim::new(hourly());
+        fire(&mut sim, "a");
+        sim.advance(secs(60));
+        sim.resolve(&[("name", "a")]);
+        away(&mut sim, 60, true);
+        sim.take_sent();
+        sim.advance(secs(300));
+        assert_eq!((sim.take_sent(), sim.engine.delivery().balance().pending), (vec![], 1));
+        if is_repeated {
+            sim.resolve(&[("name", "a")]);
+        }
+        sim.advance(secs(900));
+        assert_eq!(sim.take_sent(), [sent(notified_at, &["-a"])]);
+        let balance = sim.engine.delivery().balance();
+        assert_eq!((balance.count(Outcome::Delivered), balance.pending), (2, 0), "{balance:?}");
+    }
+}
+
 #[test]
 fn a_first_page_is_owed_over_a_stop_while_its_alert_may_fire() {
     for (seconds, pages) in [(5, vec![sent(30, &["a"])]), (100, vec![sent(110, &["a"])]), (300, vec![])] {
