@@ -5,13 +5,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::Instant;
-use url::{Url, form_urlencoded};
 
 use super::context::Context;
-use super::credentials::basic;
 use super::data::{self, key_hash};
 use super::failure::Failure;
 use super::field::{Field, SecretField};
+use super::hidden::Hidden;
 use super::plain;
 use super::truncate;
 use crate::config::Secret;
@@ -20,12 +19,6 @@ use crate::template::{Data, Environment};
 
 /// How many characters of an error are shown.
 const MOST_ERROR: usize = 1024;
-
-/// The shortest secret that is looked for in errors: what is shorter would hide half of the text.
-const LEAST_SECRET: usize = 4;
-
-/// The shortest parameter of a secret URL that is looked for by itself.
-const LEAST_TOKEN: usize = 8;
 
 /// A template that failed on a notification.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -50,7 +43,7 @@ pub struct Attempt {
     environment: Environment,
     deadline: Instant,
     faults: Vec<TemplateFault>,
-    hidden: Vec<Secret>,
+    hidden: Hidden,
 }
 
 impl Attempt {
@@ -58,7 +51,7 @@ impl Attempt {
     pub(super) fn new(notification: Notification, most: usize, deadline: Instant, context: &Context) -> Self {
         let environment = context.environment();
         let data = data::data(&notification, most, context, &environment);
-        Self { notification, data, environment, deadline, faults: Vec::new(), hidden: Vec::new() }
+        Self { notification, data, environment, deadline, faults: Vec::new(), hidden: Hidden::default() }
     }
 
     pub(super) fn notification(&self) -> &Notification {
@@ -173,27 +166,18 @@ impl Attempt {
     /// Reveals a URL that is a secret; its path alone is kept out as well.
     pub(super) async fn secret_url(&mut self, field: &SecretField) -> Result<Secret, Failure> {
         let secret = field.reveal(&self.data, &self.environment).await?;
-        match field {
-            SecretField::Fixed { forms, .. } => {
-                self.hidden.extend_from_slice(forms.get_or_init(|| forms_of_url(&secret)));
-            }
-            _ => self.hidden.extend(forms_of_url(&secret)),
-        }
+        self.hidden.add_url(&secret);
         Ok(secret)
     }
 
     /// Keeps a text out of whatever this attempt says from now on.
     pub(super) fn hide(&mut self, secret: &Secret) {
-        self.hidden.extend(forms_of(secret));
+        self.hidden.add(secret);
     }
 
     /// A text for people, without secrets.
     pub(super) fn redact(&self, text: String) -> String {
-        // The longest first: one that begins with another would leave its end behind.
-        let mut hidden: Vec<_> =
-            self.hidden.iter().map(Secret::expose).filter(|secret| text.contains(secret)).collect();
-        hidden.sort_by_key(|secret| std::cmp::Reverse(secret.len()));
-        hidden.into_iter().fold(text, |text, secret| text.replace(secret, "<redacted>"))
+        self.hidden.redact(text)
     }
 
     /// An error for people: without secrets, and only then cut, so that no half of one is left.
@@ -204,37 +188,4 @@ impl Attempt {
     fn markup(&self, field: &Field, text: String) -> String {
         if field.is_html { plain::escape_html(&text) } else { text }
     }
-}
-
-/// A secret as it is, and as it stands in a query.
-fn forms_of(secret: &Secret) -> Vec<Secret> {
-    if secret.expose().len() < LEAST_SECRET {
-        return Vec::new();
-    }
-    let encoded: String = form_urlencoded::byte_serialize(secret.expose().as_bytes()).collect();
-    let encoded = (encoded != secret.expose()).then(|| Secret::new(&encoded));
-    std::iter::once(secret.clone()).chain(encoded).collect()
-}
-
-/// What a service may repeat of a URL that is a secret.
-fn forms_of_url(secret: &Secret) -> Vec<Secret> {
-    let mut parts = vec![secret.clone()];
-    if let Ok(url) = Url::parse(secret.expose()) {
-        let query = url.query().map(|query| format!("?{query}")).unwrap_or_default();
-        parts.extend([url.as_str(), &format!("{}{query}", url.path())].map(Secret::new));
-        if let Some(password) = url.password() {
-            // A login keeps its plus signs.
-            let decoded = |text: &str| -> String {
-                let text = text.replace('+', "%2B");
-                form_urlencoded::parse(text.as_bytes()).map(|(text, _)| text.into_owned()).collect()
-            };
-            let (user, clear) = (decoded(url.username()), decoded(password));
-            parts.extend([Secret::new(password), basic(&user, &clear), Secret::new(&clear)]);
-        }
-        // A service may repeat a token alone. What is short may be a word that the answer needs.
-        let values = url.query_pairs().filter(|(_, value)| value.len() >= LEAST_TOKEN);
-        parts.extend(values.map(|(_, value)| Secret::new(&value)));
-    }
-    parts.dedup();
-    parts.iter().flat_map(forms_of).collect()
 }

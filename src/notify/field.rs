@@ -2,7 +2,7 @@
 
 use std::fmt;
 use std::path::PathBuf;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 use super::failure::Failure;
 use crate::config::{Secret, SecretUrl, Source};
@@ -97,12 +97,7 @@ impl Body {
 #[derive(Clone)]
 pub(super) enum SecretField {
     /// From the configuration, and always the same.
-    Fixed {
-        key: Arc<str>,
-        secret: Secret,
-        /// What is hidden of it if it is a URL. To work that out each time would be 3 % of a notification.
-        forms: OnceLock<Vec<Secret>>,
-    },
+    Fixed { key: Arc<str>, secret: Secret },
     /// A template of the configuration.
     Template(Field),
     File {
@@ -118,9 +113,7 @@ impl SecretField {
     /// A secret that is taken as it is.
     pub(super) fn literal(key: &str, source: &Source<Secret>) -> Self {
         match source {
-            Source::Inline(secret) => {
-                Self::Fixed { key: key.into(), secret: secret.clone(), forms: OnceLock::new() }
-            }
+            Source::Inline(secret) => Self::Fixed { key: key.into(), secret: secret.clone() },
             Source::File(path) => {
                 Self::File { key: format!("{key}_file").into(), path: path.clone(), templates: None }
             }

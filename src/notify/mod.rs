@@ -25,6 +25,7 @@ mod email;
 mod exec;
 mod failure;
 mod field;
+mod hidden;
 mod hipchat;
 mod incidentio;
 mod integration;

@@ -24,7 +24,7 @@ impl Preset for DingTalk {
     }
 
     /// The time in milliseconds, and the signature over it and the secret, with the secret as the key.
-    fn finish(&self, attempt: &Attempt, secret: Option<&Secret>, draft: &mut Draft) {
+    fn finish(&self, attempt: &mut Attempt, secret: Option<&Secret>, draft: &mut Draft) {
         let Some(secret) = secret else { return };
         let timestamp = attempt.now().unix_seconds().saturating_mul(1000).to_string();
         let sign = signature(secret.expose(), &format!("{timestamp}\n{}", secret.expose()));

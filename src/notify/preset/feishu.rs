@@ -30,7 +30,7 @@ impl Preset for Feishu {
     }
 
     /// The time in seconds, and the signature: time and secret are the key, and nothing is the text.
-    fn finish(&self, attempt: &Attempt, secret: Option<&Secret>, draft: &mut Draft) {
+    fn finish(&self, attempt: &mut Attempt, secret: Option<&Secret>, draft: &mut Draft) {
         let Some(secret) = secret else { return };
         let timestamp = attempt.now().unix_seconds().to_string();
         let sign = signature(&format!("{timestamp}\n{}", secret.expose()), "");

@@ -25,7 +25,7 @@ impl Preset for GoogleChat {
     }
 
     /// The group's thread, unless the configuration has one; a thread that is gone begins anew.
-    fn finish(&self, attempt: &Attempt, _secret: Option<&Secret>, draft: &mut Draft) {
+    fn finish(&self, attempt: &mut Attempt, _secret: Option<&Secret>, draft: &mut Draft) {
         if draft.body.get("thread").is_none() {
             set(draft, "thread", json!({"threadKey": attempt.key_hash()}));
         }

@@ -43,7 +43,7 @@ impl Preset for Matrix {
         &[("/body", Limit::Bytes(MOST))]
     }
 
-    fn finish(&self, attempt: &Attempt, _secret: Option<&Secret>, draft: &mut Draft) {
+    fn finish(&self, attempt: &mut Attempt, _secret: Option<&Secret>, draft: &mut Draft) {
         if let Value::Object(members) = &mut draft.body {
             // HTML cannot be cut, and where a template failed the text alone says so.
             let html = members.get("formatted_body").and_then(Value::as_str).unwrap_or_default();

@@ -102,7 +102,7 @@ pub(super) trait Preset: fmt::Debug + Send + Sync {
     }
 
     /// What each attempt has of its own, such as a signature.
-    fn finish(&self, _attempt: &Attempt, _secret: Option<&Secret>, _draft: &mut Draft) {}
+    fn finish(&self, _attempt: &mut Attempt, _secret: Option<&Secret>, _draft: &mut Draft) {}
 
     /// How the service refuses with status 200, if it does.
     fn codes(&self) -> Option<Codes> {
@@ -177,7 +177,12 @@ pub(super) fn limit(preset: &dyn Preset, pointer: &str) -> Option<Limit> {
 }
 
 /// Makes of a rendered body what the service takes.
-pub(super) fn complete(preset: &dyn Preset, attempt: &Attempt, secret: Option<&Secret>, draft: &mut Draft) {
+pub(super) fn complete(
+    preset: &dyn Preset,
+    attempt: &mut Attempt,
+    secret: Option<&Secret>,
+    draft: &mut Draft,
+) {
     for (pointer, limit) in preset.limits() {
         if let Some(Value::String(text)) = draft.body.pointer_mut(pointer) {
             *text = limit.cut(text);

@@ -30,13 +30,15 @@ impl Preset for Ntfy {
     }
 
     /// JSON goes to the server itself, with the topic in it.
-    fn finish(&self, _attempt: &Attempt, _secret: Option<&Secret>, draft: &mut Draft) {
+    fn finish(&self, attempt: &mut Attempt, _secret: Option<&Secret>, draft: &mut Draft) {
         if !draft.body.is_object() {
             return;
         }
         let path = draft.url.path().trim_end_matches('/').to_owned();
         let (server, topic) = path.rsplit_once('/').unwrap_or(("", &path));
         if draft.body.get("topic").is_none() {
+            // The answer repeats it, and whoever knows it can read along.
+            attempt.hide(&Secret::new(topic));
             set(draft, "topic", topic);
             draft.url.set_path(&format!("{server}/"));
         }
@@ -91,6 +93,6 @@ mod tests {
     #[tokio::test]
     async fn statuses_and_secrets() {
         testing::verdicts(PLAIN, &[], true).await;
-        testing::redacts(PLAIN, &["hunter2"]).await;
+        testing::redacts(&PLAIN.replace("/ops", "/our-topic"), &["hunter2", "our-topic"]).await;
     }
 }

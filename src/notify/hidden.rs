@@ -1,0 +1,196 @@
+//! The secrets that an attempt has used, and how they are taken out of what a service answers.
+//!
+//! A service repeats a secret in its own way: escaped for a URL, for JSON or for HTML, or with the escapes undone. So both
+//! are compared as they are written, and once more without any escapes.
+
+use memchr::memmem;
+use url::{Position, Url};
+
+use super::credentials::basic;
+use crate::config::Secret;
+
+/// The shortest secret that is looked for: what is shorter would hide half of the text.
+const LEAST_SECRET: usize = 4;
+/// The shortest piece of a secret URL that is looked for by itself. What is shorter may be a word that the answer needs.
+const LEAST_TOKEN: usize = 8;
+/// So long is no word.
+const LONGER_THAN_WORDS: usize = 20;
+
+#[derive(Debug, Default)]
+pub(super) struct Hidden {
+    secrets: Vec<Secret>,
+    urls: Vec<Secret>,
+}
+
+impl Hidden {
+    pub(super) fn add(&mut self, secret: &Secret) {
+        self.secrets.push(secret.clone());
+    }
+
+    /// Its path, its login and the tokens in it are hidden as well.
+    pub(super) fn add_url(&mut self, url: &Secret) {
+        self.add(url);
+        self.urls.push(url.clone());
+    }
+
+    /// The text with `<redacted>` in place of each secret, or of several that overlap.
+    pub(super) fn redact(&self, text: String) -> String {
+        if text.len() < LEAST_SECRET {
+            return text;
+        }
+        let parts: Vec<Secret> = self.urls.iter().flat_map(parts_of).collect();
+        let (plain, mut is_secret) = (Unescaped::of(&text), vec![false; text.len()]);
+        for secret in self.secrets.iter().chain(&parts).map(Secret::expose) {
+            for (from, to) in places(text.as_bytes(), secret.as_bytes()) {
+                is_secret[from..to].fill(true);
+            }
+            for (from, to) in places(&plain.bytes, &Unescaped::of(secret).bytes) {
+                is_secret[plain.starts[from]..plain.starts.get(to).copied().unwrap_or(text.len())].fill(true);
+            }
+        }
+        let mut shown = String::with_capacity(text.len());
+        for (at, character) in text.char_indices() {
+            if !is_secret[at] {
+                shown.push(character);
+            } else if at == 0 || !is_secret[at - 1] {
+                shown.push_str("<redacted>");
+            }
+        }
+        shown
+    }
+}
+
+/// From where to where the secret stands in the text.
+fn places<'a>(text: &'a [u8], secret: &'a [u8]) -> impl Iterator<Item = (usize, usize)> + 'a {
+    let found = (secret.len() >= LEAST_SECRET).then(|| memmem::find_iter(text, secret));
+    found.into_iter().flatten().map(|at| (at, at + secret.len()))
+}
+
+/// What a service may repeat of a URL.
+fn parts_of(url: &Secret) -> Vec<Secret> {
+    let Ok(url) = Url::parse(url.expose()) else { return Vec::new() };
+    let target = &url[Position::BeforePath..Position::AfterQuery];
+    let mut parts = vec![Secret::new(url.as_str()), Secret::new(target)];
+    if let Some(password) = url.password() {
+        // A login keeps its plus signs.
+        let decoded = |text: &str| -> String {
+            let text = text.replace('+', "%2B");
+            url::form_urlencoded::parse(text.as_bytes()).map(|(text, _)| text.into_owned()).collect()
+        };
+        parts.extend([Secret::new(password), basic(&decoded(url.username()), &decoded(password))]);
+    }
+    let values = url.query_pairs().filter(|(_, value)| value.len() >= LEAST_TOKEN);
+    parts.extend(values.map(|(_, value)| Secret::new(&value)));
+    let is_token = |piece: &&str| {
+        piece.len() >= LONGER_THAN_WORDS
+            || (piece.len() >= LEAST_TOKEN && piece.contains(|character: char| character.is_ascii_digit()))
+    };
+    parts.extend(target.split(['/', '?', '&', '=']).filter(is_token).map(Secret::new));
+    parts
+}
+
+/// A text without its escapes, however often they were applied. A plus sign is a space, as in a query.
+struct Unescaped {
+    bytes: Vec<u8>,
+    /// Where each byte came from in the text.
+    starts: Vec<usize>,
+}
+
+impl Unescaped {
+    fn of(text: &str) -> Self {
+        let mut plain =
+            Self { bytes: Vec::with_capacity(text.len()), starts: Vec::with_capacity(text.len()) };
+        for (at, byte) in text.bytes().enumerate() {
+            plain.push(&[byte], at);
+            while let Some((length, meant)) = last_escape(&plain.bytes) {
+                let before = plain.bytes.len() - length;
+                let start = plain.starts[before];
+                plain.bytes.truncate(before);
+                plain.starts.truncate(before);
+                plain.push(&meant, start);
+            }
+        }
+        plain
+    }
+
+    fn push(&mut self, bytes: &[u8], start: usize) {
+        self.bytes.extend(bytes.iter().map(|byte| if *byte == b'+' { b' ' } else { *byte }));
+        self.starts.resize(self.bytes.len(), start);
+    }
+}
+
+/// The escape that a text ends with: how long it is, and what it stands for.
+fn last_escape(text: &[u8]) -> Option<(usize, Vec<u8>)> {
+    let number = |digits: &[u8], radix| u32::from_str_radix(str::from_utf8(digits).ok()?, radix).ok();
+    let character =
+        |digits: &[u8], radix| Some(char::from_u32(number(digits, radix)?)?.to_string().into_bytes());
+    match text {
+        [.., b'\\', plain @ (b'/' | b'"' | b'\\')] => Some((2, vec![*plain])),
+        [.., b'%', high, low] => Some((3, vec![u8::try_from(number(&[*high, *low], 16)?).ok()?])),
+        [.., b'\\', b'u', a, b, c, d] => Some((6, character(&[*a, *b, *c, *d], 16)?)),
+        [.., b';'] => {
+            let length = 1 + text.iter().rev().take("&#x10ffff;".len()).position(|byte| *byte == b'&')?;
+            let meant = match &text[text.len() - length + 1..text.len() - 1] {
+                b"amp" => b"&".to_vec(),
+                b"lt" => b"<".to_vec(),
+                b"gt" => b">".to_vec(),
+                b"quot" => b"\"".to_vec(),
+                [b'#', b'x' | b'X', digits @ ..] => character(digits, 16)?,
+                [b'#', digits @ ..] => character(digits, 10)?,
+                _ => return None,
+            };
+            Some((length, meant))
+        }
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    fn without_url(url: &str, text: &str) -> String {
+        let mut hidden = Hidden::default();
+        hidden.add_url(&Secret::new(url));
+        hidden.redact(text.to_owned())
+    }
+
+    #[test]
+    fn a_url_is_found_however_a_service_writes_it() {
+        for written in [
+            "/hook/a%20b%C3%A9?k=x&l=y",
+            "/hook/a bé?k=x&l=y",
+            r"\/hook\/a b\u00e9?k=x\u0026l=y",
+            "%2Fhook%2Fa%2520b%25C3%25A9%3Fk%3Dx%26l%3Dy",
+            "&#x2F;hook&#47;a+b&#233;?k=x&amp;l=y",
+        ] {
+            let shown =
+                without_url("http://chat/hook/a%20b%C3%A9?k=x&l=y", &format!("100% ☃ \"{written}\" ☃"));
+            assert_eq!(shown, "100% ☃ \"<redacted>\" ☃", "{written}");
+        }
+    }
+
+    #[test]
+    fn tokens_of_a_url_are_found_alone_and_its_words_stay() {
+        let url = "http://chat/webhooks/T0123ABCD/abcdefghijklmnopqrstuvwx?key=password&9f8e7d6c";
+        let text = "webhooks: T0123ABCD, abcdefghijklmnopqrstuvwx, key password, 9f8e7d6c";
+        assert_eq!(without_url(url, text), "webhooks: <redacted>, <redacted>, key <redacted>, <redacted>");
+    }
+
+    proptest! {
+        /// Also where its neighbours make an escape of its beginning or its end.
+        #[test]
+        fn no_secret_is_left_as_it_is_written(
+            before in r"[%&#;\\u4 é]{0,6}",
+            secret in r"[%&#;\\u41+/é]{2,4}SECRET[%&#;\\u4é]{0,4}",
+            after in r"[%&#;\\u41 é]{0,6}",
+        ) {
+            let mut hidden = Hidden::default();
+            hidden.add(&Secret::new(&secret));
+            let shown = hidden.redact(format!("{before}{secret}{after}"));
+            prop_assert!(!shown.contains("SECRET"), "{shown}");
+        }
+    }
+}
