@@ -21,7 +21,7 @@ use super::notices;
 use super::queues::{ForwardingView, Unheard};
 use super::state_files::SharedState;
 use crate::engine::{
-    Action, Cluster, DeliveryEvent, Detail, Edition, Engine, Event, Handled, Notifying, Report, SilenceError,
+    Action, Cluster, DeliveryEvent, Detail, Engine, Event, Handled, Notifying, Report, SilenceError,
     SilentRuleEngine,
 };
 use crate::events::Recorder;
@@ -319,6 +319,11 @@ impl EngineTask {
         if command.is_abandoned() {
             return;
         }
+        // Whoever has reloaded may push or ask at once.
+        if self.parts.prepared.has_changed().is_ok_and(|has_changed| has_changed) {
+            let now = self.now();
+            self.apply(now);
+        }
         // A reply that nobody waits for any longer is dropped: the client has gone.
         match command {
             Command::Push { alerts, path, push, reply } => {
@@ -371,7 +376,9 @@ impl EngineTask {
             }
             Command::Groups(reply) => drop(reply.send(self.parts.engine.delivery().groups())),
             Command::Edition(reply) => {
-                let _gone = reply.send(self.edition());
+                self.now();
+                // Readers go by the wall clock, which may be a little behind ours.
+                let _gone = reply.send(self.parts.engine.edition(clock::now(), self.configurations));
             }
             Command::Live(reply) => {
                 let now = self.now();
@@ -387,16 +394,6 @@ impl EngineTask {
             }
             Command::Stop { reply } => drop(reply),
         }
-    }
-
-    fn edition(&mut self) -> Edition {
-        let now = self.now();
-        // Whoever has reloaded may ask at once.
-        if self.parts.prepared.has_changed().is_ok_and(|has_changed| has_changed) {
-            self.apply(now);
-        }
-        // Readers go by the wall clock, which may be a little behind ours.
-        self.parts.engine.edition(clock::now(), self.configurations)
     }
 
     fn forwarding(&mut self) -> ForwardingView {
