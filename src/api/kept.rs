@@ -17,7 +17,7 @@ use super::{compress, pieces};
 use crate::daemon::Handle;
 use crate::engine::Edition;
 
-/// Beyond so many answers, or bytes of them, all are forgotten. A list that is longer is not kept.
+/// Beyond so many answers, or bytes of them and their questions, all are forgotten. A list that is longer is not kept.
 const MOST: usize = 64;
 const MOST_BYTES: usize = 8 << 20;
 
@@ -32,7 +32,8 @@ impl Answers {
 
     pub(super) fn keep(&self, question: String, answer: Bytes) {
         let mut answers = self.lock();
-        if answers.len() >= MOST || answers.values().map(Bytes::len).sum::<usize>() > MOST_BYTES {
+        let bytes: usize = answers.iter().map(|(question, answer)| question.len() + answer.len()).sum();
+        if answers.len() >= MOST || bytes > MOST_BYTES {
             answers.clear();
         }
         answers.insert(question, answer);
