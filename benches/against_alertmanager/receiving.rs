@@ -19,11 +19,14 @@ pub(super) fn intake(program: &Program, size: Size) -> Vec<Figure> {
     receive(&program.start_quiet(ONE_ROUTE, ""), size.of(100_000), 3)
 }
 
-/// A million, each twice more, which brings a snapshot, and a start after `kill -9`.
+/// A million, each twice more, which brings a snapshot. Then the longest start: after `kill -9`, when the next snapshot is
+/// all but due.
 pub(super) fn million(program: &Program, size: Size) -> Vec<Figure> {
     let mut server = program.start_quiet(ONE_ROUTE, "");
     let mut figures = receive(&server, size.of(1_000_000), 2);
     if program.is_tocsin() {
+        let begin = now();
+        server.connect().post_alerts(size.of(990_000), |number| alert(number, PLAIN, &begin, FIRING));
         server.restart();
         figures.push(Figure::new("ready after a kill, s", server.ready_after.as_secs_f64()));
     }
