@@ -30,7 +30,7 @@ use crate::model::{
 /// long, and so on: each gets its turn.
 const WAIT: Duration = Duration::from_millis(10);
 /// So many states of alerts are replayed in about two seconds.
-const MOST_REPLAYED: u64 = 2_000_000;
+const MOST_REPLAYED: u64 = 1_000_000;
 
 /// Alertmanager's state as a pure function of events and their times.
 #[derive(Debug)]

@@ -75,14 +75,14 @@ fn many_new_alerts_are_recorded_in_less_than_their_texts() {
 }
 
 #[test]
-fn after_two_million_states_a_snapshot_is_due_once() {
+fn after_a_million_states_a_snapshot_is_due_once() {
     let mut engine = Engine::new(StoreLimits::default());
-    engine.sequence = Sequence(1_999_999);
+    engine.sequence = Sequence(999_999);
     assert!(!engine.is_snapshot_due());
     engine.handle(at(0), alerts(vec![alert("a", 0, 240)]));
     assert_eq!([engine.is_snapshot_due(), engine.is_snapshot_due()], [true, false]);
 
-    engine.sequence = Sequence(4_000_000);
+    engine.sequence = Sequence(2_000_000);
     drop(engine.begin_snapshot());
     assert!(!engine.is_snapshot_due(), "one that the journal has asked for counts");
 }
