@@ -23,7 +23,7 @@ const PATIENCE: Duration = Duration::from_secs(2);
 /// How many attempts of an integration may just have begun, and for how long that is: 6,400 begin in a second at least.
 const AT_ONCE: usize = 64;
 const BEGINNING: Duration = Duration::from_millis(10);
-/// So many more need no turn. A timer for each would wake another thread for every single page.
+/// So many more need no turn. A timer for each would wake another thread for every single page, which is 4 % of its cost.
 const FEW: usize = 8;
 
 /// An attempt that has ended: whose, how, and what the service said.
