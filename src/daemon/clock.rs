@@ -68,6 +68,11 @@ impl SteppedClock {
         self.read(wall, before..after, on_step)
     }
 
+    /// The time that was given last.
+    pub(super) fn last(&self) -> Timestamp {
+        self.wall
+    }
+
     /// Whether what is read now may have waited in a socket while we were not there.
     pub(super) fn is_stale(&self) -> bool {
         self.stale_until.is_some_and(|until| self.at < until)

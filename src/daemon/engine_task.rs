@@ -234,7 +234,7 @@ impl EngineTask {
         self.report();
         self.decided_by = prepared.rules.clone();
         self.configurations += 1;
-        self.record(now, Report::Configured);
+        self.parts.engine.note(now, Report::Configured);
         let event_recorder = prepared.file.as_ref().and_then(|file| file.event_recorder.as_ref());
         match &self.parts.events {
             Some(events) => events.apply_config(event_recorder),
@@ -258,6 +258,11 @@ impl EngineTask {
 
     /// Does what the engine wants done.
     fn act(&mut self) {
+        // The history's position is a time. It gets all of one moment together, or a kill would leave it without the rest.
+        let now = self.clock.last();
+        if self.parts.engine.next_timeout().is_some_and(|due| due <= now) {
+            self.parts.engine.poll(now);
+        }
         if let Some(record) = self.parts.engine.record_requests() {
             self.parts.journal.append(record);
         }
@@ -552,16 +557,10 @@ impl EngineTask {
     fn state(&mut self) -> WriteSnapshot {
         let now = self.now();
         self.parts.engine.poll(now);
+        self.parts.engine.note(now, Report::Snapshot);
         self.act();
-        self.record(now, Report::Snapshot);
         let snapshot = self.parts.engine.begin_snapshot();
         Box::new(move |out| snapshot.encode(out))
-    }
-
-    fn record(&self, now: Timestamp, report: Report) {
-        if let Some(history) = &self.parts.history {
-            history.record([Fact::new(now, report, &self.decided_by)]);
-        }
     }
 
     /// The time. If the clock has been set, the engine hears of that first.

@@ -180,6 +180,11 @@ impl Engine {
         self.delivery.outbox.reports.after = at;
     }
 
+    /// Reports something from outside, in its place among what is decided.
+    pub fn note(&mut self, at: Timestamp, report: Report) {
+        self.delivery.outbox.reports.note(at, || report);
+    }
+
     /// What was decided since the last call, each with its time.
     pub fn take_reports(&mut self) -> Vec<(Timestamp, Report)> {
         self.delivery.outbox.reports.take()
