@@ -91,16 +91,19 @@ impl Kv {
         shown.split_at(usize::from(shown.first().is_some_and(|pair| pair.name.as_ref() == FIRST)))
     }
 
-    /// What is the same in both sets.
+    /// What is the same in both sets. What the other lacks is empty there, as in a map of Go.
     fn common(&self, other: &Self) -> Self {
         let (Some(labels), Some(others)) = (self.labels(), other.labels()) else {
-            return self.filter(|pair| other.get(&pair.name) == Some(&pair.value));
+            let is_same = |pair: &Pair| {
+                other.get(&pair.name).map_or(pair.value.is_empty(), |value| *value == pair.value)
+            };
+            return self.filter(is_same);
         };
-        if labels.beside(others).all(|(_, value, other)| other == Some(value)) {
+        let is_same = |(_, value, other): &(&str, &str, Option<&str>)| other.unwrap_or_default() == *value;
+        if labels.beside(others).all(|label| is_same(&label)) {
             return self.clone();
         }
-        let same = labels.beside(others).filter(|(_, value, other)| *other == Some(value));
-        Self::from(&same.map(|(name, value, _)| (name, value)).collect())
+        Self::from(&labels.beside(others).filter(is_same).map(|(name, value, _)| (name, value)).collect())
     }
 
     fn filter(&self, keep: impl Fn(&Pair) -> bool) -> Self {
@@ -334,5 +337,6 @@ mod tests {
                 assert_eq!(packed.common(other_packed), pairs.common(other_pairs));
             }
         }
+        assert_eq!(both[2].0.common(&both[3].0), Kv::from_iter([("a", ""), ("c", "3")]));
     }
 }
