@@ -89,7 +89,8 @@ fn parts_of(url: &Secret) -> Vec<Secret> {
     parts
 }
 
-/// A text without its escapes, however often they were applied. A plus sign is a space, as in a query.
+/// A text without its escapes, however often they were applied. A plus sign is a space, as in a query; backslashes are left out.
+#[derive(Default)]
 struct Unescaped {
     bytes: Vec<u8>,
     /// Where each byte came from in the text.
@@ -98,8 +99,7 @@ struct Unescaped {
 
 impl Unescaped {
     fn of(text: &str) -> Self {
-        let mut plain =
-            Self { bytes: Vec::with_capacity(text.len()), starts: Vec::with_capacity(text.len()) };
+        let mut plain = Self::default();
         for (at, byte) in text.bytes().enumerate() {
             plain.push(&[byte], at);
             while let Some((length, meant)) = last_escape(&plain.bytes) {
@@ -108,6 +108,20 @@ impl Unescaped {
                 plain.bytes.truncate(before);
                 plain.starts.truncate(before);
                 plain.push(&meant, start);
+            }
+        }
+        plain.without_backslashes()
+    }
+
+    /// Each counts as a part of what follows it.
+    fn without_backslashes(self) -> Self {
+        let (mut plain, mut first) = (Self::default(), None);
+        for (byte, start) in self.bytes.into_iter().zip(self.starts) {
+            let start = first.take().unwrap_or(start);
+            if byte == b'\\' {
+                first = Some(start);
+            } else {
+                plain.push(&[byte], start);
             }
         }
         plain
@@ -124,9 +138,16 @@ fn last_escape(text: &[u8]) -> Option<(usize, Vec<u8>)> {
     let number = |digits: &[u8], radix| u32::from_str_radix(str::from_utf8(digits).ok()?, radix).ok();
     let character =
         |digits: &[u8], radix| Some(char::from_u32(number(digits, radix)?)?.to_string().into_bytes());
+    let byte = |digits: [u8; 2]| Some(vec![u8::try_from(number(&digits, 16)?).ok()?]);
     match text {
-        [.., b'\\', plain @ (b'/' | b'"' | b'\\')] => Some((2, vec![*plain])),
-        [.., b'%', high, low] => Some((3, vec![u8::try_from(number(&[*high, *low], 16)?).ok()?])),
+        [.., b'\\', b't'] => Some((2, vec![b'\t'])),
+        [.., b'\\', b'n'] => Some((2, vec![b'\n'])),
+        [.., b'%', high, low] => Some((3, byte([*high, *low])?)),
+        [.., b'\\', b'x', high, low] => Some((4, byte([*high, *low])?)),
+        [.., b'\\', b'u', b'd' | b'D', _, _, _, b'\\', b'u', _, _, _, _] => {
+            let unit = |from_end: usize| u16::try_from(number(&text[text.len() - from_end..][..4], 16)?).ok();
+            Some((12, String::from_utf16(&[unit(10)?, unit(4)?]).ok()?.into_bytes()))
+        }
         [.., b'\\', b'u', a, b, c, d] => Some((6, character(&[*a, *b, *c, *d], 16)?)),
         [.., b';'] => {
             let length = 1 + text.iter().rev().take("&#x10ffff;".len()).position(|byte| *byte == b'&')?;
@@ -169,6 +190,15 @@ mod tests {
             let shown =
                 without_url("http://chat/hook/a%20b%C3%A9?k=x&l=y", &format!("100% ☃ \"{written}\" ☃"));
             assert_eq!(shown, "100% ☃ \"<redacted>\" ☃", "{written}");
+        }
+    }
+
+    #[test]
+    fn a_password_is_found_however_a_service_writes_it() {
+        let mut hidden = Hidden::default();
+        hidden.add(&Secret::new("a\"\t\\é😀"));
+        for written in [r#"a\"\t\\\u00e9\ud83d\ude00"#, r#"a"\t\\\xc3\xa9\xf0\x9f\x98\x80"#] {
+            assert_eq!(hidden.redact(format!("not {written}!")), "not <redacted>!");
         }
     }
 
