@@ -40,6 +40,8 @@ pub struct Dispatcher {
     /// Groups that wait for room, by serial.
     pub(super) waiting: BTreeSet<(u64, GroupSlot)>,
     admitted: usize,
+    /// Those of them that a reload has left only orphaned alerts. They take no room from the groups that follow them.
+    pub(super) old: BTreeSet<GroupSlot>,
     pub(crate) next_serial: u64,
 }
 
@@ -54,7 +56,7 @@ impl Dispatcher {
     /// How many groups count against the limit.
     #[must_use]
     pub fn len(&self) -> usize {
-        self.admitted
+        self.admitted - self.old.len()
     }
 
     /// Whether there is no group.
@@ -124,7 +126,7 @@ impl Dispatcher {
             queued_since: None,
             unconfirmed_at: Timestamp::ZERO,
             marker: GroupMarker::default(),
-            admitted: limit == 0 || self.admitted < limit,
+            admitted: limit == 0 || self.len() < limit,
             has_flushed: false,
             awaits_change: false,
             next_flush: None,
@@ -146,6 +148,7 @@ impl Dispatcher {
         if let Some(place) = self.groups.get_mut(slot as usize) {
             *place = Some(group);
         }
+        self.count_again(slot);
         if let Some(flush) = flush {
             self.put_flush(slot, flush);
         }
@@ -166,12 +169,22 @@ impl Dispatcher {
         }
     }
 
+    /// Alerts have left a group, or were orphaned. Whether it has made room.
+    pub(super) fn count_again(&mut self, slot: GroupSlot) -> bool {
+        if self.group(slot).is_some_and(|group| group.admitted && group.is_old()) {
+            return self.old.insert(slot);
+        }
+        self.old.remove(&slot);
+        false
+    }
+
     /// Takes a group out of the table, with its timers.
     pub(crate) fn remove(&mut self, slot: GroupSlot) -> Option<Box<AggregationGroup>> {
         let flush = self.take_flush(slot);
         let mut group = self.groups.get_mut(slot as usize)?.take()?;
         group.flush = flush;
         self.free.push(slot);
+        self.old.remove(&slot);
         if let Some(route) = group.route
             && self.lookup.get(&(route, group.labels.clone())) == Some(&slot)
         {
@@ -190,7 +203,7 @@ impl Dispatcher {
 
     /// The first group that waits for room, if there is room.
     pub(crate) fn admit(&mut self, limit: usize) -> Option<GroupSlot> {
-        if limit > 0 && self.admitted >= limit {
+        if limit > 0 && self.len() >= limit {
             return None;
         }
         let (_, slot) = self.waiting.pop_first()?;

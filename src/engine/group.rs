@@ -3,7 +3,8 @@
 //! A group is known by the key of its route, its receiver and the labels its alerts share. When a reload leads an alert
 //! elsewhere, it is *orphaned* here: it is no reason to notify, and in no message, until all orphaned alerts of the
 //! group have been over for a `group_interval`. Then whoever was notified that they fire is notified that they are
-//! resolved, under the old key. If one fires again before that, nothing is said here.
+//! resolved, under the old key. If one fires again before that, nothing is said here; nor while another group with that key
+//! fires.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -103,6 +104,11 @@ impl AggregationGroup {
     /// Whether it waits for its next flush because a notification failed.
     pub(crate) fn has_failed(&self) -> bool {
         self.failing != 0 && self.admitted && self.flush.is_none()
+    }
+
+    /// Whether it has orphaned alerts, and no others.
+    pub(crate) fn is_old(&self) -> bool {
+        !self.members.is_empty() && self.members.iter().all(|member| member.orphaned)
     }
 
     /// Whether an alert fires of which an integration was not notified, although the group has flushed: a reload may have
@@ -234,7 +240,7 @@ impl AggregationGroup {
     }
 
     /// When all orphaned alerts will have been over for a `group_interval`; `None` without any.
-    fn orphans_due(&self, memory: Memory) -> Option<Timestamp> {
+    pub(super) fn orphans_due(&self, memory: Memory) -> Option<Timestamp> {
         let orphans = self.members.iter().filter(|member| member.orphaned);
         let last = orphans.map(|member| memory.end_of(&member.alert)).max()?;
         Some(last + self.options.group_interval)
@@ -245,15 +251,19 @@ impl AggregationGroup {
         let next = at + self.options.group_interval;
         let due = self.orphans_due(memory).filter(|due| *due > at);
         match due {
-            Some(due) if self.members.iter().all(|member| member.orphaned) => next.min(due),
+            Some(due) if self.is_old() => next.min(due),
             _ => next,
         }
     }
 
     /// The alerts as a flush at `at` takes them along, in the order in which receivers see them.
-    pub(crate) fn take_alerts(&mut self, at: Timestamp, memory: Memory) -> Vec<FlushAlert> {
+    pub(crate) fn take_alerts(
+        &mut self,
+        orphans_too: bool,
+        at: Timestamp,
+        memory: Memory,
+    ) -> Vec<FlushAlert> {
         let all = self.all_bits();
-        let orphans_too = self.orphans_due(memory).is_some_and(|due| due <= at);
         // Room for four would be some 200 bytes more of the 2,400 that a group of one takes in a storm.
         let mut alerts = Vec::with_capacity(self.members.len());
         let members = self.members.iter_mut().filter(|member| !member.orphaned || orphans_too);

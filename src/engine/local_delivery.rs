@@ -159,11 +159,13 @@ impl LocalDelivery {
         let Some(group) = self.dispatcher.group_mut(slot) else { return };
         let before = group.members.len();
         group.insert(id, alert, change, &mut self.balance);
+        let is_awaited = std::mem::take(&mut group.awaits_change);
         if group.members.len() > before {
             let report = || Report::Grouped { group: group.origin(), alert: Arc::clone(alert) };
             self.outbox.reports.note_event(now, report);
+            self.dispatcher.old.remove(&slot);
         }
-        if std::mem::take(&mut group.awaits_change) {
+        if is_awaited {
             self.dispatcher.schedule(slot, Some(now));
         }
     }
@@ -533,6 +535,8 @@ impl LocalDelivery {
             .is_some_and(|group| group.members.is_empty() && group.flush.is_none());
         if gone {
             self.dispatcher.remove(slot);
+        }
+        if gone || self.dispatcher.count_again(slot) {
             self.admit(now);
         }
     }

@@ -8,6 +8,7 @@ use super::dispatch::GroupSlot;
 use super::flush::{Content, Context, Flush, FlushEvent, Phase, time_of};
 use super::local_delivery::LocalDelivery;
 use super::pipeline::wait::wait;
+use super::plan::Plan;
 use super::report::Report;
 use super::run::{Run, RunState};
 use crate::model::{DeliveryId, DeliveryOutcome, Timestamp};
@@ -25,13 +26,14 @@ impl LocalDelivery {
             self.dispatcher.schedule(slot, Some(held_until));
             return;
         }
+        let orphans_too = self.are_orphans_due(slot, &plan, at);
         let Some(group) = self.dispatcher.group_mut(slot) else { return };
         if group.flush.is_some() {
             self.dispatcher.schedule(slot, None);
             return;
         }
         (group.has_flushed, group.awaits_change) = (true, false);
-        let mut alerts = group.take_alerts(at, self.memory);
+        let mut alerts = group.take_alerts(orphans_too, at, self.memory);
         if plan.options().resolve_when_muted {
             for alert in alerts.iter_mut().filter(|alert| alert.resolved && !alert.remembered) {
                 alert.unmutable |= group.member(alert.id).is_some_and(|member| member.known_to() != 0);
@@ -48,6 +50,19 @@ impl LocalDelivery {
         let content = Content { at, deadline: at + waits + time_of(&options), options, alerts };
         let flush = Flush { content, phase: Phase::Settling, runs: Vec::new(), is_stale: false };
         self.go_on(slot, Box::new(flush), FlushEvent::Begun, at);
+    }
+
+    /// Whether it is time to say that the orphaned alerts of a group are resolved. Services know an incident by the group's
+    /// key, which does not name the receiver: an old group would close that of the group which has followed it.
+    fn are_orphans_due(&self, slot: GroupSlot, plan: &Plan, at: Timestamp) -> bool {
+        let Some(group) = self.dispatcher.group(slot) else { return false };
+        let is_incident_open = || {
+            let routes = plan.routes.iter().enumerate().filter(|(_, route)| route.key == group.route_key);
+            let groups = routes
+                .filter_map(|(place, _)| self.dispatcher.group(self.dispatcher.find(place, &group.labels)?));
+            groups.flat_map(|other| &other.members).any(|member| self.memory.is_firing(&member.alert, at))
+        };
+        group.orphans_due(self.memory).is_some_and(|due| due <= at) && !(group.is_old() && is_incident_open())
     }
 
     /// Something happens to a group's flush; if that was the last, it ends.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::sim::{Answer, Sim, matcher, plan, receiver, root, secs, sent};
+use super::sim::{Answer, Sent, Sim, matcher, plan, receiver, root, secs, sent};
 use super::stages::silence;
 use crate::engine::{Event, Plan, PlanDefinition, RouteDefinition};
 
@@ -49,6 +49,52 @@ fn an_alert_that_a_reload_leads_to_a_second_group_is_resolved_in_both() {
     sim.resolve(&[("name", "a"), ("team", "db")]);
     sim.advance(secs(300));
     assert_eq!(sim.take_sent(), [sent(330, &["-a"]), sent(330, &["-a"])]);
+}
+
+/// Both receivers may page the same service, which knows the incident by the group's key.
+#[test]
+fn an_old_group_does_not_resolve_the_incident_of_the_one_that_followed_it() {
+    let mut sim = Sim::new(two_routes(300));
+    let [first, second] = ["1", "2"].map(|instance| [("name", "a"), ("team", "db"), ("instance", instance)]);
+    sim.fire(&first);
+    sim.advance(secs(60));
+    let mut changed = two_routes(300);
+    changed.routes[1].receiver = None;
+    sim.apply(changed);
+    sim.fire(&second);
+    sim.advance(secs(60));
+    sim.resolve(&first);
+    let statuses = |sim: &mut Sim| {
+        sim.advance(secs(900));
+        let status = |sent: &Sent| format!("{} {}", sent.notification.integration, sent.names().join(" "));
+        sim.sent.drain(..).map(|sent| status(&sent)).collect::<Vec<_>>()
+    };
+    assert_eq!(statuses(&mut sim).last().map(String::as_str), Some("team/webhook/0 -a a"));
+    sim.resolve(&second);
+    assert_eq!(statuses(&mut sim), ["team/webhook/0 -a", "db/webhook/0 -a"]);
+}
+
+#[test]
+fn old_groups_take_no_room_from_those_that_follow_them() {
+    let grouped_by = |label| {
+        let mut definition = plan(vec![root(&[label])]);
+        definition.options.max_aggregation_groups = 2;
+        definition
+    };
+    let mut sim = Sim::new(grouped_by("name"));
+    sim.fire(&[("name", "a"), ("team", "db")]);
+    sim.fire(&[("name", "b"), ("team", "db")]);
+    sim.advance(secs(60));
+    sim.take_sent();
+    sim.apply(grouped_by("team"));
+    sim.advance(secs(10));
+    assert_eq!(sim.take_sent(), [sent(60, &["a", "b"])]);
+    sim.checkpoint();
+    sim.kill();
+    sim.fire(&[("name", "c"), ("team", "web")]);
+    sim.fire(&[("name", "d"), ("team", "one too many")]);
+    sim.advance(secs(60));
+    assert_eq!(sim.take_sent(), [sent(100, &["c"])]);
 }
 
 #[test]
@@ -220,7 +266,7 @@ fn a_thousand_groups_do_not_notice_ten_reloads_in_ten_seconds() {
 
 /// Where each message went, and what it said.
 fn take_messages(sim: &mut Sim) -> Vec<(u64, String, Vec<String>)> {
-    let message = |sent: super::sim::Sent| {
+    let message = |sent: Sent| {
         let at = sent.at.since(super::sim::START).as_secs();
         (at, sent.notification.integration.receiver.to_string(), sent.names())
     };
