@@ -221,6 +221,19 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn a_refusal_repeats_no_secret() {
+        let server = Server::start(|seen| (400, Vec::new(), format!("hunter2 {:?}", seen.headers))).await;
+        for login in [
+            "basic_auth: {username: tim, password: hunter2}".to_owned(),
+            format!("oauth2: {{client_id: tim, client_secret: hunter2, token_url: '{}'}}", server.url("/")),
+            format!("proxy_url: '{}'", server.url("/").as_str().replace("//", "//tim:hunter2@")),
+        ] {
+            let said = format!("{:?}", post(&server, &login).await);
+            assert!(said.contains("Basic <redacted>") && !said.contains("hunter2"), "{said}");
+        }
+    }
+
+    #[tokio::test]
     async fn the_start_of_the_process_is_in_its_status() {
         let answers = [
             (200, r#"{"config":{"original":"x"},"uptime":"2026-12-17T08:25:54.966Z"}"#),

@@ -8,6 +8,7 @@ mod client;
 mod clock;
 mod error;
 mod fetched;
+mod hidden;
 mod host;
 mod listen;
 mod peer_tls;
@@ -25,6 +26,7 @@ pub(crate) use client::authority;
 pub use client::{ClientOptions, HttpClient, Request, Response, SendError, Streamed};
 pub(crate) use clock::now;
 pub use error::NetError;
+pub use hidden::Hidden;
 pub use host::host_name;
 pub use listen::{
     Activity, Connection, ConnectionLimit, Exchange, ListenAddress, Listener, Peer, SocketOptions, activated,

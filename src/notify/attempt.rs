@@ -10,11 +10,11 @@ use super::context::Context;
 use super::data::{self, key_hash};
 use super::failure::Failure;
 use super::field::{Field, SecretField};
-use super::hidden::Hidden;
 use super::plain;
 use super::truncate;
-use crate::config::Secret;
+use crate::config::{HttpClientConfig, Secret};
 use crate::model::{Notification, Timestamp};
+use crate::net::Hidden;
 use crate::template::{Data, Environment};
 
 /// How many characters of an error are shown.
@@ -173,6 +173,13 @@ impl Attempt {
     /// Keeps a text out of whatever this attempt says from now on.
     pub(super) fn hide(&mut self, secret: &Secret) {
         self.hidden.add(secret);
+    }
+
+    /// The same for what the HTTP client adds to its requests.
+    pub(super) async fn hide_credentials(&mut self, config: Option<&HttpClientConfig>) {
+        if let Some(config) = config {
+            self.hidden.add_config(config).await;
+        }
     }
 
     /// A text for people, without secrets.

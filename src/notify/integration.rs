@@ -11,7 +11,6 @@ use url::Url;
 
 use super::attempt::{self, Attempt, TemplateFault};
 use super::context::Context;
-use super::credentials::Credentials;
 use super::data::data;
 use super::failure::{Failure, Verdict};
 use super::field::{Field, SecretField};
@@ -86,7 +85,6 @@ pub struct Integration {
     notifier: Box<dyn Notifier>,
     broken: Option<Arc<str>>,
     fields: Vec<Field>,
-    credentials: Credentials,
     pub(super) beginning: Beginning,
 }
 
@@ -188,11 +186,11 @@ impl Integration {
         let most = self.notifier.max_alerts();
         let mut attempt = Attempt::new(notification, most, deadline, &self.context);
         // Before, for what is sent now; and after, for files that are written anew meanwhile.
-        self.credentials.hide(&mut attempt).await;
+        attempt.hide_credentials(self.config.http_config.as_ref()).await;
         let timer = metrics.latency(&self.id).start_timer();
         let notified = tokio::time::timeout_at(attempt.deadline(), self.notifier.notify(&mut attempt)).await;
         timer.observe_duration();
-        self.credentials.hide(&mut attempt).await;
+        attempt.hide_credentials(self.config.http_config.as_ref()).await;
         self.report(&attempt, metrics);
         match notified {
             Ok(Ok(delivered)) => Ok(Delivered { answer: attempt.redact(delivered.answer), ..delivered }),
@@ -326,7 +324,6 @@ impl Build<'_> {
             broken: None,
             beginning: Beginning::new(),
             fields,
-            credentials: config.http_config.as_ref().map(Credentials::new).unwrap_or_default(),
         }
     }
 

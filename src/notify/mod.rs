@@ -18,14 +18,12 @@
 
 mod attempt;
 mod context;
-mod credentials;
 mod data;
 mod discord;
 mod email;
 mod exec;
 mod failure;
 mod field;
-mod hidden;
 mod hipchat;
 mod incidentio;
 mod integration;

@@ -10,11 +10,11 @@ use super::credentials;
 use super::oauth2::TokenSource;
 use super::opening;
 use super::redirect;
-use super::request::{Request, Response, SendError};
+use super::request::{MAX_ANSWER, Request, Response, SendError};
 use super::transport::Transport;
 use crate::config::{Authentication, HttpClientConfig, SigV4Config};
-use crate::net::NetError;
 use crate::net::sigv4::Signer;
+use crate::net::{Hidden, NetError};
 
 /// How much of an answer is read and thrown away to keep its connection; beyond it the connection is closed.
 const DISCARDED_MAX: usize = 1 << 20;
@@ -110,14 +110,22 @@ impl HttpClient {
         self.send(request).await
     }
 
-    /// Sends a request, follows redirects as configured, and reads the answer.
+    /// Sends a request, follows redirects as configured, and reads the answer. A refusal is there to be shown: it comes
+    /// without the secrets of the configuration.
     ///
     /// # Errors
     ///
     /// There is no answer, or not within the request's timeout.
     pub async fn send(&self, request: Request) -> Result<Response, SendError> {
         let (timeout, max) = (request.timeout, request.max_answer);
-        let whole = async { read(self.0.follow(request).await?, max).await };
+        let whole = async {
+            let answer = read(self.0.follow(request).await?, max).await?;
+            Ok(if answer.status.is_success() {
+                answer
+            } else {
+                Box::pin(self.0.without_secrets(answer)).await
+            })
+        };
         tokio::time::timeout(timeout, whole).await.map_err(|_elapsed| SendError::Timeout(timeout))?
     }
 
@@ -190,6 +198,14 @@ impl Inner {
             request.url = target;
         }
         Err(SendError::TooManyRedirects)
+    }
+
+    async fn without_secrets(&self, answer: Response) -> Response {
+        let mut hidden = Hidden::default();
+        hidden.add_config(&self.config).await;
+        let (said, rest) = answer.body.split_at(answer.body.len().min(MAX_ANSWER));
+        let body = hidden.redact(String::from_utf8_lossy(said).into_owned()).into();
+        Response { truncated: answer.truncated || !rest.is_empty(), body, ..answer }
     }
 
     /// One request and the head of its answer.

@@ -14,7 +14,7 @@ use super::request::{Response, SendError};
 use super::transport::Transport;
 use crate::config::{Grant, OAuth2, Secret};
 use crate::net::fetched::Fetched;
-use crate::net::{NetError, clock};
+use crate::net::{Hidden, NetError, clock};
 
 /// A token is not used in its last seconds (golang.org/x/oauth2 `expiryDelta`).
 const EXPIRES_EARLY: Duration = Duration::from_secs(10);
@@ -101,9 +101,11 @@ impl TokenSource {
             }
             Grant::ClientCredentials { .. } => self.client_credentials(secret).await,
         };
-        let granted = granted.map_err(|error| match error {
-            SendError::Token(_) => error,
-            other => SendError::Token(other.to_string()),
+        let granted = granted.map_err(|error| {
+            let text = if let SendError::Token(text) = error { text } else { error.to_string() };
+            let mut hidden = Hidden::default();
+            hidden.add_login(&self.config.client_id, secret);
+            SendError::Token(hidden.redact(text).chars().take(500).collect())
         })?;
         let lifetime = granted
             .expires_in
@@ -171,8 +173,7 @@ impl TokenSource {
 fn granted(answer: Response) -> Result<Granted, SendError> {
     let text = String::from_utf8_lossy(&answer.body);
     if !answer.status.is_success() {
-        let said: String = text.trim().chars().take(500).collect();
-        return Err(SendError::Token(format!("{}: {said}", answer.status_text())));
+        return Err(SendError::Token(format!("{}: {}", answer.status_text(), text.trim())));
     }
     let content_type =
         answer.headers.get(header::CONTENT_TYPE).and_then(|value| value.to_str().ok()).unwrap_or("");

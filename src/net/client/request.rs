@@ -11,7 +11,7 @@ use super::transport::{causes, describe};
 use crate::model::Timestamp;
 
 /// How much of an answer is kept where the caller does not say.
-const MAX_ANSWER: usize = 64 * 1024;
+pub(super) const MAX_ANSWER: usize = 64 * 1024;
 
 /// A request to send with an [`HttpClient`](super::HttpClient).
 #[derive(Debug, Clone)]

@@ -1,13 +1,16 @@
-//! The secrets that an attempt has used, and how they are taken out of what a service answers.
+//! The secrets that a request has used, and how they are taken out of what a service answers.
 //!
 //! A service repeats a secret in its own way: escaped for a URL, for JSON or for HTML, or with the escapes undone. So both
 //! are compared as they are written, and once more without any escapes.
 
+use std::path::Path;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use memchr::memmem;
 use url::{Position, Url};
 
-use super::credentials::basic;
-use crate::config::Secret;
+use crate::config::{Authentication, Grant, HeaderValue, HttpClientConfig, ProxyAddress, Secret, Source};
 
 /// The shortest secret that is looked for: what is shorter would hide half of the text.
 const LEAST_SECRET: usize = 4;
@@ -17,25 +20,60 @@ const LEAST_TOKEN: usize = 8;
 const LONGER_THAN_WORDS: usize = 20;
 
 #[derive(Debug, Default)]
-pub(super) struct Hidden {
+pub struct Hidden {
     secrets: Vec<Secret>,
     urls: Vec<Secret>,
 }
 
 impl Hidden {
-    pub(super) fn add(&mut self, secret: &Secret) {
+    pub fn add(&mut self, secret: &Secret) {
         self.secrets.push(secret.clone());
     }
 
     /// Its path, its login and the tokens in it are hidden as well.
-    pub(super) fn add_url(&mut self, url: &Secret) {
+    pub fn add_url(&mut self, url: &Secret) {
         self.add(url);
         self.urls.push(url.clone());
     }
 
+    /// What a client with this configuration adds to its requests, as the files have it now. The tokens that OAuth 2 grants
+    /// are not among it.
+    pub async fn add_config(&mut self, config: &HttpClientConfig) {
+        match &config.authentication {
+            Some(Authentication::BasicAuth(basic)) => {
+                let user = match &basic.username {
+                    Source::Inline(user) => Secret::new(user),
+                    Source::File(path) => content(path).await,
+                };
+                self.add_login(user.expose(), &revealed(&basic.password).await);
+            }
+            Some(Authentication::Authorization(fixed)) => self.add(&revealed(&fixed.credentials).await),
+            Some(Authentication::Oauth2(oauth2)) => {
+                if let Grant::ClientCredentials { client_secret } = &oauth2.grant {
+                    self.add_login(&oauth2.client_id, &revealed(client_secret).await);
+                }
+            }
+            None => {}
+        }
+        for value in config.http_headers.iter().flat_map(|header| &header.values) {
+            match value {
+                HeaderValue::Plain(_) => {}
+                HeaderValue::Secret(secret) => self.add(secret),
+                HeaderValue::File(path) => self.add(&content(path).await),
+            }
+        }
+        if let Some(ProxyAddress::Url { proxy_url, .. }) = config.proxy.as_ref().map(|proxy| &proxy.address) {
+            self.secrets.extend(login_of(proxy_url.parsed()));
+        }
+    }
+
+    pub fn add_login(&mut self, user: &str, password: &Secret) {
+        self.secrets.extend([password.clone(), basic(user, password.expose())]);
+    }
+
     /// The text with `<redacted>` in place of each secret, or of several that overlap.
-    pub(super) fn redact(&self, text: String) -> String {
-        if text.len() < LEAST_SECRET {
+    pub fn redact(&self, text: String) -> String {
+        if text.len() < LEAST_SECRET || self.secrets.is_empty() {
             return text;
         }
         let parts: Vec<Secret> = self.urls.iter().flat_map(parts_of).collect();
@@ -71,14 +109,7 @@ fn parts_of(url: &Secret) -> Vec<Secret> {
     let Ok(url) = Url::parse(url.expose()) else { return Vec::new() };
     let target = &url[Position::BeforePath..Position::AfterQuery];
     let mut parts = vec![Secret::new(url.as_str()), Secret::new(target)];
-    if let Some(password) = url.password() {
-        // A login keeps its plus signs.
-        let decoded = |text: &str| -> String {
-            let text = text.replace('+', "%2B");
-            url::form_urlencoded::parse(text.as_bytes()).map(|(text, _)| text.into_owned()).collect()
-        };
-        parts.extend([Secret::new(password), basic(&decoded(url.username()), &decoded(password))]);
-    }
+    parts.extend(login_of(&url));
     let values = url.query_pairs().filter(|(_, value)| value.len() >= LEAST_TOKEN);
     parts.extend(values.map(|(_, value)| Secret::new(&value)));
     let is_token = |piece: &&str| {
@@ -87,6 +118,37 @@ fn parts_of(url: &Secret) -> Vec<Secret> {
     };
     parts.extend(target.split(['/', '?', '&', '=']).filter(is_token).map(Secret::new));
     parts
+}
+
+/// The password of a URL, or the user if that is all, and both as they are sent.
+fn login_of(url: &Url) -> Vec<Secret> {
+    // A login keeps its plus signs.
+    let decoded = |text: &str| -> String {
+        let text = text.replace('+', "%2B");
+        url::form_urlencoded::parse(text.as_bytes()).map(|(text, _)| text.into_owned()).collect()
+    };
+    let (user, password) = (url.username(), url.password());
+    if user.is_empty() && password.is_none() {
+        return Vec::new();
+    }
+    vec![Secret::new(password.unwrap_or(user)), basic(&decoded(user), &decoded(password.unwrap_or_default()))]
+}
+
+/// User and password as basic authentication sends them (RFC 7617).
+fn basic(user: &str, password: &str) -> Secret {
+    Secret::new(&STANDARD.encode(format!("{user}:{password}")))
+}
+
+async fn revealed(source: &Source<Secret>) -> Secret {
+    match source {
+        Source::Inline(secret) => secret.clone(),
+        Source::File(path) => content(path).await,
+    }
+}
+
+/// A file that cannot be read was not sent either.
+async fn content(path: &Path) -> Secret {
+    Secret::new(tokio::fs::read_to_string(path).await.unwrap_or_default().trim())
 }
 
 /// A text without its escapes, however often they were applied. A plus sign is a space, as in a query; backslashes are left out.
@@ -204,9 +266,12 @@ mod tests {
 
     #[test]
     fn tokens_of_a_url_are_found_alone_and_its_words_stay() {
-        let url = "http://chat/webhooks/T0123ABCD/abcdefghijklmnopqrstuvwx?key=password&9f8e7d6c";
-        let text = "webhooks: T0123ABCD, abcdefghijklmnopqrstuvwx, key password, 9f8e7d6c";
-        assert_eq!(without_url(url, text), "webhooks: <redacted>, <redacted>, key <redacted>, <redacted>");
+        let url = "http://token@chat/webhooks/T0123ABCD/abcdefghijklmnopqrstuvwx?key=password&9f8e7d6c";
+        let text = "webhooks: T0123ABCD, abcdefghijklmnopqrstuvwx, key password, 9f8e7d6c, token";
+        assert_eq!(
+            without_url(url, text),
+            "webhooks: <redacted>, <redacted>, key <redacted>, <redacted>, <redacted>"
+        );
     }
 
     proptest! {
