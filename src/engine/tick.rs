@@ -6,9 +6,9 @@ use std::sync::Arc;
 use super::action::{Action, Notice};
 use super::dispatch::GroupSlot;
 use super::flush::{Content, Context, Flush, FlushEvent, Phase, time_of};
+use super::group::AggregationGroup;
 use super::local_delivery::LocalDelivery;
 use super::pipeline::wait::wait;
-use super::plan::Plan;
 use super::report::Report;
 use super::run::{Run, RunState};
 use crate::model::{DeliveryId, DeliveryOutcome, Timestamp};
@@ -26,7 +26,7 @@ impl LocalDelivery {
             self.dispatcher.schedule(slot, Some(held_until));
             return;
         }
-        let orphans_too = self.are_orphans_due(slot, &plan, at);
+        let orphans_too = self.are_orphans_due(slot, at);
         let Some(group) = self.dispatcher.group_mut(slot) else { return };
         if group.flush.is_some() {
             self.dispatcher.schedule(slot, None);
@@ -54,8 +54,8 @@ impl LocalDelivery {
 
     /// Whether it is time to say that the orphaned alerts of a group are resolved. Services know an incident by the group's
     /// key, which does not name the receiver: an old group would close that of the group which has followed it.
-    fn are_orphans_due(&self, slot: GroupSlot, plan: &Plan, at: Timestamp) -> bool {
-        let Some(group) = self.dispatcher.group(slot) else { return false };
+    fn are_orphans_due(&self, slot: GroupSlot, at: Timestamp) -> bool {
+        let (Some(plan), Some(group)) = (&self.plan, self.dispatcher.group(slot)) else { return false };
         let is_incident_open = || {
             let routes = plan.routes.iter().enumerate().filter(|(_, route)| route.key == group.route_key);
             let groups = routes
@@ -67,6 +67,11 @@ impl LocalDelivery {
 
     /// Something happens to a group's flush; if that was the last, it ends.
     pub(super) fn on_flush(&mut self, slot: GroupSlot, event: FlushEvent, now: Timestamp) {
+        // An old group has only its resolve to say, and no later flush that would take that back.
+        let is_outdated = matches!(event, FlushEvent::Retry(_))
+            && self.dispatcher.group(slot).is_some_and(AggregationGroup::is_old)
+            && !self.are_orphans_due(slot, now);
+        let event = if is_outdated { FlushEvent::Outdated } else { event };
         if let Some(flush) = self.dispatcher.take_flush(slot) {
             self.go_on(slot, flush, event, now);
         }

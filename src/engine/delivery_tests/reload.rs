@@ -20,6 +20,13 @@ fn two_routes(group_interval: u64) -> PlanDefinition {
     definition
 }
 
+/// The second route has the receiver of the first.
+fn all_to_team() -> PlanDefinition {
+    let mut definition = two_routes(300);
+    definition.routes[1].receiver = None;
+    definition
+}
+
 #[test]
 fn the_same_group_keeps_its_timers_and_notifies_nothing_twice() {
     let mut sim = Sim::new(two_routes(300));
@@ -58,9 +65,7 @@ fn an_old_group_does_not_resolve_the_incident_of_the_one_that_followed_it() {
     let [first, second] = ["1", "2"].map(|instance| [("name", "a"), ("team", "db"), ("instance", instance)]);
     sim.fire(&first);
     sim.advance(secs(60));
-    let mut changed = two_routes(300);
-    changed.routes[1].receiver = None;
-    sim.apply(changed);
+    sim.apply(all_to_team());
     sim.fire(&second);
     sim.advance(secs(60));
     sim.resolve(&first);
@@ -72,6 +77,26 @@ fn an_old_group_does_not_resolve_the_incident_of_the_one_that_followed_it() {
     assert_eq!(statuses(&mut sim).last().map(String::as_str), Some("team/webhook/0 -a a"));
     sim.resolve(&second);
     assert_eq!(statuses(&mut sim), ["team/webhook/0 -a", "db/webhook/0 -a"]);
+}
+
+#[test]
+fn the_resolve_of_an_old_group_is_not_tried_again_once_its_alert_fires_anew() {
+    let (mut sim, alert) = (Sim::new(two_routes(300)), [("name", "a"), ("team", "db")]);
+    sim.fire(&alert);
+    sim.advance(secs(60));
+    sim.apply(all_to_team());
+    sim.answers.insert("db".to_owned(), Answer::Retry);
+    sim.resolve(&alert);
+    sim.advance(secs(310));
+    assert_eq!(sim.take_sent().pop().map(|(_, names)| names), Some(vec!["-a".to_owned()]));
+    sim.fire(&alert);
+    sim.answers.clear();
+    sim.advance(secs(900));
+    assert_eq!(sim.take_sent(), [sent(400, &["a"])]);
+    sim.resolve(&alert);
+    sim.advance(secs(900));
+    assert_eq!(sim.take_sent().len(), 2, "both hear that it is resolved");
+    assert!(sim.engine.delivery().balance().holds());
 }
 
 #[test]
