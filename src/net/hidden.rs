@@ -108,7 +108,7 @@ fn places<'a>(text: &'a [u8], secret: &'a [u8]) -> impl Iterator<Item = (usize, 
 fn parts_of(url: &Secret) -> Vec<Secret> {
     let Ok(url) = Url::parse(url.expose()) else { return Vec::new() };
     let target = &url[Position::BeforePath..Position::AfterQuery];
-    let mut parts = vec![Secret::new(url.as_str()), Secret::new(target)];
+    let mut parts = [url.as_str(), target, url.path()].map(Secret::new).to_vec();
     parts.extend(login_of(&url));
     let values = url.query_pairs().filter(|(_, value)| value.len() >= LEAST_TOKEN);
     parts.extend(values.map(|(_, value)| Secret::new(&value)));
@@ -245,6 +245,7 @@ mod tests {
         for written in [
             "/hook/a%20b%C3%A9?k=x&l=y",
             "/hook/a bé?k=x&l=y",
+            "/hook/a bé",
             r"\/hook\/a b\u00e9?k=x\u0026l=y",
             "%2Fhook%2Fa%2520b%25C3%25A9%3Fk%3Dx%26l%3Dy",
             "&#x2F;hook&#47;a+b&#233;?k=x&amp;l=y",
