@@ -14,7 +14,7 @@
 //!   there is no knowing where to send it, the attempt fails for good.
 //! - What a failure says holds no secret: URLs are not repeated, and secrets that an attempt used are taken out of
 //!   whatever a service answers.
-//! - An answer is read up to 64 KiB, and an error repeats at most 1,024 characters of it.
+//! - An answer is read up to 64 KiB more than four times the request, and an error repeats at most 1,024 characters of it.
 
 mod attempt;
 mod context;

@@ -63,6 +63,8 @@ impl Service {
         let own = !timeout.is_zero() && timeout < left;
         request.timeout = if own { timeout } else { left };
         request.headers.entry(header::USER_AGENT).or_insert(HeaderValue::from_static(USER_AGENT));
+        // Some repeat the message, more than once and escaped anew.
+        request.max_answer += 4 * request.body.len();
         // The rest of the URL may be a secret.
         let (method, host) = (title(&request.method), authority(&request.url));
         self.client.send(request).await.map_err(|error| {

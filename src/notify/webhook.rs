@@ -246,7 +246,7 @@ fn secrets(
 impl Notifier for Webhook {
     fn notify<'a>(&'a self, attempt: &'a mut Attempt) -> BoxFuture<'a, Result<Delivered, Failure>> {
         Box::pin(async move {
-            let request = self.request(attempt).await?;
+            let request = Request { status_suffices: self.preset.is_none(), ..self.request(attempt).await? };
             let answer = self.service.exchange(attempt, request).await?;
             let codes = self.preset.and_then(|preset| preset.codes());
             let judged = self.service.judge(attempt, &answer);

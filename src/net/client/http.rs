@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use ::http::{HeaderMap, HeaderValue, Method, StatusCode, header};
 use bytes::{Bytes, BytesMut};
+use tokio::time::Instant;
 use url::Url;
 
 use super::credentials;
@@ -18,6 +19,8 @@ use crate::net::{Hidden, NetError};
 
 /// How much of an answer is read and thrown away to keep its connection; beyond it the connection is closed.
 const DISCARDED_MAX: usize = 1 << 20;
+/// How long a body is waited for where the status suffices.
+const BODY_TIME: Duration = Duration::from_secs(2);
 
 /// What an [`HttpClient`] needs beside its configuration.
 #[derive(Debug, Clone)]
@@ -117,9 +120,14 @@ impl HttpClient {
     ///
     /// There is no answer, or not within the request's timeout.
     pub async fn send(&self, request: Request) -> Result<Response, SendError> {
-        let (timeout, max) = (request.timeout, request.max_answer);
+        let (timeout, max, status_suffices) = (request.timeout, request.max_answer, request.status_suffices);
         let whole = async {
-            let answer = read(self.0.follow(request).await?, max).await?;
+            let (began, answer) = (Instant::now(), self.0.follow(request).await?);
+            let answer = if status_suffices {
+                read_within(answer, max, BODY_TIME.min(timeout.saturating_sub(began.elapsed()) / 2)).await
+            } else {
+                read(answer, max).await?
+            };
             Ok(if answer.status.is_success() {
                 answer
             } else {
@@ -277,6 +285,18 @@ pub(in crate::net) async fn transmit(
         request.body(body)
     };
     request.send().await.map_err(SendError::from_reqwest)
+}
+
+/// The same as [`read`], but without a body if that does not come whole and in time.
+async fn read_within(answer: reqwest::Response, max: usize, time: Duration) -> Response {
+    let status = answer.status();
+    let whole = tokio::time::timeout(time, read(answer, max)).await.ok().and_then(Result::ok);
+    whole.unwrap_or_else(|| Response {
+        status,
+        headers: HeaderMap::new(),
+        body: Bytes::new(),
+        truncated: true,
+    })
 }
 
 /// Reads an answer: `max` bytes are kept, the rest is passed over.

@@ -32,6 +32,8 @@ pub struct Request {
     /// Whether it may open a connection to the server; else it fails with [`SendError::NoConnection`] where none is
     /// open. True by default.
     pub opens: bool,
+    /// Whether the status says all that counts: a body that breaks off or is late is no error then, and comes back empty.
+    pub status_suffices: bool,
 }
 
 impl Request {
@@ -46,6 +48,7 @@ impl Request {
             timeout,
             max_answer: MAX_ANSWER,
             opens: true,
+            status_suffices: false,
         }
     }
 }

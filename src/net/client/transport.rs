@@ -181,6 +181,10 @@ fn builder(rustls: rustls::ClientConfig, http2: bool) -> reqwest::ClientBuilder 
         .pool_max_idle_per_host(idle_per_host())
         .pool_idle_timeout(IDLE_TIMEOUT)
         .tcp_nodelay(true)
+        // As Go's client: who has taken a page and answers sloppily would be sent it again and again.
+        .http1_allow_obsolete_multiline_headers_in_responses(true)
+        .http1_allow_spaces_after_header_name_in_responses(true)
+        .http1_ignore_invalid_headers_in_responses(true)
         .dns_resolver(Arc::new(Lookup::default()))
         .connector_layer(Opening);
     if http2 {

@@ -12,10 +12,15 @@ mod stream;
 #[cfg(test)]
 mod tests;
 
+use std::time::Duration;
+
 use self::dialogue::Dialogue;
 pub use self::error::SmtpError;
 use self::stream::Stream;
 use crate::config::{Secret, TlsConfig};
+
+/// How long the answer to QUIT is waited for: a mail that is taken must not run out of time there, and be sent again.
+const QUIT_TIME: Duration = Duration::from_secs(2);
 
 /// A mail server and how to speak to it.
 #[derive(Debug, Clone)]
@@ -94,7 +99,7 @@ async fn converse(
     let mut dialogue = Dialogue::open(stream, server).await?;
     match dialogue.talk(server, credentials, envelope).await {
         Ok(answer) => {
-            if let Err(err) = dialogue.quit().await {
+            if let Ok(Err(err)) = tokio::time::timeout(QUIT_TIME, dialogue.quit()).await {
                 tracing::warn!(component = "smtp", %err, "the mail was taken, but the connection did not end well");
             }
             Ok(answer)

@@ -96,6 +96,8 @@ async fn replies() {
         sent.result.map_err(|failure| (failure.retry, failure.reason, failure.error))
     };
     assert!(failure(json("{\"ok\":true}")).await.is_ok());
+    let repeated = format!("{{\"ok\":true,\"message\":\"{}\"}}", "x".repeat(64 << 10));
+    assert!(failure(json(&repeated)).await.is_ok());
     let text = |text: &str| format!("channel \"#ops\": {text}");
     assert_eq!(
         failure(json("{\"ok\":false,\"error\":\"channel_not_found\"}")).await,

@@ -157,6 +157,30 @@ async fn no_half_of_a_secret_is_left() {
     }
 }
 
+#[tokio::test]
+async fn a_sloppy_answer_counts_by_its_status() {
+    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+    for (rest, closes) in [
+        ("Content-Length: 9\r\n\r\nshort", true),
+        ("\r\nnever ends", false),
+        ("A: folded\r\n line\r\nB : b\r\nC c: c\r\nContent-Length: 0\r\n\r\n", false),
+    ] {
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let yaml = PLAIN.replace("$URL", &format!("http://{}", listener.local_addr().unwrap()));
+        let serve = async {
+            let (mut stream, _) = listener.accept().await.unwrap();
+            while stream.read_u8().await.unwrap() != b'{' {}
+            stream.write_all(format!("HTTP/1.1 200 OK\r\n{rest}").as_bytes()).await.unwrap();
+            if closes {
+                stream.shutdown().await.unwrap();
+            }
+            stream
+        };
+        let (_open, result) = tokio::join!(serve, testing::send_to_silence(&yaml, firing()));
+        assert!(result.is_ok(), "{rest:?}: {result:?}");
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn an_attempt_has_its_own_time_limit() {
     let yaml = "webhook_configs: [{url: '$URL/', timeout: 1s}]";
