@@ -193,6 +193,8 @@ impl Integration {
         attempt.hide_credentials(self.config.http_config.as_ref()).await;
         self.report(&attempt, metrics);
         match notified {
+            // The usual answer of a webhook. To search it for secrets would be a tenth of a notification's instructions.
+            Ok(Ok(delivered)) if delivered.answer == "200 OK" => Ok(delivered),
             Ok(Ok(delivered)) => Ok(Delivered { answer: attempt.redact(delivered.answer), ..delivered }),
             Ok(Err(failure)) => Err(Failure { error: attempt.error_text(failure.error), ..failure }),
             Err(_elapsed) => Err(Failure::retry("no answer in time")
