@@ -1,0 +1,1 @@
+//! Nothing that a release offered to programs disappears.

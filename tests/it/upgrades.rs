@@ -1,0 +1,1 @@
+//! Data directories written by each release open whole.

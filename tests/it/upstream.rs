@@ -1,0 +1,1 @@
+//! Forwarding and silences against Alertmanagers that fail or return.
