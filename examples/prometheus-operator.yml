@@ -42,7 +42,7 @@ spec:
   containers:
     - name: tocsin
       # Your own image: packaging/Dockerfile.
-      image: registry.example.org/tocsin:0.1.0
+      image: registry.example.org/tocsin:0.2.0
       args:
         - --config.file=/etc/tocsin/prometheus.yml
         - --storage.path=/data
