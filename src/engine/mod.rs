@@ -124,4 +124,6 @@ pub use {
 #[cfg(test)]
 mod delivery_tests;
 #[cfg(test)]
+mod golden_tests;
+#[cfg(test)]
 mod tests;
