@@ -1,9 +1,75 @@
 //! A journal that cannot be read makes way for an empty one. It is kept: whoever reads its format may want it.
 
 use std::io;
+use std::path::{Path, PathBuf};
 
-use super::files::Files;
+use super::files::{Disk, Files};
 use super::frame::FileKind;
+use super::retention::DAMAGED;
+
+/// The name of a set-aside directory, before its number.
+pub(super) const PREFIX: &str = "set-aside-";
+
+/// The directory of a journal that was set aside.
+#[derive(Debug)]
+pub struct SetAside(PathBuf);
+
+impl SetAside {
+    /// Those in a `--storage.path` that are not marked as recovered.
+    #[must_use]
+    pub fn unrecovered(storage: &Path) -> Vec<Self> {
+        let directories = list(&Disk::in_storage(storage).directory, |name| name.starts_with(PREFIX));
+        directories
+            .into_iter()
+            .map(Self)
+            .filter(|aside| aside.0.is_dir() && !aside.marker().exists())
+            .collect()
+    }
+
+    #[must_use]
+    pub fn path(&self) -> &Path {
+        &self.0
+    }
+
+    #[must_use]
+    pub fn files(&self) -> Disk {
+        Disk::new(&self.0)
+    }
+
+    /// The file whose existence marks it as recovered.
+    #[must_use]
+    pub fn marker(&self) -> PathBuf {
+        self.0.join("recovered")
+    }
+}
+
+/// The journal files in a `--storage.path` that are damaged, or set aside and not recovered.
+#[must_use]
+pub fn unreadable_files(storage: &Path) -> Vec<PathBuf> {
+    let mut files = list(&Disk::in_storage(storage).directory, |name| name.ends_with(DAMAGED));
+    files.extend(SetAside::unrecovered(storage).iter().flat_map(|aside| list(&aside.0, |_| true)));
+    files
+}
+
+/// A directory that cannot be listed counts as empty: the journal reports that fault itself.
+fn list(directory: &Path, is_wanted: impl Fn(&str) -> bool) -> Vec<PathBuf> {
+    let entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
+    let wanted = entries.filter(|entry| entry.file_name().to_str().is_some_and(&is_wanted));
+    let mut paths: Vec<PathBuf> = wanted.map(|entry| entry.path()).collect();
+    paths.sort();
+    paths
+}
+
+/// Renames a damaged file, without replacing one that was kept under the same name before.
+pub(super) fn keep_damaged(files: &dyn Files, name: &str) -> io::Result<()> {
+    let entries = files.list()?;
+    let (mut kept, mut number) = (format!("{name}{DAMAGED}"), 1);
+    while entries.iter().any(|entry| entry.name == kept) {
+        number += 1;
+        kept = format!("{name}.{number}{DAMAGED}");
+    }
+    files.rename(name, &kept)
+}
 
 /// Moves the journal's files away. Says where they are and why they could not be read; `None` if there are none.
 ///

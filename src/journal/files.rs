@@ -9,6 +9,7 @@ use std::thread;
 use std::time::{Duration, SystemTime};
 
 use super::Error;
+use super::aside::PREFIX;
 
 /// How many zeros are written ahead at a time, and up to which size of a commit that pays.
 const ZEROS: usize = 256 << 10;
@@ -150,7 +151,7 @@ pub trait Output: Send {
 /// A directory on the real disk.
 #[derive(Debug, Clone)]
 pub struct Disk {
-    directory: PathBuf,
+    pub(super) directory: PathBuf,
 }
 
 impl Disk {
@@ -257,7 +258,7 @@ impl Files for Disk {
     fn set_aside(&self, names: &[String]) -> io::Result<String> {
         let mut number = 1;
         let aside = loop {
-            let aside = self.directory.join(format!("set-aside-{number}"));
+            let aside = self.directory.join(format!("{PREFIX}{number}"));
             match DirBuilder::new().mode(0o700).create(&aside) {
                 Err(err) if err.kind() == io::ErrorKind::AlreadyExists => number += 1,
                 created => break created.map(|()| aside)?,

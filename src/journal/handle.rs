@@ -86,6 +86,11 @@ impl Journal {
         }
     }
 
+    /// Wakes [`Journal::snapshot_wanted`], for state that the log alone does not describe in the current format.
+    pub fn want_snapshot(&self) {
+        self.shared().want_snapshot();
+    }
+
     /// Has a snapshot written that covers every record appended before this call. `write` gets the state as it
     /// is now, runs on a thread of the journal, and may fail. While another snapshot is being written, or the
     /// disk does not work, it is dropped; the snapshot is wanted again when it helps.

@@ -26,8 +26,9 @@
 //! | `00000000000000000042.log` | a segment: the records from position 42 on |
 //! | `00000000000000000041.snapshot` | a snapshot that covers every record up to position 41 |
 //! | `….tmp` | being written, or left by a crash: removed at the next start |
-//! | `set-aside-1`, … | a journal that could not be read, until somebody deletes it |
-//! | `….damaged` | a file in which damage was found, kept for inspection as long as history is |
+//! | `set-aside-1`, … | a journal that could not be read; never deleted |
+//! | `set-aside-1/recovered` | marks one whose state was merged into the current journal |
+//! | `….damaged` | a file in which damage was found, never deleted |
 //!
 //! Positions count records from 1. A record that was not kept has a position too; the snapshot that follows
 //! covers it.
@@ -81,6 +82,7 @@ mod writer;
 #[cfg(test)]
 mod tests;
 
+pub use aside::{SetAside, unreadable_files};
 pub use error::Error;
 pub use files::{Disk, Files, ask_disk};
 pub use handle::Journal;

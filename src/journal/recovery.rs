@@ -171,6 +171,11 @@ impl Recovery {
         }
     }
 
+    /// Keeps the segment of the last record as damaged, because the owner cannot read that record.
+    pub fn reject_record(&mut self) {
+        self.damaged.extend(self.current.as_ref().map(|(first, _)| FileKind::Log.name(*first)));
+    }
+
     /// Sets everything aside, because the owner cannot read it: the journal begins empty.
     pub fn give_up(&mut self, reason: &str) {
         (self.snapshots, self.segments, self.current) = (Vec::new(), Vec::new(), None);

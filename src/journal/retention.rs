@@ -39,8 +39,8 @@ pub(super) fn surplus(entries: &[Entry], damaged: &BTreeSet<String>, keep: Keep)
     surplus
 }
 
-/// The files that no recovery needs, oldest first: those before the last good snapshot but one, and those set
-/// aside as damaged.
+/// The files that no recovery needs, oldest first: those before the last good snapshot but one. Damaged files are
+/// never among them.
 fn history<'a>(entries: &'a [Entry], damaged: &BTreeSet<String>) -> Vec<&'a Entry> {
     let place = |entry: &Entry| {
         FileKind::parse(entry.name.strip_suffix(DAMAGED).unwrap_or(&entry.name))
@@ -58,14 +58,12 @@ fn history<'a>(entries: &'a [Entry], damaged: &BTreeSet<String>) -> Vec<&'a Entr
     let segments: Vec<u64> =
         files.iter().filter(|((_, kind), _)| *kind == FileKind::Log).map(|((first, _), _)| *first).collect();
     let is_history = |(position, kind): (u64, FileKind), entry: &Entry| {
-        if entry.name.ends_with(DAMAGED) {
-            return true;
-        }
-        needed_from.is_some_and(|&from| match kind {
-            FileKind::Snapshot => position < from,
-            // All of its records are covered if the next segment begins at or before the first that is not.
-            FileKind::Log => segments.iter().any(|&first| first > position && first <= from + 1),
-        })
+        is_good(entry, damaged)
+            && needed_from.is_some_and(|&from| match kind {
+                FileKind::Snapshot => position < from,
+                // All of its records are covered if the next segment begins at or before the first that is not.
+                FileKind::Log => segments.iter().any(|&first| first > position && first <= from + 1),
+            })
     };
     files.into_iter().filter(|(place, entry)| is_history(*place, entry)).map(|(_, entry)| entry).collect()
 }
@@ -131,9 +129,11 @@ mod tests {
     }
 
     #[test]
-    fn damaged_files_are_history() {
-        let files = entries(&[("00000000000000000001.log.damaged", 10), ("00000000000000000011.log", 10)]);
-        let gone = surplus(&files, &BTreeSet::new(), Keep { bytes: 10, since: None });
-        assert_eq!(gone, ["00000000000000000001.log.damaged"]);
+    fn damaged_files_are_never_deleted() {
+        let mut files = shop();
+        files[0].name.push_str(DAMAGED);
+        let not_yet_renamed = BTreeSet::from(["00000000000000000011.log".to_owned()]);
+        let gone = surplus(&files, &not_yet_renamed, Keep { bytes: 0, since: None });
+        assert_eq!(gone, ["00000000000000000010.snapshot"]);
     }
 }

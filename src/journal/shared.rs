@@ -353,7 +353,7 @@ impl Shared {
         }
     }
 
-    fn want_snapshot(&self) {
+    pub(super) fn want_snapshot(&self) {
         self.wanted.send_if_modified(|wanted| !mem::replace(wanted, true));
     }
 }

@@ -4,7 +4,7 @@ use std::io;
 use std::time::SystemTime;
 
 use super::files::Files;
-use super::frame::FileKind;
+use super::frame::{FileHeader, FileKind};
 use super::reader::{Reader, Step};
 use super::snapshot::SnapshotReader;
 
@@ -22,6 +22,18 @@ pub struct Stretch<'a> {
 impl<'a> Stretch<'a> {
     /// Those that have records, the oldest first.
     pub fn all(files: &'a dyn Files) -> io::Result<Vec<Self>> {
+        let (mut all, newest) = Self::split(files)?;
+        all.push(newest);
+        all.retain(|stretch| !stretch.segments.is_empty());
+        Ok(all)
+    }
+
+    /// The one that leads to the latest state. It has no records after a clean stop.
+    pub fn newest(files: &'a dyn Files) -> io::Result<Self> {
+        Ok(Self::split(files)?.1)
+    }
+
+    fn split(files: &'a dyn Files) -> io::Result<(Vec<Self>, Self)> {
         let entries = files.list()?.into_iter();
         let mut entries: Vec<_> =
             entries.filter_map(|entry| Some((FileKind::parse(&entry.name)?, entry))).collect();
@@ -43,25 +55,35 @@ impl<'a> Stretch<'a> {
                 }
             }
         }
-        all.push(last);
-        all.retain(|stretch| !stretch.segments.is_empty());
-        Ok(all)
+        Ok((all, last))
     }
 
     pub fn snapshot(&self) -> io::Result<Option<SnapshotReader>> {
         (self.after > 0).then(|| SnapshotReader::open(self.files, self.after)).transpose()
     }
 
-    /// Gives one record after the other while `take` wants more, up to the first that is missing.
+    /// Passes each record to `take` until it returns false. A missing or damaged record is an error; an unfinished commit
+    /// at the end of a segment is not.
     pub fn records(&self, mut take: impl FnMut(&[u8]) -> bool) -> io::Result<()> {
         let mut last = self.after;
         for first in &self.segments {
-            let input = self.files.open(&FileKind::Log.name(*first))?;
-            let (mut reader, _header) = Reader::new(input, FileKind::Log, *first)?;
-            while let Step::Frame { position, payload, .. } = reader.step() {
-                last += 1;
-                if position != last || !take(reader.payload(payload)) {
-                    return Ok(());
+            let name = FileKind::Log.name(*first);
+            let unreadable = || io::Error::other(format!("{name} is damaged, or from a newer release"));
+            let (mut reader, header) = Reader::new(self.files.open(&name)?, FileKind::Log, *first)?;
+            if matches!(header, FileHeader::Newer(_)) {
+                return Err(unreadable());
+            }
+            loop {
+                match reader.step() {
+                    Step::Frame { position, payload, .. } if position == last + 1 => {
+                        last = position;
+                        if !take(reader.payload(payload)) {
+                            return Ok(());
+                        }
+                    }
+                    Step::Frame { .. } => return Err(unreadable()),
+                    Step::Broken { .. } if reader.commit_follows() => return Err(unreadable()),
+                    _ => break,
                 }
             }
         }

@@ -2,16 +2,15 @@
 
 use std::collections::BTreeSet;
 use std::io;
-use std::mem;
 use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, SystemTime};
 
 use super::Error;
-use super::aside::set_aside;
+use super::aside::{keep_damaged, set_aside};
 use super::files::{Lock, Output};
 use super::frame::{FileKind, FrameKind, file_header, push_frame};
-use super::retention::{DAMAGED, Keep, surplus};
+use super::retention::{Keep, surplus};
 use super::shared::Shared;
 use super::snapshot;
 use super::state::{Chores, Instant, Record, Request, Start, Task};
@@ -261,11 +260,13 @@ impl Writer {
 
     fn do_chores(&mut self, chores: &Chores) {
         if chores.snapshot_written {
-            for name in mem::take(&mut self.damaged) {
-                if let Err(err) = self.shared.files.rename(&name, &format!("{name}{DAMAGED}")) {
+            // A file that cannot be renamed stays in the set, which protects it from retention.
+            self.damaged.retain(|name| {
+                let kept = keep_damaged(&*self.shared.files, name).inspect_err(|err| {
                     tracing::warn!(component = "journal", file = name, %err, "Cannot set a damaged file aside");
-                }
-            }
+                });
+                kept.is_err_and(|err| err.kind() != io::ErrorKind::NotFound)
+            });
         }
         if chores.snapshot_written || chores.expire.is_some() {
             self.make_room(chores.expire);
