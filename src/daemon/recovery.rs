@@ -4,7 +4,7 @@ use std::io::BufReader;
 
 use anyhow::Context as _;
 
-use crate::engine::{DecodeError, Detail, Engine, StoreLimits};
+use crate::engine::{DecodeError, Detail, Engine, Loader, StoreLimits};
 use crate::journal::{Files, Journal, Options, Recovery};
 use crate::model::Timestamp;
 
@@ -12,9 +12,9 @@ use crate::model::Timestamp;
 const NAMED: u64 = 10;
 
 /// What the last run has left.
-pub(super) struct Recovered {
-    pub(super) engine: Engine,
-    pub(super) journal: Journal,
+pub struct Recovered {
+    pub engine: Engine,
+    pub journal: Journal,
     /// The history ends before the snapshot: it has to read what it lacks from older parts of the journal.
     pub(super) history_is_behind: bool,
 }
@@ -22,7 +22,7 @@ pub(super) struct Recovered {
 /// Restores the engine from the last good snapshot and replays the records since. What is damaged is skipped,
 /// logged and counted; a journal of which nothing can be read is set aside. Neither prevents a start. What was decided
 /// after `recorded_until` waits in the engine as reports, if the records have all of it: the history lacks it.
-pub(super) fn recover(
+pub fn recover(
     files: impl Files,
     options: Options,
     limits: &StoreLimits,
@@ -31,15 +31,21 @@ pub(super) fn recover(
     let mut recovery =
         Journal::recover(files, options).context("cannot open the journal (--storage.path)")?;
     let mut replay = Replay { recorded_until, ..Replay::default() };
-    let mut engine = match replay.engine(&mut recovery, limits) {
-        Ok(engine) => engine,
+    let loader = match replay.load(&mut recovery, limits) {
+        Ok(loader) => loader,
         Err(reason) => {
             recovery.give_up(&reason);
-            Engine::new(limits.clone())
+            Loader::new(limits.clone())
         }
     };
+    let has_migrated = loader.has_migrated();
+    let mut engine = loader.finish();
     engine.report_after(Timestamp::ZERO);
     let (journal, recovered) = recovery.finish().context("cannot start the journal")?;
+    if has_migrated {
+        tracing::info!(component = "journal", "Journal migrated from an older format");
+        journal.want_snapshot();
+    }
     tracing::info!(
         component = "journal",
         alerts = engine.alerts().len(),
@@ -61,26 +67,28 @@ struct Replay {
 }
 
 impl Replay {
-    /// The engine that the journal describes, or why it cannot be read: another version wrote it, or nothing in it is
+    /// The engine that the journal describes, or why it cannot be read: a newer version wrote it, or nothing in it is
     /// good.
-    fn engine(&mut self, recovery: &mut Recovery, limits: &StoreLimits) -> Result<Engine, String> {
+    fn load(&mut self, recovery: &mut Recovery, limits: &StoreLimits) -> Result<Loader, String> {
         let mut first_error = None;
         let restored = restore(recovery, limits, &mut first_error)?;
         let mut is_read = restored.is_some();
-        let mut engine = restored.unwrap_or_else(|| Engine::new(limits.clone()));
+        let mut loader = restored.unwrap_or_else(|| Loader::new(limits.clone()));
+        let engine = loader.engine();
         self.recorded_until.take_if(|until| *until < engine.ran_until());
         if let Some(at) = self.recorded_until {
             engine.report(Detail::Changes);
             engine.report_after(at);
         }
         while let Some((position, record)) = recovery.next_record() {
-            match engine.replay(record) {
+            match loader.replay(record) {
                 Ok(replayed) => {
                     self.skipped += replayed.skipped;
                     is_read = true;
                 }
                 Err(error @ DecodeError::Version(_)) => return Err(format!("record {position} {error}")),
                 Err(error) => {
+                    recovery.reject_record();
                     self.unreadable += 1;
                     if self.unreadable <= NAMED {
                         tracing::error!(component = "journal", %position, err = %error, "Cannot read a record of the journal");
@@ -89,7 +97,7 @@ impl Replay {
                 }
             }
         }
-        first_error.filter(|_| !is_read).map_or(Ok(engine), Err)
+        first_error.filter(|_| !is_read).map_or(Ok(loader), Err)
     }
 }
 
@@ -98,10 +106,10 @@ fn restore(
     recovery: &mut Recovery,
     limits: &StoreLimits,
     first_error: &mut Option<String>,
-) -> Result<Option<Engine>, String> {
+) -> Result<Option<Loader>, String> {
     while let Some(reader) = recovery.snapshot() {
-        let reason = match Engine::restore(limits.clone(), BufReader::new(reader)) {
-            Ok(engine) => return Ok(Some(engine)),
+        let reason = match Loader::restore(limits.clone(), BufReader::new(reader)) {
+            Ok(loader) => return Ok(Some(loader)),
             Err(error @ DecodeError::Version(_)) => return Err(format!("its snapshot {error}")),
             Err(error) => format!("its snapshot {error}"),
         };

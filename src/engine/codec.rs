@@ -28,7 +28,7 @@ pub enum DecodeError {
     #[error("ends within {0}")]
     Truncated(&'static str),
     /// Written by a version that this one does not know.
-    #[error("has version {0}, this tocsin reads version {known}", known = super::record::VERSION)]
+    #[error("has version {0}, this tocsin reads up to version {known}", known = super::record::VERSION)]
     Version(u8),
     /// Of a kind that this version does not know.
     #[error("is of unknown kind {0}")]

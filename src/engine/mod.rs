@@ -12,6 +12,7 @@
 //! | `event` | what can happen |
 //! | `record` | the journal's form of an event |
 //! | `snapshot` | the whole state as bytes |
+//! | `legacy` | loading a journal of any version, and the readers of old versions |
 //! | `codec` | the numbers, texts and times that records and snapshots are made of |
 //! | `engine` | the state machine that holds the parts together |
 //! | `plan`, `from_config` | what the configuration says to the engine |
@@ -57,6 +58,7 @@ mod gate;
 mod group;
 mod inhibit;
 mod ledger;
+mod legacy;
 mod limits;
 mod live;
 mod local_delivery;
@@ -95,6 +97,7 @@ pub use engine::Engine;
 pub use event::{Event, Handled};
 pub use flush::sort_alerts;
 pub use inhibit::{Inhibitor, Target};
+pub use legacy::Loader;
 pub use limits::StoreLimits;
 pub use live::{AtAlertmanager, Held, Live, LiveAlert, Notifying, muted_in_all};
 pub use local_delivery::{AlertStatus, LocalDelivery};

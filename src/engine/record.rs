@@ -42,7 +42,7 @@ use super::ledger::RecordedOutcome;
 use crate::lz4::{Compressor, expand};
 use crate::model::{Alert, AlertId, Change, Destination, Expiry, Outcome, Timestamp};
 
-/// The version of records and snapshots. A journal of another one is set aside.
+/// The version of records and snapshots that is written. See `docs/dev/storage.md` before changing the format.
 pub(super) const VERSION: u8 = 2;
 
 const ALERTS: u8 = 1;
@@ -416,7 +416,7 @@ fn take_id(reader: &mut Reader<'_>, last_id: &mut u64) -> Result<AlertId, Decode
     Ok(AlertId(*last_id))
 }
 
-fn take_entries(reader: &mut Reader<'_>, now: Timestamp) -> Result<Vec<Entry>, DecodeError> {
+pub(super) fn take_entries(reader: &mut Reader<'_>, now: Timestamp) -> Result<Vec<Entry>, DecodeError> {
     let (mut entries, mut last_url) = (Vec::new(), Arc::default());
     let mut last_id = 0;
     while !reader.is_empty() {
@@ -446,7 +446,7 @@ fn take_entries(reader: &mut Reader<'_>, now: Timestamp) -> Result<Vec<Entry>, D
     Ok(entries)
 }
 
-fn take_recorded(reader: &mut Reader<'_>) -> Result<Vec<RecordedOutcome>, DecodeError> {
+pub(super) fn take_recorded(reader: &mut Reader<'_>) -> Result<Vec<RecordedOutcome>, DecodeError> {
     let mut recorded = Vec::new();
     let mut last_id = 0;
     while !reader.is_empty() {

@@ -99,7 +99,7 @@ impl Engine {
         Ok(replayed)
     }
 
-    fn replay_entry(&mut self, entry: Entry, path: Option<Arc<str>>, now: Timestamp) -> bool {
+    pub(super) fn replay_entry(&mut self, entry: Entry, path: Option<Arc<str>>, now: Timestamp) -> bool {
         match entry {
             Entry::Unknown { id, alert } => {
                 self.make_way(now, id, &alert.labels);

@@ -32,7 +32,7 @@ use super::record::{VERSION, push_destination, take_destination};
 use crate::lz4::{Compressor, expand};
 use crate::model::{Alert, AlertId, Balance, Change, Destination, RejectedAlert, Sequence, Timestamp};
 
-const MAGIC: &[u8] = b"tocsin";
+pub(super) const MAGIC: &[u8] = b"tocsin";
 const CLOCK: u8 = 1;
 const DESTINATIONS: u8 = 2;
 const ALERTS: u8 = 3;
@@ -270,7 +270,7 @@ fn unreadable(error: io::Error) -> DecodeError {
 }
 
 /// The number of the next section and its content; `None` at the end.
-fn next_section(input: &mut impl io::BufRead) -> Result<Option<(u8, Vec<u8>)>, DecodeError> {
+pub(super) fn next_section(input: &mut impl io::BufRead) -> Result<Option<(u8, Vec<u8>)>, DecodeError> {
     let mut head = Vec::new();
     for byte in input.by_ref().bytes() {
         head.push(byte.map_err(unreadable)?);
@@ -357,7 +357,7 @@ fn push_alert(writer: &mut Writer, stored: &Stored, flags: &[u8]) {
     writer.bytes.extend_from_slice(flags);
 }
 
-fn take_alert(reader: &mut Reader<'_>, last_url: &mut Arc<str>) -> Result<Stored, DecodeError> {
+pub(super) fn take_alert(reader: &mut Reader<'_>, last_url: &mut Arc<str>) -> Result<Stored, DecodeError> {
     let id = AlertId(reader.number("id")?);
     let changed = Sequence(reader.number("sequence")?);
     let newest = Sequence(reader.number("sequence")?);

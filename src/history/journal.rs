@@ -42,7 +42,10 @@ pub fn replay_journal(
             wants_more = decided(&mut engine);
             wants_more && engine.alerts().bytes() <= most_bytes
         }));
-        replayed.push(from..=engine.ran_until());
+        // Version 1 records cannot be replayed: the engine that decided them is gone.
+        if !engine.ran_until().is_zero() {
+            replayed.push(from..=engine.ran_until());
+        }
     }
     Ok(replayed)
 }
