@@ -185,8 +185,6 @@ pub struct Ledger {
     /// The balance of those that went away.
     gone: Balance,
     rejected: VecDeque<RejectedAlert>,
-    /// The alerts that were over before any destination knew of them, and some that one has heard of since.
-    missed: BTreeSet<Slot>,
 }
 
 impl Ledger {
@@ -214,11 +212,9 @@ impl Ledger {
         destinations: Vec<DestinationState>,
         gone: Balance,
         rejected: VecDeque<RejectedAlert>,
-        alerts: &Alerts,
     ) -> Self {
-        let mut ledger = Self { destinations, gone, rejected, missed: BTreeSet::new() };
+        let mut ledger = Self { destinations, gone, rejected };
         ledger.sort();
-        ledger.find_missed(alerts);
         ledger
     }
 
@@ -299,9 +295,6 @@ impl Ledger {
             self.gone.add(&state.closed(outcome));
         }
         self.sort();
-        if changed {
-            self.find_missed(alerts);
-        }
         changed
     }
 
@@ -343,9 +336,6 @@ impl Ledger {
             self.close(slot, OWED, Outcome::Superseded, Outcome::Superseded);
         }
         self.destinations.iter_mut().for_each(|state| state.accept(slot, change));
-        if change == Some(Change::Resolved) && self.is_unknown_everywhere(slot) {
-            self.missed.insert(slot);
-        }
     }
 
     fn place(&self, destination: &Destination) -> Option<usize> {
@@ -496,9 +486,6 @@ impl Ledger {
                 Change::Resolved => {}
             }
         }
-        let mut missed = std::mem::take(&mut self.missed);
-        missed.retain(|slot| self.is_missed(*slot, alerts));
-        self.missed = missed;
     }
 
     /// We start: what was not acknowledged of repeats is not owed any more.
@@ -510,30 +497,6 @@ impl Ledger {
     /// Whether a change of this alert is owed to any destination.
     pub(super) fn is_pending(&self, slot: Slot) -> bool {
         self.destinations.iter().any(|state| state.is_pending(slot))
-    }
-
-    /// How many alerts were over before any destination knew of them, and have no outcome yet.
-    pub(super) fn missed(&self, alerts: &Alerts) -> usize {
-        self.missed.iter().filter(|slot| self.is_missed(**slot, alerts)).count()
-    }
-
-    fn find_missed(&mut self, alerts: &Alerts) {
-        let slots = alerts.slots().map(|(slot, _)| slot);
-        self.missed = slots.filter(|slot| self.is_missed(*slot, alerts)).collect();
-    }
-
-    fn is_missed(&self, slot: Slot, alerts: &Alerts) -> bool {
-        self.is_unknown_everywhere(slot)
-            && alerts.at(slot).is_some_and(|stored| stored.phase == Change::Resolved)
-    }
-
-    /// Whether every destination is still owed that the alert fires, and none knows that it ever did.
-    fn is_unknown_everywhere(&self, slot: Slot) -> bool {
-        !self.destinations.is_empty()
-            && self
-                .destinations
-                .iter()
-                .all(|state| state.flags(slot) & (FIRING_OWED | NOTICED) == FIRING_OWED)
     }
 
     /// Whether any destination has yet to acknowledge the newest state of this alert, be it a repeat.

@@ -258,7 +258,7 @@ impl Snapshot {
             swept: self.swept,
             polled: self.polled,
             sequence: self.sequence,
-            ledger: Ledger::restore(destinations, self.gone, self.rejected, &alerts),
+            ledger: Ledger::restore(destinations, self.gone, self.rejected),
             delivery: delivery_snapshot::restore(&self.delivery, &alerts)?,
             alerts,
         })

@@ -27,12 +27,8 @@ impl Engine {
         // Each Alertmanager has a balance of its own, but an alert that several have missed is one alert.
         let of = |balance: &Balance| balance.count(Outcome::Unnoticed);
         let counted = ledger.balances().map(|(_, balance)| of(balance)).max().unwrap_or_default();
-        // What has no outcome yet counts at once, not only when an Alertmanager answers again.
-        let waiting = ledger.missed(alerts) as u64;
         Unheard {
-            unnoticed: of(ledger.gone()).max(counted)
-                + waiting
-                + self.delivery().balance().count(Outcome::Unnoticed),
+            unnoticed: of(ledger.gone()).max(counted) + self.delivery().balance().count(Outcome::Unnoticed),
             refused: ledger.rejected().filter_map(refused).collect::<BTreeSet<AlertId>>().len() as u64,
         }
     }

@@ -194,13 +194,13 @@ fn rules_of_ours_hold_nothing_back_while_alertmanagers_notify() {
 }
 
 #[test]
-fn what_nobody_could_hear_counts_at_once_and_once() {
+fn an_alert_that_several_alertmanagers_missed_counts_once() {
     let mut sim = Sim::new(plan(vec![root(&["group"])]));
     let to = |url: &str| Destination { set: [1; 16], url: Arc::from(url) };
     sim.handle(Event::Destinations(vec![to("http://one"), to("http://two")]));
     sim.fire(&[("name", "a")]);
     sim.resolve(&[("name", "a")]);
-    assert_eq!(sim.engine.unheard(sim.now).unnoticed, 1);
+    assert_eq!(sim.engine.unheard(sim.now).unnoticed, 0, "a request may still be in flight");
     sim.advance(secs(180));
     assert_eq!(sim.engine.unheard(sim.now).unnoticed, 1);
 }
