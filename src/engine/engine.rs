@@ -11,7 +11,7 @@ use super::codec::DecodeError;
 use super::delivery_replay::DeliveryFact;
 use super::event::{Event, Handled};
 use super::ledger::{Ledger, Recipient, RecordedOutcome};
-use super::limits::{SWEEP, StoreLimits, names_of};
+use super::limits::{Exhausted, SWEEP, StoreLimits, names_of};
 use super::local_delivery::LocalDelivery;
 use super::plan::Plan;
 use super::record::{self, AlertsRecord};
@@ -378,7 +378,7 @@ impl Engine {
         }
         let mut record = AlertsRecord::new(now, path.as_deref());
         let mut handled = Handled { accepted: Vec::with_capacity(alerts.len()), ..Handled::default() };
-        let (room, mut may_make_room) = (self.limits.room(), true);
+        let (room, mut exhausted) = (self.limits.room(), Exhausted::default());
         let hashed = |alert| self.alerts.hashed(Alert { updated_at: now, ..alert });
         let alerts: Vec<Hashed> = alerts.into_iter().map(hashed).collect();
         self.alerts.read_ahead(&alerts);
@@ -390,9 +390,7 @@ impl Engine {
                 self.delivery.outbox.reports.note(now, dropped);
                 continue;
             }
-            while may_make_room && !self.alerts.has_room(&hashed, room) {
-                may_make_room = self.make_room(now, &mut record);
-            }
+            self.make_room(now, &hashed, &mut exhausted, &mut record);
             match self.accept(hashed, path.clone(), None, room) {
                 Some((accepted, previous)) => {
                     if let Some(previous) = &previous

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::alertname_limit::AlertnameLimit;
-use super::alerts::{Alerts, Room, Slot, Stored};
+use super::alerts::{Alerts, Hashed, Room, Slot, Stored};
 use super::engine::Engine;
 use super::record::{AlertsRecord, TO_MAKE_ROOM};
 use super::report::Report;
@@ -52,6 +52,13 @@ pub(super) fn names_of(limits: &StoreLimits, alerts: &Alerts) -> AlertnameLimit 
     if limits.per_alertname == 0 { AlertnameLimit::default() } else { AlertnameLimit::of(alerts) }
 }
 
+/// Which kinds of resolved alerts a push has found none of, so that it does not scan the store for them again.
+#[derive(Debug, Default)]
+pub(super) struct Exhausted {
+    settled: bool,
+    pending: bool,
+}
+
 impl Engine {
     /// Whether `--alerts.per-alertname-limit` lets the alert in.
     pub(super) fn has_room(&mut self, alert: &Alert, now: Timestamp) -> bool {
@@ -61,23 +68,48 @@ impl Engine {
             || self.names.has_room(alert.name(), most, &self.alerts, now)
     }
 
-    /// The store is full: what is over makes room, first what nobody is owed any longer, the oldest first. Whether there
-    /// was any.
-    pub(super) fn make_room(&mut self, now: Timestamp, record: &mut AlertsRecord) -> bool {
-        let over = self.alerts.slots().filter(|(_, stored)| stored.alert.is_resolved_at(now));
-        let mut over: Vec<(bool, Timestamp, AlertId)> = over
-            .map(|(slot, stored)| {
-                let owed =
-                    self.ledger.is_pending(slot) || self.delivery.holds(stored.id, &stored.alert.labels);
-                (owed, stored.alert.ends_at, stored.id)
+    /// Evicts resolved alerts until a new alert fits. Those with a pending change go last, and only for a firing alert:
+    /// rule engines resend resolves, so each evicted one would come back and evict the next.
+    pub(super) fn make_room(
+        &mut self,
+        now: Timestamp,
+        new: &Hashed,
+        exhausted: &mut Exhausted,
+        record: &mut AlertsRecord,
+    ) {
+        while !self.alerts.has_room(new, self.limits.room()) {
+            if !exhausted.settled {
+                exhausted.settled = !self.evict_oldest_resolved(now, false, record);
+            } else if !exhausted.pending && !new.alert.is_resolved_at(now) {
+                exhausted.pending = !self.evict_oldest_resolved(now, true, record);
+            } else {
+                return;
+            }
+        }
+    }
+
+    /// Returns false if there was no alert to evict.
+    fn evict_oldest_resolved(
+        &mut self,
+        now: Timestamp,
+        even_pending: bool,
+        record: &mut AlertsRecord,
+    ) -> bool {
+        let is_pending = |slot: Slot, stored: &Stored| {
+            self.ledger.is_pending(slot) || self.delivery.holds(stored.id, &stored.alert.labels)
+        };
+        let mut over: Vec<(Timestamp, AlertId)> = (self.alerts.slots())
+            .filter(|(slot, stored)| {
+                stored.alert.is_resolved_at(now) && (even_pending || !is_pending(*slot, stored))
             })
+            .map(|(_, stored)| (stored.alert.ends_at, stored.id))
             .collect();
         // Some at a time, or the next alert would look through the store again.
         let count = over.len().min(self.alerts.len() / 100 + 1);
         if over.len() > count {
             over.select_nth_unstable(count);
         }
-        for (_, _, id) in &over[..count] {
+        for (_, id) in &over[..count] {
             self.evict(now, *id, TO_MAKE_ROOM);
             record.left(*id, TO_MAKE_ROOM);
         }

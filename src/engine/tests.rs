@@ -97,6 +97,35 @@ fn refuses_unknown_alerts_beyond_the_limit() {
     assert_eq!((handled.accepted.len(), handled.refused), (1, 1));
 }
 
+/// A full store of 200 resolved alerts, all pending but the first.
+fn full_of_resolves() -> Engine {
+    let mut engine = Engine::new(StoreLimits { alerts_max: 200, ..StoreLimits::default() });
+    engine.handle(at(0), active(&["am"]));
+    let resolves = (0..200).map(|n| alert(&format!("alert{n}"), -10, -1)).collect();
+    let accepted = engine.handle(at(0), alerts(resolves)).accepted;
+    engine.handle(at(0), outcome("am", &accepted[0], Outcome::Delivered));
+    engine
+}
+
+#[test]
+fn the_resolve_of_an_unknown_alert_evicts_no_pending_alert() {
+    let mut engine = full_of_resolves();
+    let handled = engine.handle(at(1), alerts(vec![alert("fits", -10, -1), alert("unknown", -10, -1)]));
+    assert_eq!((handled.accepted.len(), handled.refused), (1, 1));
+    assert_eq!(engine.ledger().balance().pending, 200);
+}
+
+#[test]
+fn a_firing_alert_evicts_pending_resolves_only_when_nothing_else_is_left() {
+    let mut engine = full_of_resolves();
+    let evicted = |engine: &Engine| count(engine, Outcome::Expired(crate::model::Expiry::StoreFull));
+    assert_eq!(engine.handle(at(1), alerts(vec![alert("first", 0, 240)])).refused, 0);
+    assert_eq!(evicted(&engine), 0);
+    let handled = engine.handle(at(2), alerts(vec![alert("unknown", -10, -1), alert("second", 0, 240)]));
+    assert_eq!((handled.accepted[0].alert.name(), handled.refused), ("second", 1));
+    assert!(evicted(&engine) > 0);
+}
+
 #[test]
 fn a_resolved_alert_leaves_once_everybody_has_acknowledged_it() {
     let mut engine = Engine::new(StoreLimits::default());
