@@ -182,7 +182,7 @@ impl Manager {
                     Some(groups) => self.reload(&mut state, groups),
                     None => discovering = false,
                 },
-                Some(done) = state.tasks.join_next(), if !state.tasks.is_empty() => self.finish(&mut state, done).await,
+                Some(done) = state.tasks.join_next_with_id(), if !state.tasks.is_empty() => self.finish(&mut state, done).await,
                 _ = more.recv() => {}
                 () = sleep_until(wake.unwrap_or_else(Instant::now)), if wake.is_some() => {}
             }
@@ -251,7 +251,7 @@ impl Manager {
             let entry = Arc::clone(&set.entry);
             for alertmanager in set.active_mut() {
                 // What an entry that is gone has under way for this URL must not come after us.
-                if state.leaving.iter().any(|gone| gone.url == alertmanager.destination.url) {
+                if state.leaving.values().any(|gone| gone.url == alertmanager.destination.url) {
                     continue;
                 }
                 let is_failing = alertmanager.is_failing() && !alertmanager.is_unmet;

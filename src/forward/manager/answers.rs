@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::task::JoinError;
+use tokio::task::{self, JoinError};
 use tokio::time::Instant;
 use tracing::{error, warn};
 
@@ -16,18 +16,17 @@ use crate::model::{Destination, ForwardOutcome, Outcome};
 
 impl Manager {
     /// A task for an Alertmanager has ended.
-    pub(super) async fn finish(&self, state: &mut State, done: Result<Done, JoinError>) {
+    pub(super) async fn finish(&self, state: &mut State, done: Result<(task::Id, Done), JoinError>) {
         let (now, instant) = ((self.0.options.clock)(), Instant::now());
-        match done {
+        state.leaving.remove(&done.as_ref().map_or_else(JoinError::id, |(task, _)| *task));
+        match done.map(|(_, done)| done) {
             Ok(Done::Owed { destination, owed }) => {
-                state.leaving.retain(|gone| *gone != destination);
                 if let Some(alertmanager) = state.find(&destination) {
                     alertmanager.busy = None;
                     alertmanager.owed(&owed, now);
                 }
             }
             Ok(Done::Posted { destination, batch, later, sent }) => {
-                state.leaving.retain(|gone| *gone != destination);
                 if let Sent::Answered { tocsin: Some(tocsin), .. } = &sent
                     && tocsin.id == self.0.options.id
                 {

@@ -24,7 +24,7 @@ impl Manager {
                 }
             }
             tokio::select! {
-                Some(done) = state.tasks.join_next() => self.finish(state, done).await,
+                Some(done) = state.tasks.join_next_with_id() => self.finish(state, done).await,
                 () = sleep_until(deadline) => break,
             }
         }

@@ -81,8 +81,8 @@ impl Manager {
             }
             state.started.insert(Arc::clone(&destination.url), started_at);
         }
-        if busy.is_some() {
-            state.leaving.push(destination);
+        if let Some(busy) = busy {
+            state.leaving.insert(busy.task, destination);
         }
     }
 
@@ -97,7 +97,7 @@ impl Manager {
             }
         }
         let leaving =
-            state.leaving.iter().filter(|gone| !state.active().any(|am| am.destination.url == gone.url));
+            state.leaving.values().filter(|gone| !state.active().any(|am| am.destination.url == gone.url));
         active.extend(leaving.cloned());
         active.sort_unstable();
         if state.reported != active {

@@ -1,10 +1,10 @@
 //! What the manager's task owns.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::task::JoinSet;
+use tokio::task::{self, JoinSet};
 use tokio::time::Instant;
 
 use crate::config::ConfigHash;
@@ -21,8 +21,8 @@ use crate::model::{AlertId, Destination, Owed, Timestamp};
 #[derive(Debug)]
 pub(super) struct State {
     pub(super) sets: BTreeMap<ConfigHash, AlertmanagerSet>,
-    /// Alertmanagers that are gone while a request to them is under way.
-    pub(super) leaving: Vec<Destination>,
+    /// Removed Alertmanagers that still have a task running, by that task.
+    pub(super) leaving: HashMap<task::Id, Destination>,
     /// When the processes of Alertmanagers that are gone started: they may come back in another entry.
     pub(super) started: BTreeMap<Arc<str>, Timestamp>,
     pub(super) targets: TargetSets,
@@ -120,7 +120,7 @@ impl State {
     pub(super) fn new(seed: u64) -> Self {
         Self {
             sets: BTreeMap::new(),
-            leaving: Vec::new(),
+            leaving: HashMap::new(),
             started: BTreeMap::new(),
             targets: TargetSets::new(),
             tasks: JoinSet::new(),

@@ -33,6 +33,8 @@ enum Mood {
     LoginPage,
     Hangs,
     Slow(Duration),
+    /// The request's task panics after this time.
+    Panics(Duration),
     Refuses(&'static str),
     /// Answers whatever holds an alert whose name begins so with a status, or with none.
     BreaksOn(&'static str, u16),
@@ -147,6 +149,10 @@ impl Post for Client {
                     }
                 }
                 Mood::Slow(pause) => tokio::time::sleep(pause).await,
+                Mood::Panics(pause) => {
+                    tokio::time::sleep(pause).await;
+                    panic!("the test asked for it");
+                }
                 Mood::Refuses(name) if has(name) => {
                     return Ok(Answer { body: format!("\"bad {name}\"\n"), ..status(400) });
                 }

@@ -160,3 +160,17 @@ async fn series_come_and_go_with_their_alertmanager() {
     assert!(text.contains("prometheus_notifications_latency_seconds{alertmanager=\"http://am:9093/api/v2/alerts\",quantile=\"0.99\"}"), "{text}");
     assert!(text.contains("prometheus_notifications_latency_histogram_seconds_bucket{alertmanager=\"http://am:9093/api/v2/alerts\",le=\"0.01\"}"));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_panic_while_an_alertmanager_is_removed_does_not_disable_its_url() {
+    let rig = Rig::with(&["am"], |_| {}).await;
+    rig.network.set("am", Mood::Panics(Duration::from_secs(1)));
+    rig.push(rig.firing(numbered(0..1)));
+    rig.settle().await;
+    rig.discover(&[(1, &[])]).await;
+    tokio::time::sleep(Duration::from_secs(2)).await;
+    rig.network.set("am", Mood::Up);
+    rig.discover(&[(1, &["am"])]).await;
+    rig.settle().await;
+    assert_eq!(rig.network.names("am"), numbered(0..1));
+}
