@@ -96,6 +96,8 @@ pub(super) struct Alertmanager {
     /// It is being sent that, and nothing else yet.
     hears_firing: bool,
     suspects: Suspects,
+    /// When the first batch of the waiting suspects was queued.
+    suspects_since: Option<Timestamp>,
     /// Whether the last request carried suspects.
     carries_suspects: bool,
     /// How many requests failed since the last one that did not.
@@ -127,6 +129,7 @@ impl Alertmanager {
             has_restarted: false,
             hears_firing: false,
             suspects: Suspects::default(),
+            suspects_since: None,
             carries_suspects: false,
             failures: 0,
             back_off_until: None,
@@ -139,6 +142,12 @@ impl Alertmanager {
     /// How many alerts wait, without those in flight.
     pub(super) fn len(&self) -> usize {
         self.queue.len() + self.suspects.waiting().filter(|id| !self.queue.contains(*id)).count()
+    }
+
+    /// When the oldest of the waiting alerts was queued.
+    pub(super) fn oldest(&self) -> Option<Timestamp> {
+        let suspects = self.suspects.waiting().next().and(self.suspects_since);
+        self.queue.oldest().into_iter().chain(suspects).min()
     }
 
     pub(super) fn is_failing(&self) -> bool {
@@ -244,6 +253,10 @@ impl Alertmanager {
         instant: Instant,
     ) -> Option<Rejected> {
         let sequence = batch.newest;
+        if verdict != Verdict::Delivered && !self.carries_suspects && self.suspects.waiting().next().is_none()
+        {
+            self.suspects_since = self.queue.taken_since();
+        }
         let (reason, refused) = match verdict {
             Verdict::Delivered | Verdict::Looped => {
                 self.works(now);

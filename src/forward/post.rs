@@ -123,7 +123,7 @@ impl Verdict {
             }
             status => Self::Failed {
                 reason,
-                is_its_fault: matches!(status, 429 | 503) || answer.retry_after.is_some(),
+                is_its_fault: status == 429 || answer.retry_after.is_some(),
                 retry_after: answer.retry_after,
             },
         }

@@ -75,6 +75,12 @@ impl Queue {
         self.ids.front().map(|(_, since)| *since)
     }
 
+    /// Since when the oldest alert of the last batch has waited.
+    #[must_use]
+    pub fn taken_since(&self) -> Option<Timestamp> {
+        self.taken_since
+    }
+
     /// Queues alerts in order (Prometheus's `add`); says how many left a full queue for the store.
     pub fn push(&mut self, ids: &[AlertId], now: Timestamp) -> usize {
         let mut left = 0;

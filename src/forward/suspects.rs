@@ -21,6 +21,11 @@ const PAUSE: Backoff = Backoff { first: Duration::from_millis(500), longest: Dur
 /// How long failures of an Alertmanager say nothing about alerts after it refused one at random.
 const DISTRUST: Duration = Duration::from_mins(5);
 
+/// After this many failures in a row, suspects are retried at most once per [`THROTTLE_INTERVAL`]. It is enough to bisect
+/// two full batches, and spares an Alertmanager that accepts only empty lists a flood of single alerts.
+const THROTTLE_AFTER: u32 = 1024;
+const THROTTLE_INTERVAL: Duration = Duration::from_millis(200);
+
 /// Beyond so many alerts that failed alone, those that were rejected are forgotten. They are taken for new ones then.
 const MOST_ALONE: usize = 10_000;
 
@@ -31,6 +36,9 @@ pub(super) struct Suspects {
     /// How many batches were acknowledged.
     acknowledged: u64,
     distrusted_until: Option<Instant>,
+    /// Failures since a batch was last accepted.
+    failures: u32,
+    throttled_until: Option<Instant>,
 }
 
 /// An alert that failed alone.
@@ -77,6 +85,10 @@ impl Suspects {
 
     /// The next part, or alert, to try.
     pub(super) fn next(&mut self, now: Instant) -> Option<Vec<AlertId>> {
+        self.throttled_until.take_if(|until| *until <= now);
+        if self.throttled_until.is_some() {
+            return None;
+        }
         self.parts.pop_front().or_else(|| {
             let mut alone = self.alone.iter_mut();
             let (id, alone) = alone.find(|(_, alone)| alone.due.is_some_and(|due| due <= now))?;
@@ -87,12 +99,13 @@ impl Suspects {
 
     /// When the next alert is due that waits here.
     pub(super) fn next_due(&self) -> Option<Instant> {
-        self.alone.values().filter_map(|alone| alone.due).min()
+        self.throttled_until.or_else(|| self.alone.values().filter_map(|alone| alone.due).min())
     }
 
     /// These were acknowledged.
     pub(super) fn acknowledged(&mut self, ids: &[AlertId], now: Instant) {
         self.acknowledged += 1;
+        (self.failures, self.throttled_until) = (0, None);
         if self.forget(ids) {
             self.distrusted_until = Some(now + DISTRUST);
         }
@@ -115,6 +128,10 @@ impl Suspects {
         for_good: bool,
         now: Instant,
     ) -> Option<(AlertId, bool)> {
+        self.failures = self.failures.saturating_add(u32::from(!for_good));
+        if self.failures > THROTTLE_AFTER {
+            self.throttled_until = Some(now + THROTTLE_INTERVAL);
+        }
         let [id] = ids[..] else {
             let second = ids.split_off(ids.len().div_ceil(2));
             self.parts.extend([ids, second]);

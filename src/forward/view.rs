@@ -79,7 +79,7 @@ impl QueueView {
             length: alertmanager.len(),
             capacity: alertmanager.queue.capacity(),
             in_flight: alertmanager.busy.map_or(0, |busy| busy.count),
-            oldest: alertmanager.queue.oldest().map(Timestamp::to_rfc3339_millis),
+            oldest: alertmanager.oldest().map(Timestamp::to_rfc3339_millis),
             behind: alertmanager.queue.is_behind(),
             failing: alertmanager.is_failing(),
             last_answer: alertmanager.last_answer.clone(),

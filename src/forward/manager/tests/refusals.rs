@@ -43,7 +43,7 @@ async fn one_alert_that_is_refused_costs_itself() {
 
 #[tokio::test(start_paused = true)]
 async fn so_does_one_on_which_an_alertmanager_or_a_proxy_breaks() {
-    for code in [403, 405, 431, 500, 501] {
+    for code in [403, 405, 431, 500, 501, 503] {
         all_but_one_arrive(Mood::BreaksOn("alert0100", code), &code.to_string()).await;
     }
     all_but_one_arrive(Mood::BreaksOn("alert0100", 0), "connection lost").await;
@@ -52,7 +52,7 @@ async fn so_does_one_on_which_an_alertmanager_or_a_proxy_breaks() {
 /// A proxy refuses thirty of them, one by one or beside others, and all are repeated every ten seconds.
 #[tokio::test(start_paused = true)]
 async fn many_that_are_refused_do_not_hold_up_the_others() {
-    for code in [403, 500, 502, 0] {
+    for code in [403, 500, 502, 503, 0] {
         let rig = Rig::with(&["am"], |_| {}).await;
         rig.network.set("am", Mood::BreaksOn("bad", code));
         let bad = |number: usize| format!("bad{number:02}");
@@ -94,6 +94,37 @@ async fn one_good_alert_among_many_that_are_refused_is_found() {
     rig.push(rig.firing(names));
     tokio::time::sleep(Duration::from_secs(2)).await;
     assert_eq!(rig.network.names("am"), ["good"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn more_than_a_batch_of_failing_alerts_does_not_block_the_next_alert() {
+    for code in [403, 500, 503] {
+        let rig = Rig::with(&["am"], |_| {}).await;
+        rig.network.set("am", Mood::BreaksOn("alert", code));
+        rig.push(rig.firing(numbered(0..430)));
+        tokio::time::sleep(Duration::from_secs(5)).await;
+        rig.push(rig.firing(["ordinary".to_owned()]));
+        rig.settle().await;
+        assert_eq!(rig.network.names("am"), ["ordinary"], "{code}");
+    }
+}
+
+/// The second Alertmanager accepts the empty list with which tocsin checks whose fault a failure is.
+#[tokio::test(start_paused = true)]
+async fn an_alertmanager_that_returns_503_for_every_alert_is_not_flooded_and_loses_nothing() {
+    for (mood, max_requests) in [(Mood::Status(503), 30), (Mood::BreaksOn("alert", 503), 1400)] {
+        let rig = Rig::with(&["am"], |_| {}).await;
+        rig.network.set("am", mood.clone());
+        rig.push(rig.firing(numbered(0..2000)));
+        tokio::time::sleep(Duration::from_secs(60)).await;
+        let requests = rig.network.attempts("am");
+        assert!(requests < max_requests, "{mood:?}: {requests}");
+        assert_eq!(rig.store.engine.lock().expect("no panic").ledger().balance().pending, 2000, "{mood:?}");
+        rig.network.set("am", Mood::Up);
+        tokio::time::sleep(Duration::from_secs(30)).await;
+        let (_, balance) = rig.stop().await;
+        assert_eq!((balance.pending, balance.count(Outcome::Delivered)), (0, 2000), "{mood:?}");
+    }
 }
 
 /// A quiet Alertmanager: nothing else is there to be acknowledged.
