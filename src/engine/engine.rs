@@ -577,9 +577,8 @@ impl Engine {
         has_restarted: bool,
         limit: usize,
     ) -> Owed {
-        let heard_since = has_restarted.then_some(self.delivery.memory.started_at);
         let to = Recipient { destination, works_since };
-        self.ledger.owed(now, to, heard_since, limit, &self.alerts)
+        self.ledger.owed(now, to, has_restarted, self.delivery.memory, limit, &self.alerts)
     }
 
     /// Makes rejected alerts due once more, as far as there is something to say of them, and gives those.

@@ -27,6 +27,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::alerts::{Alerts, Slot, Stored};
+use super::memory::Memory;
 use crate::model::{
     Accepted, AlertId, Balance, Change, Destination, Expiry, ForwardOutcome, LabelSet, Outcome, Owed,
     RejectedAlert, Sequence, Timestamp,
@@ -42,6 +43,8 @@ const ACKNOWLEDGED: u8 = 4;
 const NOTICED: u8 = 8;
 /// The newest state, which may be a repeat, was not acknowledged. Not durable: no repeat is owed over a restart.
 const NEWER: u8 = 16;
+/// The Alertmanager restarted and must get this firing alert before any resolve. Not durable.
+const LOST_IN_RESTART: u8 = 32;
 /// The flags that survive a restart.
 pub(super) const DURABLE: u8 = FIRING_OWED | RESOLVED_OWED | ACKNOWLEDGED | NOTICED;
 const OWED: u8 = FIRING_OWED | RESOLVED_OWED;
@@ -50,6 +53,13 @@ const OWED: u8 = FIRING_OWED | RESOLVED_OWED;
 const LATE_ANSWER: Duration = Duration::from_secs(60);
 /// For how long rule engines repeat that an alert is resolved.
 const REPEATED: Duration = Duration::from_mins(15);
+/// The longest that resolves are held back from a restarted Alertmanager.
+const MAX_HOLD: Duration = Duration::from_mins(15);
+/// How often a hold is checked.
+const HOLD_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// The time between the last firing alert and the resolves. Alertmanager groups alerts concurrently and flushes an old
+/// alert's group at once, so a resolve can overtake a firing alert that arrived just before it.
+const GROUPING_DELAY: Duration = Duration::from_millis(300);
 /// How many rejected alerts are kept; the oldest leaves first, and is counted all the same.
 const REJECTED_ALERTS_MAX: usize = 500;
 
@@ -75,11 +85,13 @@ pub(super) struct DestinationState {
     pub(super) destination: Destination,
     pub(super) balance: Balance,
     flags: Vec<u8>,
+    /// Set while resolves wait for the alerts that are [`LOST_IN_RESTART`]. Not durable.
+    resolves_held_until: Option<Timestamp>,
 }
 
 impl DestinationState {
     pub(super) fn new(destination: Destination, balance: Balance) -> Self {
-        Self { destination, balance, flags: Vec::new() }
+        Self { destination, balance, flags: Vec::new(), resolves_held_until: None }
     }
 
     fn flags(&self, slot: Slot) -> u8 {
@@ -131,7 +143,7 @@ impl DestinationState {
         match change {
             None => self.set_flags(slot, flags | NEWER),
             Some(Change::Firing) => {
-                self.set_flags(slot, NEWER);
+                self.set_flags(slot, flags & LOST_IN_RESTART | NEWER);
                 self.owe(slot, FIRING_OWED);
             }
             Some(Change::Resolved) => {
@@ -365,10 +377,10 @@ impl Ledger {
                     all.push(RecordedOutcome { id: stored.id, change, outcome });
                 }
             }
-            if outcome.sequence >= stored.newest {
-                let state = &mut self.destinations[place];
-                state.set_flags(slot, state.flags(slot) & !NEWER);
-            }
+            let sent =
+                if outcome.sequence >= stored.newest { LOST_IN_RESTART | NEWER } else { LOST_IN_RESTART };
+            let state = &mut self.destinations[place];
+            state.set_flags(slot, state.flags(slot) & !sent);
         }
         all
     }
@@ -491,7 +503,7 @@ impl Ledger {
     /// We start: what was not acknowledged of repeats is not owed any more.
     pub(super) fn forget_repeats(&mut self) {
         let flags = self.destinations.iter_mut().flat_map(|state| &mut state.flags);
-        flags.for_each(|flags| *flags &= DURABLE);
+        flags.for_each(|flags| *flags &= !NEWER);
     }
 
     /// Whether a change of this alert is owed to any destination.
@@ -530,7 +542,7 @@ impl Ledger {
         }
         let alert = &stored.alert;
         if stored.phase == Change::Resolved {
-            return true;
+            return state.resolves_held_until.is_none();
         }
         // The Alertmanager has the same `endsAt`, or it knows nothing.
         if alert.is_resolved_at(now) {
@@ -546,51 +558,85 @@ impl Ledger {
         self.of_entry(set).any(|state| state.flags(slot) & (ACKNOWLEDGED | NEWER) == ACKNOWLEDGED)
     }
 
-    /// What a destination is owed, at most `limit` alerts: what fires first, each in the order of the changes. One that
-    /// has started anew is owed all that fires and was heard since `heard_since`, and nothing else yet: what has been
-    /// resolved lately follows.
+    /// Marks what a restarted Alertmanager has lost: the firing alerts and recent resolves received since our own startup
+    /// are due again, and the restored firing alerts are awaited from the rule engines.
     ///
-    /// The order matters: such an Alertmanager has forgotten its alerts but not whom it paged, and a resolve that it
-    /// takes before the firing siblings, be it in one request with them, closes the incident.
+    /// The Alertmanager has forgotten its alerts but not its notification log. A resolve that reaches it before the other
+    /// alerts of its group would close their incident, so resolves are held back.
+    fn refill(&mut self, now: Timestamp, place: usize, memory: Memory, alerts: &Alerts) {
+        let (set, mut has_lost_firing) = (self.destinations[place].destination.set, false);
+        for (slot, stored) in alerts.slots() {
+            let (alert, is_restored) = (&stored.alert, stored.alert.updated_at < memory.started_at);
+            let marks = match stored.phase {
+                Change::Firing if is_restored && memory.is_firing(alert, now) => LOST_IN_RESTART,
+                _ if is_restored => 0,
+                // Resending an alert without `endsAt` would extend it.
+                Change::Firing if alert.timeout && self.has_newest(set, slot) => 0,
+                Change::Firing if stored.is_firing_at(now) => LOST_IN_RESTART | NEWER,
+                // The Alertmanager may not have notified it before it stopped.
+                Change::Resolved if now.since(alert.ends_at) < REPEATED => NEWER,
+                _ => 0,
+            };
+            has_lost_firing |= marks & LOST_IN_RESTART != 0;
+            let state = &mut self.destinations[place];
+            state.set_flags(slot, state.flags(slot) & !LOST_IN_RESTART | marks);
+        }
+        self.destinations[place].resolves_held_until = has_lost_firing.then_some(now + MAX_HOLD);
+    }
+
+    /// Ends the hold on resolves once every lost firing alert has been accepted or rejected, or has timed out. Returns how
+    /// long it may still last.
+    fn check_hold(
+        &mut self,
+        now: Timestamp,
+        place: usize,
+        works_since: Timestamp,
+        memory: Memory,
+        alerts: &Alerts,
+    ) -> Option<Duration> {
+        let state = &self.destinations[place];
+        let until = state.resolves_held_until?;
+        let is_waiting = alerts.slots().any(|(slot, stored)| {
+            let may_be_resent =
+                || memory.remembers(&stored.alert, now) && memory.is_firing(&stored.alert, now);
+            state.flags(slot) & LOST_IN_RESTART != 0
+                && (may_be_resent() || self.is_due(place, works_since, slot, stored, now))
+        });
+        let until = Some(if is_waiting { until } else { until.min(now + GROUPING_DELAY) })
+            .filter(|until| *until > now);
+        self.destinations[place].resolves_held_until = until;
+        until.map(|until| until.since(now))
+    }
+
+    /// What is due for a destination, at most `limit` alerts: firing alerts first, each kind in the order of its changes.
     pub(super) fn owed(
         &mut self,
         now: Timestamp,
         to: Recipient<'_>,
-        heard_since: Option<Timestamp>,
+        has_restarted: bool,
+        memory: Memory,
         limit: usize,
         alerts: &Alerts,
     ) -> Owed {
         let Some(place) = self.place(to.destination) else { return Owed::default() };
-        let mut due: Vec<(bool, Sequence, AlertId)> = Vec::new();
-        let mut more = false;
-        for (slot, stored) in alerts.slots() {
-            let is_heard = heard_since.is_some_and(|since| stored.alert.updated_at >= since);
-            let is_endless = stored.alert.timeout && self.has_newest(to.destination.set, slot);
-            // What was resolved a moment ago it had no time to notify, and rule engines repeat one after the other.
-            let is_repeated = match stored.phase {
-                Change::Firing => stored.is_firing_at(now) && !is_endless,
-                Change::Resolved => now.since(stored.alert.ends_at) < REPEATED,
-            };
-            if is_heard && is_repeated {
-                let state = &mut self.destinations[place];
-                state.set_flags(slot, state.flags(slot) | NEWER);
-            }
-            if self.is_due(place, to.works_since, slot, stored, now) {
-                let is_resolved = stored.phase == Change::Resolved;
-                if is_resolved && heard_since.is_some() {
-                    more = true;
-                } else {
-                    due.push((is_resolved, stored.changed, stored.id));
-                }
-            }
+        if has_restarted {
+            self.refill(now, place, memory, alerts);
         }
+        // A hold usually ends with the refill, so the first check comes early.
+        let interval = if has_restarted { GROUPING_DELAY } else { HOLD_CHECK_INTERVAL };
+        let held_for = self.check_hold(now, place, to.works_since, memory, alerts);
+        let ask_again = held_for.map(|held_for| held_for.min(interval));
+        let mut due: Vec<(bool, Sequence, AlertId)> = (alerts.slots())
+            .filter(|(slot, stored)| self.is_due(place, to.works_since, *slot, stored, now))
+            .map(|(_, stored)| (stored.phase == Change::Resolved, stored.changed, stored.id))
+            .collect();
+        let more = due.len() > limit;
         if due.len() > limit {
-            more = true;
             due.select_nth_unstable(limit);
             due.truncate(limit);
         }
         due.sort_unstable();
-        Owed { ids: due.into_iter().map(|(_, _, id)| id).collect(), more }
+        Owed { ids: due.into_iter().map(|(_, _, id)| id).collect(), more, ask_again }
     }
 
     /// The newest states of these alerts, as far as they are still to be sent to a destination, in the order in which

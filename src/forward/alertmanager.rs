@@ -18,9 +18,6 @@ use crate::model::{AlertId, Destination, Owed, Sequence, Timestamp};
 const BACK_OFF: Backoff = Backoff { first: Duration::from_millis(500), longest: Duration::from_secs(4) };
 /// The longest that we wait because an Alertmanager says so.
 const LONGEST_RETRY_AFTER: Duration = Duration::from_secs(30);
-/// How long one that has just started is left alone with what fires. It sorts alerts into groups side by side: a resolve
-/// that is quicker than the firing alerts of its group closes the incident.
-const SORTING: Duration = Duration::from_millis(300);
 /// How many requests may fail in a row, lists without alerts too, before all that was halved is sent whole again: an
 /// Alertmanager that takes nothing is not taken for one that takes some.
 const FRUITLESS: u32 = 8;
@@ -93,8 +90,8 @@ pub(super) struct Alertmanager {
     is_unfilled: bool,
     /// It has started anew and hears first what fires.
     has_restarted: bool,
-    /// It is being sent that, and nothing else yet.
-    hears_firing: bool,
+    /// When to ask the store again for the resolves that it holds back.
+    ask_again_at: Option<Instant>,
     suspects: Suspects,
     /// When the first batch of the waiting suspects was queued.
     suspects_since: Option<Timestamp>,
@@ -127,7 +124,7 @@ impl Alertmanager {
             has_new_process: false,
             is_unfilled: true,
             has_restarted: false,
-            hears_firing: false,
+            ask_again_at: None,
             suspects: Suspects::default(),
             suspects_since: None,
             carries_suspects: false,
@@ -161,7 +158,8 @@ impl Alertmanager {
 
     /// When there is something to do that waits for its time.
     pub(super) fn next_timeout(&self, now: Instant) -> Option<Instant> {
-        self.back_off(now).or_else(|| self.suspects.next_due().filter(|_| self.busy.is_none()))
+        let due = || self.suspects.next_due().into_iter().chain(self.ask_again_at).min();
+        self.back_off(now).or_else(|| due().filter(|_| self.busy.is_none()))
     }
 
     /// Says what to do next.
@@ -181,10 +179,11 @@ impl Alertmanager {
             // What is queued is owed too, and comes after what fires.
             self.queue.clear();
             self.suspects.give_back();
-            self.hears_firing = true;
+            self.ask_again_at = None;
             return Some(Step::Owed { has_restarted: true });
         }
-        if self.queue.is_empty() && self.queue.is_behind() {
+        if self.ask_again_at.is_some_and(|at| at <= now) || (self.queue.is_empty() && self.queue.is_behind())
+        {
             return Some(Step::Owed { has_restarted: false });
         }
         // Suspects and the others take turns, and never share a request.
@@ -215,10 +214,16 @@ impl Alertmanager {
     }
 
     /// Takes what the store says it is owed.
-    pub(super) fn owed(&mut self, owed: &Owed, now: Timestamp) {
+    pub(super) fn owed(&mut self, owed: &Owed, now: Timestamp, instant: Instant) {
         self.is_unfilled = false;
-        self.hears_firing &= !owed.ids.is_empty();
-        self.queue.fill(owed, now);
+        let was_hold_check = self.ask_again_at.is_some();
+        self.ask_again_at = owed.ask_again.map(|pause| instant + pause);
+        if !was_hold_check || self.queue.is_empty() {
+            self.queue.fill(owed, now);
+        } else if owed.ask_again.is_none() {
+            // The queue keeps its order, and the released resolves follow it.
+            self.queue.set_behind(true);
+        }
     }
 
     /// Whether the process that started at this time is given what fires. If not, it is met next.
@@ -261,10 +266,6 @@ impl Alertmanager {
             Verdict::Delivered | Verdict::Looped => {
                 self.works(now);
                 self.suspects.acknowledged(&batch.ids, instant);
-                if self.hears_firing && self.queue.is_empty() {
-                    self.hears_firing = false;
-                    self.back_off_until = Some(instant + SORTING);
-                }
                 return None;
             }
             Verdict::Refused { reason, for_good } => {

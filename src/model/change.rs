@@ -233,6 +233,8 @@ pub struct Owed {
     pub ids: Vec<AlertId>,
     /// Whether there are more: to be asked for once these are sent.
     pub more: bool,
+    /// Set while resolves are held back: ask again after this time.
+    pub ask_again: Option<std::time::Duration>,
 }
 
 /// An alert that an Alertmanager refused for good.

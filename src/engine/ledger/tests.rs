@@ -181,14 +181,31 @@ fn an_alertmanager_that_started_anew_hears_what_was_heard_since_our_own_start() 
     let resolved = rig.owed(6, &am);
     rig.report(6, &am, &resolved, Outcome::Delivered);
     let first = rig.0.owed(at(7), &am, at(0), true, 10);
-    assert_eq!((first.ids.len(), first.more), (1, true));
-    assert_eq!(rig.names(7, &am), ["b", "a"]);
-    rig.report(7, &am, &[all, resolved].concat(), Outcome::Delivered);
+    assert_eq!((first.ids.len(), first.more, first.ask_again.is_some()), (1, false, true));
+    assert_eq!(rig.names(7, &am), ["b"]);
+    rig.report(7, &am, &all[1..], Outcome::Delivered);
+    assert!(rig.names(7, &am).is_empty(), "it needs a moment to group what fires");
+    assert_eq!(rig.names(8, &am), ["a"]);
+    rig.report(8, &am, &resolved, Outcome::Delivered);
     let (cluster, stopped_at) = (Cluster::default(), at(60));
     rig.0.handle(at(60), Event::Delivery(DeliveryEvent::Started { cluster, stopped_at }));
     assert!(rig.0.owed(at(61), &am, at(0), true, 10).ids.is_empty());
     rig.push(62, alert("b", 0, 700));
     assert_eq!(rig.names(63, &am), ["b"]);
+}
+
+#[test]
+fn resends_of_alerts_that_a_restarted_alertmanager_has_accepted_do_not_hold_resolves() {
+    let am = to(1, "am");
+    let mut rig = Rig::with(std::slice::from_ref(&am));
+    rig.push(0, alert("firing", 0, 600));
+    rig.push(0, alert("resolved", 0, 0));
+    rig.0.owed(at(1), &am, at(0), true, 10);
+    let refill = rig.owed(1, &am);
+    rig.report(1, &am, &refill, Outcome::Delivered);
+    rig.push(2, alert("firing", 0, 700));
+    assert_eq!(rig.names(2, &am), ["firing"]);
+    assert_eq!(rig.names(3, &am), ["firing", "resolved"]);
 }
 
 /// As after a kill: what was acknowledged is in the records, and a repeat is owed to nobody.
@@ -506,6 +523,7 @@ proptest! {
             }
         }
         for _ in 0..stored.len() + 4 {
+            life.now += 1;
             life.report(Outcome::Delivered);
             life.send(2, true);
         }

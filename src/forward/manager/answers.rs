@@ -23,7 +23,7 @@ impl Manager {
             Ok(Done::Owed { destination, owed }) => {
                 if let Some(alertmanager) = state.find(&destination) {
                     alertmanager.busy = None;
-                    alertmanager.owed(&owed, now);
+                    alertmanager.owed(&owed, now, instant);
                 }
             }
             Ok(Done::Posted { destination, batch, later, sent }) => {

@@ -1,6 +1,7 @@
 //! Alertmanagers that start anew, and entries whose configuration changes: what is sent again, and what is not.
 
 use super::*;
+use crate::engine::{Cluster, DeliveryEvent};
 
 /// It has forgotten its alerts, but not whom it paged: a resolve that comes before what fires would close the incident.
 #[tokio::test(start_paused = true)]
@@ -115,4 +116,76 @@ async fn an_old_resolve_does_not_follow_a_newer_firing() {
     let names = rig.network.names("am");
     assert!(names.contains(&all[1]) && !names.contains(&all[0]), "{names:?}");
     rig.stop().await;
+}
+
+/// `a` and `b` fire. The Alertmanager stops, `b` resolves, and both programs restart. Returns how many alerts the
+/// Alertmanager had received until then.
+async fn both_restart_with_a_pending_resolve() -> (Rig, usize) {
+    let rig = Rig::with(&["am"], |_| {}).await;
+    rig.push(rig.firing(["a", "b"].map(String::from)));
+    rig.settle().await;
+    rig.network.set("am", Mood::Down);
+    rig.push(rig.ended(["b".to_owned()]));
+    rig.settle().await;
+    let started = DeliveryEvent::Started { cluster: Cluster::default(), stopped_at: (rig.clock)() };
+    rig.store.happened(Event::Delivery(started)).await;
+    rig.network.restart("am");
+    rig.network.set("am", Mood::Up);
+    let received = rig.network.names("am").len();
+    (rig, received)
+}
+
+/// The second time `a` is resent after its `endsAt`, as by a Prometheus that restarted too.
+#[tokio::test(start_paused = true)]
+async fn resolves_wait_until_the_restored_firing_alerts_are_resent() {
+    for seconds in [60, 400] {
+        let (rig, received) = both_restart_with_a_pending_resolve().await;
+        tokio::time::sleep(Duration::from_secs(seconds)).await;
+        rig.push([rig.ended(["b".to_owned()]), rig.firing(["new".to_owned()])].concat());
+        tokio::time::sleep(Duration::from_secs(5)).await;
+        assert_eq!(rig.network.names("am").split_off(received), ["new"], "only resolves wait");
+        rig.push([rig.ended(["b".to_owned()]), rig.firing(["a".to_owned()])].concat());
+        tokio::time::sleep(Duration::from_millis(299)).await;
+        assert_eq!(rig.network.names("am").split_off(received), ["new", "a"]);
+        tokio::time::sleep(Duration::from_secs(2)).await;
+        assert_eq!(rig.network.names("am").split_off(received), ["new", "a", "b"]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn resolves_follow_when_the_restored_firing_alert_is_rejected_or_resolves() {
+    for is_rejected in [true, false] {
+        let (rig, received) = both_restart_with_a_pending_resolve().await;
+        tokio::time::sleep(Duration::from_secs(10)).await;
+        if is_rejected {
+            rig.network.set("am", Mood::Refuses("a"));
+            rig.push(rig.firing(["a".to_owned()]));
+        } else {
+            rig.push(rig.ended(["a".to_owned()]));
+        }
+        tokio::time::sleep(Duration::from_secs(2)).await;
+        assert_eq!(rig.network.names("am").get(received).map(String::as_str), Some("b"));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn resolves_follow_when_the_restored_firing_alerts_time_out() {
+    let (rig, received) = both_restart_with_a_pending_resolve().await;
+    tokio::time::sleep(Duration::from_secs(899)).await;
+    assert_eq!(rig.network.names("am").len(), received);
+    tokio::time::sleep(Duration::from_secs(3)).await;
+    assert_eq!(rig.network.names("am").split_off(received), ["b"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn checking_the_hold_on_resolves_keeps_the_order_of_a_full_queue() {
+    let rig = Rig::with(&["am"], |options| options.queue_capacity = 10).await;
+    rig.network.restart("am");
+    rig.network.set("am", Mood::Slow(Duration::from_secs(2)));
+    rig.push(rig.firing(["first".to_owned()]));
+    rig.settle().await;
+    rig.push(rig.firing(numbered(0..15)));
+    tokio::time::sleep(Duration::from_secs(10)).await;
+    let expected = [vec!["first".to_owned()], numbered(5..15), numbered(0..5)];
+    assert_eq!(rig.network.names("am"), expected.concat());
 }
