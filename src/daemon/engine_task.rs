@@ -14,12 +14,12 @@ use super::cluster::Announcer;
 use super::debug_log;
 use super::delivery::PreparedDelivery;
 use super::figures::{DeliveryFigures, EngineFigures};
-use super::handover;
 use super::intake_rules::IntakeRules;
 use super::mailbox::{Command, Commands, PushResult, SilenceResult};
 use super::notices;
 use super::queues::{ForwardingView, Unheard};
 use super::state_files::SharedState;
+use super::upstream::{self, Upstream};
 use crate::engine::{
     Action, Cluster, DeliveryEvent, Detail, Engine, Event, Handled, Notifying, Report, SilenceError,
     SilentRuleEngine,
@@ -28,7 +28,7 @@ use crate::events::Recorder;
 use crate::forward::Manager;
 use crate::history::{Fact, History, Push, Rules};
 use crate::journal::{Durability, Journal, WriteSnapshot};
-use crate::model::{Alert, DeliveryId, Receipt, Silence, Timestamp};
+use crate::model::{Alert, DeliveryId, Receipt, Silence, SilenceState, Timestamp};
 use crate::notify::{Ended, Runner};
 
 /// How long the engine sleeps at most, in case the wall clock is set.
@@ -49,6 +49,8 @@ pub(super) struct Parts {
     pub(super) rules: watch::Receiver<Arc<IntakeRules>>,
     /// What is accepted is forwarded by it.
     pub(super) manager: Manager,
+    /// Hands silence edits over to the Alertmanagers.
+    pub(super) upstream: Arc<Upstream>,
     /// Makes the attempts to notify.
     pub(super) runner: Runner,
     /// Plan and integrations of the newest configuration.
@@ -347,8 +349,7 @@ impl EngineTask {
             }
             Command::ExpireSilence { id, reply } => {
                 let now = self.now();
-                let result = self.change_silence(now, Event::SilenceExpired(id), "expire silence");
-                let _gone = reply.send(result);
+                let _gone = reply.send(self.expire_silence(now, id));
             }
             Command::Owed { destination, works_since, has_restarted, limit, reply } => {
                 if has_restarted {
@@ -472,29 +473,40 @@ impl EngineTask {
 
     fn set_silence(&mut self, now: Timestamp, mut silence: Box<Silence>) -> SilenceResult {
         let word = if silence.id.is_empty() { "create silence" } else { "update silence" };
-        let in_place = self.parts.engine.delivery().notifying() == Notifying::Fallback;
-        // An Alertmanager would take an acknowledgement for a silence.
-        let new_id = if in_place && !silence.is_acknowledgement() {
-            handover::new_id()
-        } else {
-            SmolStr::new(uuid::Uuid::new_v4().to_string())
-        };
-        if !(in_place && self.is_copy(&silence.id)) {
-            return self.change_silence(now, Event::SilenceSet { silence, new_id }, word);
+        let random_id = || SmolStr::new(uuid::Uuid::new_v4().to_string());
+        let old = self.silence(&silence.id).filter(|old| !old.is_acknowledgement());
+        if !self.hands_over_silences() || (old.is_none() && !silence.id.is_empty()) {
+            return self.change_silence(now, Event::SilenceSet { silence, new_id: random_id() }, word);
         }
-        // Theirs may be over before they hear of the change.
-        let id = std::mem::take(&mut silence.id);
-        let set = self.change_silence(now, Event::SilenceSet { silence, new_id }, word);
-        if set.id.is_err() {
-            return set;
+        // An edit creates a new silence, because the old one may expire upstream before the handover.
+        silence.id = SmolStr::default();
+        let new_id = if silence.is_acknowledgement() { random_id() } else { upstream::new_silence_id() };
+        let mut result = self.change_silence(now, Event::SilenceSet { silence, new_id }, word);
+        let Ok(id) = &result.id else { return result };
+        self.parts.upstream.edits.record(old.as_deref(), self.silence(id).as_deref(), now);
+        if let Some(old) = old.filter(|old| old.state_at(now) != SilenceState::Expired) {
+            let silence = Box::new(upstream::superseded(&old, now));
+            let expires_at = now
+                + self.parts.engine.delivery().plan().map_or(Duration::ZERO, |plan| plan.options().retention);
+            let event = Event::Delivery(DeliveryEvent::PeerSilence { silence, expires_at });
+            result.position = self.change_silence(now, event, word).position.or(result.position);
         }
-        let ended = self.change_silence(now, Event::SilenceExpired(id), "expire silence");
-        SilenceResult { position: ended.position.or(set.position), ..set }
+        result
     }
 
-    fn is_copy(&self, id: &str) -> bool {
-        let view = self.parts.engine.delivery().view().filter(|view| view.has_copies);
-        view.is_some_and(|view| view.silences().get(id).is_some_and(|silence| handover::is_theirs(silence)))
+    fn expire_silence(&mut self, now: Timestamp, id: SmolStr) -> SilenceResult {
+        if self.hands_over_silences() {
+            self.parts.upstream.edits.record(self.silence(&id).as_deref(), None, now);
+        }
+        self.change_silence(now, Event::SilenceExpired(id), "expire silence")
+    }
+
+    fn hands_over_silences(&self) -> bool {
+        self.parts.engine.delivery().plan().is_some_and(|plan| plan.options().fallback_after.is_some())
+    }
+
+    fn silence(&self, id: &str) -> Option<Arc<Silence>> {
+        self.parts.engine.delivery().silences().get(id).cloned()
     }
 
     fn change_silence(&mut self, now: Timestamp, event: Event, word: &str) -> SilenceResult {

@@ -19,7 +19,7 @@ use super::live::LiveState;
 use super::mailbox::{EngineHandle, SilenceResult};
 use super::metrics::DaemonMetrics;
 use super::reload::{NOBODY, Reloader};
-use super::upstream_silences::{self, Clients, StatusThere};
+use super::upstream::{StatusThere, Upstream};
 use crate::config::AlertmanagerFile;
 use crate::engine::{AlertView, DeliveryView, Edition, GroupView, Live, Notifying, Report, SilenceError};
 use crate::events::Recorder;
@@ -43,7 +43,7 @@ pub struct Handle {
     /// Alertmanager's event recorder, if its feature is enabled.
     pub(super) events: Option<Recorder>,
     pub(super) manager: Manager,
-    pub(super) upstream: watch::Receiver<Arc<Clients>>,
+    pub(super) upstream: Arc<Upstream>,
     pub(super) reloader: Reloader,
     /// Our part in a cluster.
     pub(super) cluster: Option<ClusterMember>,
@@ -241,6 +241,7 @@ impl Handle {
         if let Some(position) = result.position {
             self.journal.durable(position).await;
         }
+        self.upstream.edits.save().await;
         Ok(result.id?)
     }
 
@@ -355,10 +356,7 @@ impl Handle {
 
     /// What holds an alert back at the Alertmanagers with these push URLs, as far as they say it in a moment.
     pub async fn statuses(&self, urls: &[Arc<str>], labels: &LabelSet) -> Vec<StatusThere> {
-        let clients = Arc::clone(&self.upstream.borrow());
-        let mut destinations = self.engine.active().borrow().clone();
-        destinations.retain(|destination| urls.contains(&destination.url));
-        upstream_silences::statuses(&clients, &destinations, labels, &self.id).await
+        self.upstream.statuses(urls, labels).await
     }
 
     /// Whether alerts wait for an Alertmanager, since none is discovered.
@@ -373,7 +371,7 @@ impl Handle {
         queues.filter(|queue| queue.failing).map(|queue| queue.alertmanager).collect()
     }
 
-    /// Which receivers fail, and of how many alerts nobody heard: a line for each part, as far as the engine says it in a
+    /// Whose silences cannot be read, which receivers fail, and of how many alerts nobody heard: a line for each part, as far as the engine says it in a
     /// moment.
     pub async fn unheard(&self) -> Vec<(String, String)> {
         let known = tokio::time::timeout(PATIENCE, self.engine.forwarding()).await.ok().flatten();
@@ -381,7 +379,8 @@ impl Handle {
             return vec![("alerts".to_owned(), "the engine does not answer".to_owned())];
         };
         let receivers = known.failing().map(|failing| ("receivers".to_owned(), failing));
-        receivers.into_iter().chain([("alerts".to_owned(), known.unheard.to_string())]).collect()
+        let silences = self.upstream.warnings().into_iter().map(|warning| ("silences".to_owned(), warning));
+        silences.chain(receivers).chain([("alerts".to_owned(), known.unheard.to_string())]).collect()
     }
 
     /// Whether what is accepted is on disk.

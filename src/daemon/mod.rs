@@ -18,8 +18,7 @@
 //! | `state_files`, `maintenance` | Alertmanager's own files of silences and notification log, and when they are written |
 //! | `live` | who fires and who knows, for many readers at once |
 //! | `store`, `queues` | the engine as the notifier manager needs it, and what it knows of the queues |
-//! | `upstream_silences` | the Alertmanagers' silences, for the fallback |
-//! | `handover` | silences that were made here while no Alertmanager answered, given to them |
+//! | `upstream` | copying the Alertmanagers' silences, and handing tocsin's over to them |
 //! | `page_folder` | the files of the web page on disk, for whoever changes them |
 //! | `figures`, `metrics`, `delivery_metrics` | what is counted, and how it is shown |
 //! | `open_files` | how many notifications may be on their way at once |
@@ -35,7 +34,6 @@ mod engine_task;
 mod features;
 mod figures;
 mod handle;
-mod handover;
 mod intake_rules;
 mod live;
 mod log;
@@ -56,7 +54,7 @@ mod store;
 pub mod systemd;
 mod template_files;
 mod undiscovered;
-mod upstream_silences;
+mod upstream;
 mod wiring;
 
 pub use check::{Checked, check};
@@ -71,4 +69,4 @@ pub use start::Daemon;
 #[cfg(test)]
 pub use template_files::TemplateFileError;
 pub use template_files::load_templates;
-pub use upstream_silences::StatusThere;
+pub use upstream::StatusThere;

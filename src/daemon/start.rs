@@ -24,7 +24,6 @@ use super::metrics::DaemonMetrics;
 use super::recovery::{self, Recovered};
 use super::reload::Reloader;
 use super::state_files::SharedState;
-use super::upstream_silences::Upstream;
 use super::wiring::Wiring;
 use super::{Options, clock, undiscovered};
 use crate::engine::{Cluster, Engine, Shares};
@@ -79,6 +78,9 @@ impl Daemon {
         // Then what the last run has left, and our place in the cluster.
         let (Recovered { engine: recovered, journal, history_is_behind }, state_files) =
             recover(options, files).await?;
+        if options.delivery().fallback_after.is_some() {
+            wiring.upstream.edits.restore(Arc::clone(recovered.delivery().silences().table()), started).await;
+        }
         let comes_last = wiring.delivery.borrow().comes_last();
         let cluster = ClusterMember::start(options, comes_last, registry).await?;
         let history = start_history(options, &wiring.delivery.borrow(), history_is_behind);
@@ -112,16 +114,8 @@ impl Daemon {
             background.push(member.join(handle.engine.clone(), options.cluster.settle_timeout).await?);
         }
         if wiring.asks_silences {
-            let upstream = Upstream {
-                engine: handle.engine.clone(),
-                manager: handle.manager.clone(),
-                handover: wiring.handover.clone(),
-                clients: handle.upstream.clone(),
-                retention: options.retention,
-                id: Arc::clone(&handle.id),
-            };
-            background.push(spawn(upstream.run()));
-            background.push(spawn(wiring.handover.run()));
+            background
+                .push(spawn(Arc::clone(&handle.upstream).run(handle.manager.clone(), options.retention)));
         }
         let maintenance = Maintenance::new(&options.storage_path, &handle);
         background.push(spawn(maintenance.clone().run(options.maintenance_interval)));
@@ -221,6 +215,7 @@ fn start_engine(
         journal: handle.journal.clone(),
         rules: handle.rules.clone(),
         manager: handle.manager.clone(),
+        upstream: Arc::clone(&handle.upstream),
         runner,
         prepared: handle.prepared.clone(),
         files,

@@ -2,8 +2,10 @@
 //!
 //! Where an answer is missing the engine's task has ended: the process is stopping, and the next start asks again.
 
-use super::handover::Handover;
+use std::sync::Arc;
+
 use super::mailbox::EngineHandle;
+use super::upstream::Upstream;
 use crate::engine::Event;
 use crate::forward::{BoxFuture, Store};
 use crate::model::{Accepted, AlertId, Destination, ForwardOutcome, Owed, Timestamp};
@@ -11,13 +13,13 @@ use crate::model::{Accepted, AlertId, Destination, ForwardOutcome, Owed, Timesta
 /// The engine's alerts, and what an Alertmanager must have before it is sent them.
 pub(super) struct ForwardedAlerts {
     pub(super) engine: EngineHandle,
-    pub(super) handover: Handover,
+    pub(super) upstream: Arc<Upstream>,
 }
 
 impl Store for ForwardedAlerts {
     fn meet(&self, destination: Destination) -> BoxFuture<()> {
-        let handover = self.handover.clone();
-        Box::pin(async move { handover.meet(&destination).await })
+        let upstream = Arc::clone(&self.upstream);
+        Box::pin(async move { upstream.hand_over_before_alerts(&destination).await })
     }
 
     fn destinations(&self, active: Vec<Destination>) -> BoxFuture<()> {

@@ -10,11 +10,10 @@ use prometheus::Registry;
 use tokio::sync::{mpsc, watch};
 
 use super::delivery::{self, PreparedDelivery};
-use super::handover::Handover;
 use super::intake_rules::{self, IntakeRules};
 use super::mailbox::EngineHandle;
 use super::store::ForwardedAlerts;
-use super::upstream_silences::{self, Clients};
+use super::upstream::Upstream;
 use super::{Options, clock};
 use crate::config::{AlertmanagerConfig, Config, ConfigError, Coordinator, SdConfig};
 use crate::discovery::{self, DiscoverySet, TargetSets};
@@ -34,12 +33,9 @@ pub(super) struct Wiring {
     /// What the API shows of the configuration.
     pub(super) shown: watch::Receiver<Arc<str>>,
     pub(super) delivery: watch::Receiver<Arc<PreparedDelivery>>,
-    /// How to ask the Alertmanagers.
-    pub(super) upstream: watch::Receiver<Arc<Clients>>,
-    /// Whether their silences count here: for the fallback and the shadow.
+    pub(super) upstream: Arc<Upstream>,
+    /// Whether the Alertmanagers' silences apply: for the fallback and the shadow.
     pub(super) asks_silences: bool,
-    /// Gives them the silences that were made while they did not answer.
-    pub(super) handover: Handover,
     pub(super) manager: forward::Manager,
     pub(super) discovery: discovery::ManagerTask,
     pub(super) targets: mpsc::Receiver<TargetSets>,
@@ -70,13 +66,12 @@ impl Wiring {
         let shown = subscribe_status(&mut coordinator);
         let for_engine = options.delivery();
         let asks_silences = for_engine.shadow || for_engine.fallback_after.is_some();
-        let upstream = upstream_silences::subscribe(&mut coordinator);
+        let upstream = Arc::new(Upstream::new(options, engine.clone(), Arc::clone(&id), &mut coordinator));
         let delivery =
             delivery::subscribe(&mut coordinator, for_engine, external_url.into(), options.allow_exec);
-        let handover = Handover::new(engine.clone(), upstream.clone(), Arc::clone(&id));
         let manager = forward::Manager::new(
             forward_options(options, Arc::clone(&id), listeners.clone()),
-            Arc::new(ForwardedAlerts { engine: engine.clone(), handover: handover.clone() }),
+            Arc::new(ForwardedAlerts { engine: engine.clone(), upstream: Arc::clone(&upstream) }),
             forward::Metrics::new(registry)?,
         );
         let (finder, discovery, targets) =
@@ -90,7 +85,6 @@ impl Wiring {
             delivery,
             upstream,
             asks_silences,
-            handover,
             manager,
             discovery,
             targets,

@@ -27,8 +27,6 @@ pub struct DeliveryView {
     inhibitor: Inhibitor,
     /// If not, a peer may know that one of the silences has been ended.
     pub has_settled: bool,
-    /// Whether the silences are copies of those of the Alertmanagers: we are their fallback, and not in their cluster.
-    pub has_copies: bool,
 }
 
 /// An alert at one moment, with what is known of its silences.
@@ -199,8 +197,6 @@ impl LocalDelivery {
             silences: Arc::clone(self.silences().table()),
             inhibitor: self.inhibitor.clone(),
             has_settled: self.cluster.settled,
-            has_copies: self.options().fallback_after.is_some()
-                && !(self.cluster.has_notifiers || self.gate.is_member()),
         })
     }
 

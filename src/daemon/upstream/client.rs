@@ -1,0 +1,170 @@
+//! Requests to an Alertmanager's API v2, with the HTTP settings of its entry in `alertmanagers`.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use http::{HeaderName, HeaderValue, Method, StatusCode, header};
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use tokio::sync::watch;
+use url::Url;
+
+use crate::config::{Config, Coordinator};
+use crate::forward::{TOCSIN_PATH, Tocsin};
+use crate::model::{
+    ApiTime, Destination, GettableAlert, GettableSilence, LabelSet, MatchType, PostableSilence,
+    ReceiverReference, SilenceMatcher, Timestamp,
+};
+use crate::net::{ClientOptions, HttpClient, NetError, Request};
+
+const MAX_RESPONSE_BYTES: usize = 64 << 20;
+/// How much of an error response is quoted.
+const MAX_ERROR_CHARS: usize = 500;
+
+/// The HTTP client and timeout of each entry of `alertmanagers`, by the entry's hash.
+#[derive(Debug, Default)]
+pub(super) struct Clients(HashMap<[u8; 16], (HttpClient, Duration)>);
+
+impl Clients {
+    pub(super) fn get(&self, destination: &Destination, own_id: &Arc<str>) -> Option<Client> {
+        let (http, timeout) = self.0.get(&destination.set)?.clone();
+        Some(Client { url: Arc::clone(&destination.url), http, timeout, own_id: Arc::clone(own_id) })
+    }
+}
+
+/// Rebuilds the clients at each reload.
+pub(super) fn subscribe(coordinator: &mut Coordinator) -> watch::Receiver<Arc<Clients>> {
+    let (publish, clients) = watch::channel(Arc::default());
+    coordinator.subscribe(move |config: &Arc<Config>| {
+        let entries = config.prometheus.iter().flat_map(|prometheus| &prometheus.alerting.alertmanagers);
+        let built = entries.map(|entry| {
+            let options = ClientOptions { sigv4: entry.sigv4.clone(), ..ClientOptions::default() };
+            Ok((*entry.hash().as_bytes(), (HttpClient::new(&entry.http_client, options)?, entry.timeout)))
+        });
+        let built = Arc::new(Clients(built.collect::<Result<_, NetError>>()?));
+        let publish = publish.clone();
+        Ok(Box::new(move || {
+            publish.send_replace(built);
+        }))
+    });
+    clients
+}
+
+/// A client for one Alertmanager.
+#[derive(Debug)]
+pub(super) struct Client {
+    /// The push URL.
+    pub(super) url: Arc<str>,
+    http: HttpClient,
+    timeout: Duration,
+    own_id: Arc<str>,
+}
+
+/// An Alertmanager's silences.
+#[derive(Debug)]
+pub(super) struct Listing {
+    pub(super) silences: Vec<GettableSilence>,
+    /// False for another tocsin behind which nothing notifies.
+    pub(super) notifies: bool,
+}
+
+/// Why a silence was not created.
+#[derive(Debug)]
+pub(super) enum CreateError {
+    /// The Alertmanager, or a proxy, did not accept the request.
+    Rejected(String),
+    /// The Alertmanager may have processed the request, or may still do so.
+    Unknown(String),
+}
+
+impl Client {
+    pub(super) async fn silences(&self) -> Result<Listing, String> {
+        let (silences, tocsin) = self.get(self.endpoint(&["silences"])?).await?;
+        Ok(Listing { silences, notifies: tocsin.is_none_or(|tocsin| tocsin.notifies(&self.own_id)) })
+    }
+
+    pub(super) async fn silence(&self, id: &str) -> Result<GettableSilence, String> {
+        Ok(self.get(self.endpoint(&["silence", id])?).await?.0)
+    }
+
+    /// When the Alertmanager's process started, by its own clock.
+    pub(super) async fn started_at(&self) -> Result<Timestamp, String> {
+        #[derive(Deserialize)]
+        struct Status {
+            uptime: ApiTime,
+        }
+        Ok(self.get::<Status>(self.endpoint(&["status"])?).await?.0.uptime.at)
+    }
+
+    pub(super) async fn receivers(&self) -> Result<Vec<ReceiverReference>, String> {
+        Ok(self.get(self.endpoint(&["receivers"])?).await?.0)
+    }
+
+    /// The alert with exactly these labels.
+    pub(super) async fn alert(&self, labels: &LabelSet) -> Result<Option<GettableAlert>, String> {
+        let mut url = self.endpoint(&["alerts"])?;
+        for (name, value) in labels {
+            let filter = SilenceMatcher { kind: MatchType::Equal, name: name.into(), value: value.into() };
+            url.query_pairs_mut().append_pair("filter", &filter.to_string());
+        }
+        let (alerts, _) = self.get::<Vec<GettableAlert>>(url).await?;
+        let has_labels = |alert: &GettableAlert| {
+            alert.labels.iter().map(|(name, value)| (name.as_str(), value.as_str())).eq(labels)
+        };
+        Ok(alerts.into_iter().find(has_labels))
+    }
+
+    /// Creates a copy of a silence. The Alertmanager chooses its ID.
+    pub(super) async fn create_silence(&self, silence: &GettableSilence) -> Result<(), CreateError> {
+        let url = self.endpoint(&["silences"]).map_err(CreateError::Rejected)?;
+        let body = serde_json::to_vec(&PostableSilence { id: None, ..PostableSilence::from(silence) });
+        let mut request = Request::new(Method::POST, url, self.timeout);
+        request.headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
+        request.body = body.map_err(|error| CreateError::Rejected(error.to_string()))?.into();
+        let response =
+            self.http.send(request).await.map_err(|error| CreateError::Unknown(error.to_string()))?;
+        let body: serde_json::Value = serde_json::from_slice(&response.body).unwrap_or_default();
+        if body["silenceID"].is_string() {
+            return Ok(());
+        }
+        let text: String =
+            String::from_utf8_lossy(&response.body).trim().chars().take(MAX_ERROR_CHARS).collect();
+        let error = format!("{}: {text}", response.status_text());
+        Err(if response.status.is_server_error() {
+            CreateError::Unknown(error)
+        } else {
+            CreateError::Rejected(error)
+        })
+    }
+
+    pub(super) async fn expire_silence(&self, id: &str) -> Result<(), String> {
+        let request = Request::new(Method::DELETE, self.endpoint(&["silence", id])?, self.timeout);
+        let response = self.http.send(request).await.map_err(|error| error.to_string())?;
+        if response.status.is_success() { Ok(()) } else { Err(response.status_text()) }
+    }
+
+    fn endpoint(&self, path: &[&str]) -> Result<Url, String> {
+        let base = self.url.strip_suffix("/alerts").ok_or("not a push URL")?;
+        let mut url = Url::parse(base).map_err(|error| error.to_string())?;
+        url.path_segments_mut().map_err(|()| "not a push URL")?.extend(path);
+        Ok(url)
+    }
+
+    /// Also returns the server's identity if it is a tocsin.
+    async fn get<T: DeserializeOwned>(&self, url: Url) -> Result<(T, Option<Tocsin>), String> {
+        let mut request = Request::new(Method::GET, url, self.timeout);
+        let path = HeaderValue::from_str(&self.own_id);
+        request.headers.extend(path.map(|path| (HeaderName::from_static(TOCSIN_PATH), path)));
+        request.max_answer = MAX_RESPONSE_BYTES;
+        let response = self.http.send(request).await.map_err(|error| error.to_string())?;
+        if response.status != StatusCode::OK {
+            return Err(response.status_text());
+        }
+        if response.truncated {
+            return Err(format!("the response is larger than {MAX_RESPONSE_BYTES} bytes"));
+        }
+        let value = serde_json::from_slice(&response.body).map_err(|error| error.to_string())?;
+        Ok((value, Tocsin::of(&response.headers)))
+    }
+}

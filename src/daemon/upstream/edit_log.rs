@@ -1,0 +1,117 @@
+//! The silence edits that this tocsin made during a fallback, in `handover.json` in the data directory.
+//!
+//! Gossip gives every peer the same silences. This file is how a tocsin knows after a restart which edits are its own to
+//! hand over. It holds a list of `{"old": SILENCE, "new": SILENCE}`, each silence as API v2 shows it, or null.
+
+use std::fs;
+use std::io::{self, ErrorKind, Write as _};
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use tokio::sync::Semaphore;
+
+use super::plan::{Edit, Handover, is_handover_id};
+use crate::daemon::state_files::private_file;
+use crate::engine::SilenceTable;
+use crate::journal::ask_disk;
+use crate::model::{Silence, Timestamp};
+
+const FILE_NAME: &str = "handover.json";
+/// The longest that startup or an API request waits for the disk.
+const DISK_TIMEOUT: Duration = Duration::from_secs(5);
+
+#[derive(Debug)]
+pub(in crate::daemon) struct EditLog {
+    path: PathBuf,
+    handover: Mutex<Handover>,
+    is_dirty: AtomicBool,
+    /// Held until a write ends, so that an older list cannot replace a newer one.
+    writing: Arc<Semaphore>,
+}
+
+impl EditLog {
+    pub(super) fn new(storage: &Path) -> Self {
+        Self {
+            path: storage.join(FILE_NAME),
+            handover: Mutex::default(),
+            is_dirty: AtomicBool::new(false),
+            writing: Arc::new(Semaphore::new(1)),
+        }
+    }
+
+    pub(super) fn lock(&self) -> MutexGuard<'_, Handover> {
+        self.handover.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Loads the file. If there is none, as after an upgrade, adopts the edits that the journal's `silences` show.
+    pub(in crate::daemon) async fn restore(&self, silences: Arc<SilenceTable>, now: Timestamp) {
+        let path = self.path.clone();
+        let read = tokio::task::spawn_blocking(move || {
+            let bytes = ask_disk(DISK_TIMEOUT, move || fs::read(path))?.ok_or(ErrorKind::TimedOut)??;
+            io::Result::Ok(serde_json::from_slice(&bytes)?)
+        });
+        let edits = read.await.unwrap_or_else(|error| Err(error.into())).unwrap_or_else(|err| {
+            if err.kind() != ErrorKind::NotFound {
+                tracing::error!(component = "silences", file = %self.path.display(), %err, "Cannot read the list of silences to hand over; rebuilding it from the journal");
+            }
+            self.is_dirty.store(true, Ordering::Release);
+            silences.iter().filter_map(|(silence, _)| adopt(silence, now)).collect()
+        });
+        *self.lock() = Handover::restore(edits);
+        self.save().await;
+    }
+
+    /// Notes that a user expired `old`, created `new`, or replaced the one with the other.
+    pub(in crate::daemon) fn record(&self, old: Option<&Silence>, new: Option<&Silence>, now: Timestamp) {
+        if let Some(edit) = Edit::new(old, new, now) {
+            self.lock().push(edit);
+            self.is_dirty.store(true, Ordering::Release);
+        }
+    }
+
+    /// Drops the edits whose silences all ended before `time`.
+    pub(super) fn prune(&self, time: Timestamp) {
+        let has_changed = self.lock().prune(time);
+        self.is_dirty.fetch_or(has_changed, Ordering::AcqRel);
+    }
+
+    /// Writes the file if it is out of date. After a failure the edits stay in memory until the next write.
+    pub(in crate::daemon) async fn save(&self) {
+        let save = async {
+            let permit = Arc::clone(&self.writing).acquire_owned().await.map_err(io::Error::other)?;
+            if !self.is_dirty.swap(false, Ordering::AcqRel) {
+                return Ok(());
+            }
+            let (path, bytes) = (self.path.clone(), serde_json::to_vec(self.lock().edits())?);
+            let write = tokio::task::spawn_blocking(move || {
+                let _permit = permit;
+                replace(&path, &bytes)
+            });
+            write.await?
+        };
+        let saved = tokio::time::timeout(DISK_TIMEOUT, save).await;
+        if let Err(err) = saved.unwrap_or_else(|elapsed| Err(elapsed.into())) {
+            tracing::error!(component = "silences", file = %self.path.display(), %err, "Cannot write the list of silences to hand over; a restart would lose it");
+        }
+    }
+}
+
+/// The edit that may have left this silence. Expiring a silence that an Alertmanager expired itself does nothing.
+fn adopt(silence: &Silence, now: Timestamp) -> Option<Edit> {
+    if is_handover_id(&silence.id) {
+        return Edit::new(None, Some(silence), now);
+    }
+    let was_expired_early = silence.ends_at == silence.updated_at;
+    Edit::new(Some(silence).filter(|_| was_expired_early), None, silence.ends_at)
+}
+
+fn replace(path: &Path, bytes: &[u8]) -> io::Result<()> {
+    let partial = path.with_extension("partial");
+    let mut file = private_file(&partial)?;
+    file.write_all(bytes)?;
+    file.sync_all()?;
+    fs::rename(&partial, path)?;
+    path.parent().map_or(Ok(()), |directory| fs::File::open(directory)?.sync_all())
+}

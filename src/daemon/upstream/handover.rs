@@ -1,0 +1,121 @@
+//! Sends the requests that [`plan`](super::plan) asks for: at each poll, and before an Alertmanager that was unreachable
+//! is sent alerts, because it notifies old alerts at once.
+
+use std::time::Duration;
+
+use super::Upstream;
+use super::client::{Client, CreateError, Listing};
+use crate::daemon::clock;
+use crate::engine::{DeliveryView, Event};
+use crate::model::{Destination, GettableSilence, SilenceState, Timestamp};
+
+/// The longest that alerts wait for a handover.
+const HANDOVER_TIMEOUT: Duration = Duration::from_secs(5);
+/// How often silences are listed while a copy may be on its way.
+const RELIST_INTERVAL: Duration = Duration::from_millis(250);
+
+impl Upstream {
+    /// Hands the edits over to an Alertmanager that is about to be sent alerts. The next poll retries what fails.
+    pub(in crate::daemon) async fn hand_over_before_alerts(&self, destination: &Destination) {
+        let is_needed = self.edits.lock().affect_alerts(clock::now());
+        let Some(client) = self.client(destination).filter(|_| is_needed) else { return };
+        let handover = async {
+            while self.hand_over(&client, &client.silences().await?).await {
+                tokio::time::sleep(RELIST_INTERVAL).await;
+            }
+            Ok(())
+        };
+        let result = tokio::time::timeout(HANDOVER_TIMEOUT, handover).await;
+        if let Err(err) = result.unwrap_or_else(|_elapsed| Err(format!("timeout after {HANDOVER_TIMEOUT:?}")))
+        {
+            self.warn(
+                &client,
+                "",
+                &err,
+                "Cannot hand silences over; the Alertmanager may notify alerts that were silenced in tocsin",
+            );
+        }
+    }
+
+    /// Sends the requests that a listing calls for. Returns true if the listing should be repeated shortly.
+    pub(super) async fn hand_over(&self, client: &Client, listing: &Listing) -> bool {
+        let Some(view) = self.engine.delivery().await.filter(|_| listing.notifies) else { return false };
+        let now = clock::now();
+        let plan = self.edits.lock().plan(&client.url, &listing.silences, |id| is_live(&view, id, now), now);
+        for silence in &plan.create {
+            if !self.create(client, silence).await {
+                // The silence that it replaces stays until the replacement is certain.
+                return true;
+            }
+        }
+        for id in &plan.expire {
+            match client.expire_silence(id).await {
+                Ok(()) => {
+                    tracing::info!(component = "silences", alertmanager = %client.url, silence = id, "Expired a silence at the Alertmanager")
+                }
+                Err(err) => self.warn(
+                    client,
+                    id,
+                    &err,
+                    "Cannot expire a silence at the Alertmanager; expire it there",
+                ),
+            }
+        }
+        plan.is_waiting
+    }
+
+    /// Returns false if it is unknown whether the Alertmanager created the silence.
+    async fn create(&self, client: &Client, silence: &GettableSilence) -> bool {
+        let Err(error) = client.create_silence(silence).await else {
+            tracing::info!(
+                component = "silences",
+                alertmanager = %client.url,
+                silence = silence.id,
+                comment = silence.comment,
+                "Handed a silence over to the Alertmanager"
+            );
+            return true;
+        };
+        let (CreateError::Rejected(err) | CreateError::Unknown(err)) = &error;
+        self.warn(
+            client,
+            &silence.id,
+            err,
+            "Cannot hand a silence over to the Alertmanager; create it there",
+        );
+        let is_rejected = matches!(error, CreateError::Rejected(_));
+        if is_rejected {
+            self.edits.lock().rejected(&client.url, &silence.id);
+        }
+        is_rejected
+    }
+
+    /// Logs a failure once per Alertmanager and silence, however often the request is retried.
+    fn warn(&self, client: &Client, silence: &str, err: &str, message: &str) {
+        if self.edits.lock().is_first_failure(&client.url, silence) {
+            let silence = Some(silence).filter(|id| !id.is_empty());
+            tracing::warn!(component = "silences", alertmanager = %client.url, silence, err, "{message}");
+        }
+    }
+
+    /// Expires tocsin's silences whose copies have taken over, so that expiring a copy unmutes its alerts in tocsin too.
+    pub(super) async fn finish_handovers(&self, active: &[Destination]) {
+        let Some(view) = self.engine.delivery().await else { return };
+        let (urls, now): (Vec<&str>, _) = (active.iter().map(|to| &*to.url).collect(), clock::now());
+        let handed_over = self.edits.lock().handed_over(&urls, |id| is_live(&view, id, now));
+        for id in handed_over {
+            tracing::info!(
+                component = "silences",
+                silence = id,
+                "The Alertmanagers have taken over this silence; expiring it in tocsin"
+            );
+            self.engine.happened(Event::SilenceExpired(id.into())).await;
+        }
+        self.edits.prune(now - view.plan().options().retention);
+        self.edits.save().await;
+    }
+}
+
+fn is_live(view: &DeliveryView, id: &str, now: Timestamp) -> bool {
+    view.silences().get(id).is_some_and(|silence| silence.state_at(now) != SilenceState::Expired)
+}

@@ -1,0 +1,71 @@
+//! Everything that tocsin asks of Alertmanagers besides accepting alerts.
+//!
+//! | file | job |
+//! |---|---|
+//! | `client` | the HTTP requests |
+//! | `poll` | copies their silences, for the fallback and the shadow |
+//! | `handover` | sends them the silence edits made in tocsin during a fallback |
+//! | `plan` | decides which requests a handover needs; no I/O |
+//! | `edit_log` | keeps those edits across restarts |
+//! | `alert_status` | what mutes an alert there, for `explain` |
+
+mod alert_status;
+mod client;
+mod edit_log;
+mod handover;
+mod plan;
+mod poll;
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use tokio::sync::watch;
+
+pub use self::alert_status::StatusThere;
+use self::client::{Client, Clients};
+use self::edit_log::EditLog;
+pub(super) use self::plan::{new_silence_id, superseded};
+use super::Options;
+use super::mailbox::EngineHandle;
+use crate::config::Coordinator;
+use crate::model::Destination;
+
+/// The Alertmanagers' silence and alert APIs, shared by the daemon's tasks.
+#[derive(Debug)]
+pub(super) struct Upstream {
+    engine: EngineHandle,
+    clients: watch::Receiver<Arc<Clients>>,
+    /// This tocsin's ID in `Tocsin-Path`.
+    id: Arc<str>,
+    pub(super) edits: EditLog,
+    /// Why the last poll of an Alertmanager failed, by push URL.
+    poll_errors: Mutex<BTreeMap<Arc<str>, String>>,
+}
+
+impl Upstream {
+    /// Subscribes to the configuration. Sends no request and reads no file.
+    pub(super) fn new(
+        options: &Options,
+        engine: EngineHandle,
+        id: Arc<str>,
+        coordinator: &mut Coordinator,
+    ) -> Self {
+        let (clients, edits) = (client::subscribe(coordinator), EditLog::new(&options.storage_path));
+        Self { engine, clients, id, edits, poll_errors: Mutex::default() }
+    }
+
+    /// Returns `None` if a reload has just removed the Alertmanager's entry.
+    fn client(&self, destination: &Destination) -> Option<Client> {
+        self.clients.borrow().get(destination, &self.id)
+    }
+
+    fn poll_errors(&self) -> MutexGuard<'_, BTreeMap<Arc<str>, String>> {
+        self.poll_errors.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// One line for `/-/ready?verbose` per Alertmanager whose silences cannot be read.
+    pub(super) fn warnings(&self) -> Vec<String> {
+        let describe = |(url, error)| format!("cannot be read from {url} ({error}); the last copy applies");
+        self.poll_errors().iter().map(describe).collect()
+    }
+}

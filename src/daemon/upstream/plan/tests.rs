@@ -1,0 +1,325 @@
+//! The handover against model Alertmanagers, in virtual time.
+
+use super::*;
+use crate::model::{MatchType, SilenceMatcher};
+
+const URLS: [&str; 2] = ["one", "two"];
+
+fn at(seconds: i64) -> Timestamp {
+    Timestamp::from_unix(1_700_000_000 + seconds, 0)
+}
+
+fn silence(id: &str, job: &str, starts: i64, ends: i64) -> Silence {
+    let matcher = SilenceMatcher { kind: MatchType::Equal, name: "job".into(), value: job.into() };
+    Silence {
+        id: id.into(),
+        matcher_sets: vec![vec![matcher]].into(),
+        starts_at: at(starts),
+        ends_at: at(ends),
+        updated_at: at(starts),
+        comment: "maintenance".to_owned(),
+        ..Silence::default()
+    }
+}
+
+/// Silences by ID, where the newer version wins.
+#[derive(Debug, Default, Clone)]
+struct Store(BTreeMap<SmolStr, Silence>);
+
+impl Store {
+    fn merge(&mut self, silence: &Silence) {
+        if self.0.get(&silence.id).is_none_or(|known| known.updated_at < silence.updated_at) {
+            self.0.insert(silence.id.clone(), silence.clone());
+        }
+    }
+
+    fn merge_all(&mut self, other: &Self) {
+        other.0.values().for_each(|silence| self.merge(silence));
+    }
+
+    fn expire(&mut self, id: &str, now: Timestamp) {
+        if self.is_live(id, now) {
+            self.merge(&Silence { ends_at: now, updated_at: now, ..self.0[id].clone() });
+        }
+    }
+
+    fn is_live(&self, id: &str, now: Timestamp) -> bool {
+        self.0.get(id).is_some_and(|silence| silence.ends_at > now)
+    }
+
+    fn live_ends(&self, now: Timestamp) -> Vec<Timestamp> {
+        let mut ends: Vec<_> =
+            self.0.values().map(|silence| silence.ends_at).filter(|end| *end > now).collect();
+        ends.sort_unstable();
+        ends
+    }
+}
+
+/// A tocsin and two Alertmanagers.
+struct World {
+    now: i64,
+    handover: Handover,
+    local: Store,
+    alertmanagers: [Store; 2],
+    /// Create requests that timed out and have not been processed yet.
+    in_flight: Vec<(usize, GettableSilence)>,
+    created: usize,
+    random: fastrand::Rng,
+}
+
+impl World {
+    fn new(seed: u64) -> Self {
+        Self {
+            now: 100,
+            handover: Handover::default(),
+            local: Store::default(),
+            alertmanagers: Default::default(),
+            in_flight: Vec::new(),
+            created: 0,
+            random: fastrand::Rng::with_seed(seed),
+        }
+    }
+
+    /// A world in which everyone has the silence `old` for the job `shop`, until second 600.
+    fn with_upstream_silence() -> Self {
+        let mut world = Self::new(0);
+        world.local.merge(&silence("old", "shop", 0, 600));
+        world.alertmanagers = [world.local.clone(), world.local.clone()];
+        world
+    }
+
+    /// A user creates a silence in tocsin, or replaces `old` with it.
+    fn set(&mut self, old: Option<&str>, job: &str, ends: i64) -> SmolStr {
+        self.now += 1;
+        let (old, now) = (old.map(|id| self.local.0[id].clone()), at(self.now));
+        let new = silence(&new_silence_id(), job, self.now, ends);
+        self.handover.push(Edit::new(old.as_ref(), Some(&new), now).unwrap());
+        old.iter().for_each(|old| self.local.merge(&superseded(old, now)));
+        self.local.merge(&new);
+        new.id
+    }
+
+    fn expire(&mut self, id: &str) {
+        self.now += 1;
+        self.handover.push(Edit::new(self.local.0.get(id), None, at(self.now)).unwrap());
+        self.local.expire(id, at(self.now));
+    }
+
+    fn restart(&mut self) {
+        let stored = serde_json::to_vec(self.handover.edits()).unwrap();
+        self.handover = Handover::restore(serde_json::from_slice(&stored).unwrap());
+    }
+
+    /// Lists one Alertmanager's silences and leaves the create requests in flight.
+    fn poll_with_timeout(&mut self, index: usize) -> Plan {
+        self.now += 1;
+        let (now, theirs) = (at(self.now), &mut self.alertmanagers[index]);
+        let listed: Vec<_> = theirs.0.values().map(|silence| GettableSilence::new(silence, now)).collect();
+        let plan = self.handover.plan(URLS[index], &listed, |id| self.local.is_live(id, now), now);
+        self.in_flight.extend(plan.create.iter().map(|silence| (index, silence.clone())));
+        self.local.merge_all(theirs);
+        plan.expire.iter().for_each(|id| theirs.expire(id, now));
+        for id in self.handover.handed_over(&URLS, |id| self.local.is_live(id, now)) {
+            self.local.expire(&id, now);
+        }
+        plan
+    }
+
+    fn process_requests(&mut self) {
+        for (index, posted) in std::mem::take(&mut self.in_flight) {
+            let (id, now) = (format!("{:016x}", self.random.u64(..)).into(), at(self.now));
+            let starts_at = posted.starts_at.at.max(now);
+            self.alertmanagers[index].merge(&Silence { id, starts_at, updated_at: now, ..posted.into() });
+            self.created += 1;
+        }
+    }
+
+    fn poll(&mut self, index: usize) -> Plan {
+        let plan = self.poll_with_timeout(index);
+        self.process_requests();
+        plan
+    }
+
+    fn gossip(&mut self, from: usize) {
+        let theirs = self.alertmanagers[from].clone();
+        self.alertmanagers[1 - from].merge_all(&theirs);
+    }
+
+    fn settle(&mut self, is_cluster: bool) {
+        for index in [0, 1].repeat(5) {
+            self.poll(index);
+            if is_cluster {
+                self.gossip(index);
+            }
+        }
+    }
+
+    /// Asserts when the live silences of each Alertmanager end.
+    #[track_caller]
+    fn assert_upstream(&self, ends: &[i64]) {
+        let ends: Vec<Timestamp> = ends.iter().copied().map(at).collect();
+        for alertmanager in &self.alertmanagers {
+            assert_eq!(alertmanager.live_ends(at(self.now)), ends);
+        }
+    }
+}
+
+#[test]
+fn a_cluster_is_sent_one_request_and_separate_alertmanagers_one_each() {
+    for (is_cluster, requests) in [(true, 1), (false, 2)] {
+        let mut world = World::new(0);
+        let id = world.set(None, "shop", 3600);
+        world.poll(0);
+        assert!(world.poll(1).is_waiting, "gossip has not arrived yet");
+        if is_cluster {
+            world.gossip(0);
+        }
+        world.settle(is_cluster);
+        world.assert_upstream(&[3600]);
+        assert_eq!(world.created, requests);
+        assert!(!world.local.is_live(&id, at(world.now)), "the copies have taken over");
+    }
+}
+
+#[test]
+fn one_copy_remains_whatever_the_order_of_timeouts_gossip_and_restarts() {
+    let mut runs_with_duplicates = 0;
+    for seed in 0..2000 {
+        let (mut world, is_cluster) = (World::new(seed), seed % 4 != 0);
+        let id = world.set(None, "shop", 3600);
+        for _ in 0..world.random.usize(..25) {
+            let index = world.random.usize(..2);
+            match world.random.u8(..8) {
+                0..=2 => drop(world.poll_with_timeout(index)),
+                3 => drop(world.poll(index)),
+                4 if is_cluster => world.gossip(index),
+                5 => world.restart(),
+                6 => world.in_flight.clear(),
+                _ => world.process_requests(),
+            }
+        }
+        world.settle(is_cluster);
+        world.assert_upstream(&[3600]);
+        assert!(!world.local.is_live(&id, at(world.now)), "seed {seed}");
+        runs_with_duplicates += usize::from(world.created > if is_cluster { 1 } else { 2 });
+    }
+    assert!(runs_with_duplicates > 100, "{runs_with_duplicates}");
+}
+
+#[test]
+fn a_request_that_is_processed_after_the_handover_is_undone() {
+    let mut world = World::new(0);
+    world.set(None, "shop", 3600);
+    world.poll_with_timeout(0);
+    let late = std::mem::take(&mut world.in_flight);
+    world.settle(true);
+    world.in_flight = late;
+    world.settle(true);
+    world.assert_upstream(&[3600]);
+    assert_eq!(world.created, 2);
+}
+
+#[test]
+fn an_alertmanager_in_tocsins_cluster_keeps_the_gossiped_silence_or_its_copy() {
+    for polls_first in [false, true] {
+        let mut world = World::new(0);
+        world.set(None, "shop", 3600);
+        if polls_first {
+            world.poll(0);
+        }
+        for _ in 0..2 {
+            world.alertmanagers.iter_mut().for_each(|theirs| theirs.merge_all(&world.local));
+            world.gossip(0);
+            world.settle(true);
+        }
+        world.assert_upstream(&[3600]);
+        assert_eq!(world.created, usize::from(polls_first));
+    }
+}
+
+#[test]
+fn a_copy_that_is_expired_upstream_ends_the_silence_and_is_not_recreated() {
+    let mut world = World::new(0);
+    let id = world.set(None, "shop", 3600);
+    world.poll(0);
+    world.now += 1;
+    let copy = world.alertmanagers[0].0.keys().next().unwrap().clone();
+    world.alertmanagers[0].expire(&copy, at(world.now));
+    world.settle(false);
+    world.assert_upstream(&[]);
+    assert!(!world.local.is_live(&id, at(world.now)));
+}
+
+#[test]
+fn expiring_a_silence_in_tocsin_expires_it_and_its_copies_upstream() {
+    let mut world = World::with_upstream_silence();
+    let id = world.set(None, "bank", 3600);
+    world.poll_with_timeout(0);
+    world.expire(&id);
+    world.expire("old");
+    world.restart();
+    world.settle(true);
+    world.assert_upstream(&[]);
+    assert_eq!(world.created, 1);
+}
+
+#[test]
+fn an_edited_silence_stays_until_its_replacement_is_sent() {
+    let mut world = World::with_upstream_silence();
+    let first = world.set(Some("old"), "shop", 300);
+    world.poll(0);
+    world.set(Some(&first), "shop", 900);
+    world.poll(0);
+    let plan = world.poll(1);
+    assert!(plan.is_waiting && plan.expire.is_empty());
+    world.settle(false);
+    world.assert_upstream(&[900]);
+}
+
+#[test]
+fn an_edit_never_shortens_a_silence_that_was_extended_upstream() {
+    // The extension is older than the edit, so it would lose if the newest change won.
+    let extended = Silence { updated_at: at(50), ..silence("old", "shop", 0, 7200) };
+    for (job, ends, expected) in
+        [("shop", 900, &[7200][..]), ("bank", 900, &[900, 7200]), ("shop", 9000, &[7200, 9000])]
+    {
+        let mut world = World::with_upstream_silence();
+        world.alertmanagers.iter_mut().for_each(|theirs| theirs.merge(&extended));
+        world.set(Some("old"), job, ends);
+        world.settle(true);
+        world.assert_upstream(expected);
+        assert_eq!(world.local.live_ends(at(world.now)), world.alertmanagers[0].live_ends(at(world.now)));
+    }
+}
+
+#[test]
+fn silences_that_differ_only_in_their_times_each_get_a_copy() {
+    let mut world = World::with_upstream_silence();
+    world.set(None, "shop", 900);
+    world.set(None, "shop", 3600);
+    world.poll_with_timeout(0);
+    world.in_flight.pop();
+    world.settle(true);
+    world.assert_upstream(&[600, 900, 3600]);
+}
+
+#[test]
+fn a_rejected_silence_is_retried_without_holding_up_alerts() {
+    let mut world = World::new(0);
+    let id = world.set(None, "shop", 3600);
+    world.poll_with_timeout(0);
+    world.handover.rejected(URLS[0], &id);
+    let plan = world.poll_with_timeout(0);
+    assert_eq!((plan.create.len(), plan.is_waiting), (1, false));
+}
+
+#[test]
+fn the_stored_format_is_read() {
+    let stored = r#"[{"old":null,"new":{"id":"a","status":{"state":"active"},"updatedAt":"2023-11-14T22:13:20.000Z",
+        "comment":"","createdBy":"","endsAt":"2023-11-14T23:13:20.000Z","startsAt":"2023-11-14T22:13:20.000Z",
+        "matchers":[{"isEqual":true,"isRegex":false,"name":"job","value":"shop"}]}}]"#;
+    let mut handover = Handover::restore(serde_json::from_str(stored).unwrap());
+    assert!(handover.plan("one", &[], |id| id == "a", at(0)).is_waiting);
+    assert_eq!(handover.plan("one", &[], |id| id == "a", at(2)).create.len(), 1);
+    assert_eq!([3599, 3600].map(|time| handover.prune(at(time))), [false, true]);
+}

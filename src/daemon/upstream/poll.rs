@@ -1,0 +1,184 @@
+//! Copies the Alertmanagers' silences into the engine. They enter like a peer's, so the journal has the last copy when no
+//! Alertmanager responds. Each Alertmanager has its own task, so one that hangs delays no other.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use smol_str::SmolStr;
+use tokio::sync::mpsc;
+use tokio::time::MissedTickBehavior;
+use tokio_util::task::AbortOnDropHandle;
+
+use super::Upstream;
+use super::client::Client;
+use super::plan::is_handover_id;
+use crate::daemon::clock;
+use crate::engine::{DeliveryEvent, Event};
+use crate::forward::Manager;
+use crate::model::{Destination, GettableSilence, Silence, SilenceState, Timestamp};
+
+/// Short, because a host is often silenced less than a minute before it goes down.
+const POLL_INTERVAL: Duration = Duration::from_secs(10);
+
+/// The result of one poll.
+#[derive(Debug, Default)]
+struct Polled {
+    /// The local copies of silences that this poll and the one before it both lacked.
+    lost: HashSet<SmolStr>,
+    receivers: Option<BTreeSet<Arc<str>>>,
+}
+
+impl Upstream {
+    /// Polls every active Alertmanager. Never returns.
+    pub(in crate::daemon) async fn run(self: Arc<Self>, manager: Manager, retention: Duration) {
+        let (report, mut reports) = mpsc::channel::<(Destination, Polled)>(1);
+        let mut pollers = BTreeMap::<Destination, (AbortOnDropHandle<()>, Polled)>::new();
+        let (mut discovered, mut all_receivers) = (self.engine.active(), BTreeSet::new());
+        loop {
+            let active = discovered.borrow_and_update().clone();
+            pollers.retain(|destination, _| active.contains(destination));
+            self.poll_errors().retain(|url, _| active.iter().any(|destination| destination.url == *url));
+            for destination in &active {
+                pollers.entry(destination.clone()).or_insert_with(|| {
+                    let poller = Poller {
+                        upstream: Arc::clone(&self),
+                        manager: manager.clone(),
+                        destination: destination.clone(),
+                        retention,
+                        versions: HashMap::new(),
+                        missing: HashSet::new(),
+                    };
+                    (AbortOnDropHandle::new(tokio::spawn(poller.run(report.clone()))), Polled::default())
+                });
+            }
+            let (destination, polled) = tokio::select! {
+                Ok(()) = discovered.changed() => continue,
+                Some(report) = reports.recv() => report,
+            };
+            if let Some((_, last)) = pollers.get_mut(&destination) {
+                *last = Polled { receivers: polled.receivers.or(last.receivers.take()), ..polled };
+            }
+            self.forget_lost(pollers.values_mut().map(|(_, polled)| &mut polled.lost).collect()).await;
+            self.finish_handovers(&active).await;
+
+            let receivers = pollers.values().flat_map(|(_, polled)| polled.receivers.iter().flatten());
+            let receivers: BTreeSet<Arc<str>> = receivers.cloned().collect();
+            if receivers != all_receivers {
+                all_receivers.clone_from(&receivers);
+                self.engine.happened(Event::Delivery(DeliveryEvent::AlertmanagerReceivers(receivers))).await;
+            }
+        }
+    }
+
+    /// Deletes the copies of silences that every Alertmanager has lost, as one that is killed does.
+    async fn forget_lost(&self, mut lost: Vec<&mut HashSet<SmolStr>>) {
+        let Some((first, others)) = lost.split_first_mut() else { return };
+        let everywhere: Vec<SmolStr> =
+            first.extract_if(|id| others.iter().all(|lost| lost.contains(id))).collect();
+        for id in everywhere {
+            tracing::info!(component = "silences", silence = %id, "No Alertmanager has this silence; deleting tocsin's copy");
+            self.engine.happened(Event::Delivery(DeliveryEvent::SilenceGone(id))).await;
+        }
+    }
+
+    /// Logs when polling an Alertmanager starts or stops failing.
+    fn set_poll_error(&self, url: &Arc<str>, error: Option<&String>) {
+        let Some(err) = error else {
+            if self.poll_errors().remove(url).is_some() {
+                tracing::info!(component = "silences", alertmanager = %url, "Reading the Alertmanager's silences again");
+            }
+            return;
+        };
+        if self.poll_errors().insert(Arc::clone(url), err.clone()).is_none() {
+            tracing::warn!(
+                component = "silences",
+                alertmanager = %url,
+                err,
+                "Cannot read the Alertmanager's silences; the last copy applies. Check that GET /api/v2/silences reaches it"
+            );
+        }
+    }
+}
+
+/// Polls one Alertmanager.
+struct Poller {
+    upstream: Arc<Upstream>,
+    manager: Manager,
+    destination: Destination,
+    retention: Duration,
+    /// The `updatedAt` of each silence in the last listing.
+    versions: HashMap<SmolStr, Timestamp>,
+    /// The local copies that the last listing lacked.
+    missing: HashSet<SmolStr>,
+}
+
+impl Poller {
+    async fn run(mut self, report: mpsc::Sender<(Destination, Polled)>) {
+        let mut ticks = tokio::time::interval(POLL_INTERVAL);
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        loop {
+            ticks.tick().await;
+            let polled = self.poll().await;
+            self.upstream.set_poll_error(&self.destination.url, polled.as_ref().err());
+            if report.send((self.destination.clone(), polled.unwrap_or_default())).await.is_err() {
+                return;
+            }
+        }
+    }
+
+    async fn poll(&mut self) -> Result<Polled, String> {
+        let was_missing = std::mem::take(&mut self.missing);
+        // Without an `alertmanager.yml` there is nothing to silence.
+        let has_plan = self.upstream.engine.delivery().await.is_some();
+        let Some(client) = self.upstream.client(&self.destination).filter(|_| has_plan) else {
+            return Ok(Polled::default());
+        };
+        let listing = client.silences().await?;
+        self.upstream.hand_over(&client, &listing).await;
+        self.copy_changed(listing.silences).await;
+        self.missing = self.find_missing().await;
+        if self.has_alerts(&client).await && listing.notifies {
+            self.upstream.engine.happened(Event::Delivery(DeliveryEvent::AlertmanagerAnswers)).await;
+        }
+        let receivers = client.receivers().await.ok();
+        Ok(Polled {
+            lost: &self.missing & &was_missing,
+            receivers: receivers
+                .map(|listed| listed.into_iter().map(|receiver| Arc::from(receiver.name)).collect()),
+        })
+    }
+
+    /// Returns false, and has the manager resend the firing alerts, if the Alertmanager restarted between two pushes.
+    async fn has_alerts(&self, client: &Client) -> bool {
+        let Ok(started_at) = client.started_at().await else { return true };
+        self.manager.has_met(self.destination.clone(), started_at).await
+    }
+
+    async fn copy_changed(&mut self, listed: Vec<GettableSilence>) {
+        let known = std::mem::take(&mut self.versions);
+        for silence in listed.into_iter().map(Silence::from) {
+            self.versions.insert(silence.id.clone(), silence.updated_at);
+            if known.get(&silence.id) != Some(&silence.updated_at) {
+                let expires_at = silence.ends_at + self.retention;
+                let event = DeliveryEvent::PeerSilence { silence: Box::new(silence), expires_at };
+                self.upstream.engine.happened(Event::Delivery(event)).await;
+            }
+        }
+    }
+
+    /// The unexpired local copies that the last listing lacks. A shadow has silences of its own, so it finds none.
+    async fn find_missing(&self) -> HashSet<SmolStr> {
+        let view = self.upstream.engine.delivery().await;
+        let view = view.filter(|view| view.has_settled && view.plan().options().fallback_after.is_some());
+        let now = clock::now();
+        let is_missing = |silence: &Silence| {
+            silence.state_at(now) != SilenceState::Expired
+                && !silence.is_acknowledgement()
+                && !is_handover_id(&silence.id)
+                && !self.versions.contains_key(&silence.id)
+        };
+        let local = view.iter().flat_map(|view| view.silences().iter());
+        local.filter(|(silence, _)| is_missing(silence)).map(|(silence, _)| silence.id.clone()).collect()
+    }
+}
