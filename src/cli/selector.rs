@@ -1,41 +1,19 @@
 //! Alerts as people name them on the command line: `DiskFull`, `team=db` or, as in PromQL, `DiskFull{team="db"}`.
 
-use anyhow::{Context as _, bail};
+use anyhow::Context as _;
 
-use crate::model::{Matcher, MatcherMode, Matchers, quote};
+use crate::model::{Matcher, Matchers, parse_selector};
 
 /// What all of the arguments say together.
 pub(super) fn selector(arguments: &[String]) -> anyhow::Result<Matchers> {
     let mut matchers: Vec<Matcher> = Vec::new();
     for (place, text) in arguments.iter().enumerate() {
-        let read = read(text.trim(), place == 0);
+        let read = parse_selector(text.trim(), place == 0);
         matchers.extend(read.with_context(|| {
             format!("{text:?} names no alerts: write DiskFull, team=db or 'DiskFull{{team=\"db\"}}'")
         })?);
     }
     Ok(matchers.into_iter().collect())
-}
-
-/// Only a first argument may be no more than the name of an alert.
-fn read(text: &str, is_first: bool) -> anyhow::Result<Vec<Matcher>> {
-    let mode = MatcherMode::default();
-    let is_name = |text: &str| !text.contains('=') && !text.contains("!~");
-    let named = |name: &str| mode.parse_one(&format!("alertname={}", quote(name)));
-    if let Some((name, rest)) = text.split_once('{').filter(|(name, _)| is_name(name)) {
-        let Some(list) = rest.strip_suffix('}') else { bail!("the closing brace is missing") };
-        let mut matchers = Vec::new();
-        if !name.trim().is_empty() {
-            matchers.push(named(name.trim())?.value);
-        }
-        if !list.trim().is_empty() {
-            matchers.extend(mode.parse_list(list)?.value.iter().cloned());
-        }
-        return Ok(matchers);
-    }
-    if is_first && is_name(text) {
-        return Ok(vec![named(text)?.value]);
-    }
-    Ok(vec![mode.parse_one(text)?.value])
 }
 
 #[cfg(test)]

@@ -47,7 +47,7 @@ pub use json::{
 };
 pub use labels::{LabelSet, LabelSetBuilder, is_legacy_label_name, to_legacy_label_name};
 pub use log_entry::{IntegrationId, LogEntry, LogKey, NotifiedBy, ReceiverData, ReceiverValue};
-pub use matcher::{MatchType, Matcher, MatcherMode, MatcherNotice, Matchers};
+pub use matcher::{MatchType, Matcher, MatcherMode, MatcherNotice, Matchers, parse_selector};
 pub use matcher_sets::{MatcherSets, SilenceMatcher};
 pub use notification::{
     DeliveryId, DeliveryOutcome, FailureReason, Notification, NotificationReason, Receipt,

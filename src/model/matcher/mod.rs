@@ -5,6 +5,7 @@
 
 mod classic;
 mod parse;
+mod selector;
 mod utf8;
 
 #[cfg(test)]
@@ -19,6 +20,7 @@ use smol_str::SmolStr;
 use super::{Allowance, LabelSet, Regex, RegexError, quote};
 
 pub use parse::{MatcherError, MatcherMode, MatcherNotice};
+pub use selector::parse_selector;
 
 /// How a matcher compares; in the order in which matchers sort.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
