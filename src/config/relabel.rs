@@ -26,6 +26,12 @@ impl RelabelConfigs {
         &self.rules
     }
 
+    /// The rules as the file writes them, and which label names are valid in them.
+    #[must_use]
+    pub fn written(&self) -> (&[RelabelConfig], NameValidation) {
+        (&self.written, self.names)
+    }
+
     /// Where each rule stands.
     #[must_use]
     pub fn positions(&self) -> &[Position] {

@@ -28,7 +28,9 @@ pub struct Checked {
 pub fn check(options: &Options) -> anyhow::Result<Checked> {
     let (engine, _commands) = EngineHandle::new();
     let registry = Registry::new();
-    let mut wiring = Wiring::new(options, &engine, vec![SIDECAR], "http://localhost", &registry)?;
+    // Without a name, one would be chosen and written to the data directory.
+    let options = Options { fallback_name: Some(Arc::from("check")), ..options.clone() };
+    let mut wiring = Wiring::new(&options, &engine, vec![SIDECAR], "http://localhost", &registry)?;
     wiring.coordinator.reload(clock::now())?;
     let mut warnings = wiring.delivery.borrow().warnings();
     if !wiring.coordinator.status().delivers {

@@ -21,7 +21,7 @@ use super::{Options, clock};
 use crate::config::ClusterTls;
 use crate::engine::{self, DeliveryEvent, Event};
 use crate::gossip::{
-    self, Channel, ClusterCollector, ClusterView, Context, Entry, Metrics, Peer, StateKey, Status,
+    Channel, ClusterCollector, ClusterView, Context, Entry, Metrics, Peer, StateKey, Status,
 };
 use crate::model::{LogEntry, LogKey, NotifiedBy, Silence, Timestamp, statepb};
 use crate::net::{PeerTls, host_name};
@@ -200,7 +200,6 @@ fn tls(path: &Path) -> anyhow::Result<PeerTls> {
 fn standing_of(view: &ClusterView) -> engine::Cluster {
     engine::Cluster {
         position: u32::try_from(view.position).unwrap_or(u32::MAX),
-        has_notifiers: view.members.iter().take(view.position).any(|(name, _)| !gossip::comes_last(name)),
         settled: view.status == Status::Ready,
     }
 }

@@ -1,15 +1,16 @@
 //! How an `alertmanager.yml` reaches local delivery: plan, templates and integrations are made ready first, and then
 //! take effect together.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use tokio::sync::watch;
 
-use super::clock;
+use super::options::LocalDelivery;
 use super::template_files::load_templates;
+use super::{Options, clock, fallback_name};
 use crate::config::{AlertmanagerFile, Config, Coordinator, Refusal};
-use crate::engine::{self, Plan, PlanDefinition};
+use crate::engine::{self, EntryDefinition, Plan, PlanDefinition};
 use crate::history::Rules;
 use crate::notify::{Context, Integration, build_receiver_integrations};
 use crate::template::Zone;
@@ -33,19 +34,27 @@ pub(super) struct PreparedDelivery {
 /// Local delivery takes the `alertmanager.yml`. Everything that can fail has been built before anything changes.
 pub(super) fn subscribe(
     coordinator: &mut Coordinator,
-    options: engine::Options,
+    options: Options,
     external_url: Arc<str>,
-    may_execute: bool,
 ) -> watch::Receiver<Arc<PreparedDelivery>> {
+    let name = OnceLock::new();
     let (publish, prepared) = watch::channel(Arc::default());
     coordinator.subscribe(move |config: &Arc<Config>| {
         let prepared = match &config.alertmanager {
             None => PreparedDelivery { rules: Rules::of(config, None), ..PreparedDelivery::default() },
             Some(file) => {
-                // Without anybody to forward to there is nothing to fall back from.
-                let fallback_after = options.fallback_after.filter(|_after| config.forwards());
-                let options = engine::Options { fallback_after, ..options.clone() };
-                let prepared = prepare(file, &options, &external_url, may_execute)?;
+                // Without Alertmanagers there is nothing to fall back from.
+                let definition = if options.local == LocalDelivery::Fallback && config.forwards() {
+                    let name = name.get_or_init(|| fallback_name::resolve(&options));
+                    let entries = config.prometheus.iter().flat_map(|file| &file.alerting.alertmanagers);
+                    PlanDefinition {
+                        entries: entries.map(EntryDefinition::from).collect(),
+                        ..PlanDefinition::from_config(file, options.fallback(Arc::clone(name)))
+                    }
+                } else {
+                    PlanDefinition::from_config(file, options.delivery())
+                };
+                let prepared = prepare(file, definition, &external_url, options.allow_exec)?;
                 PreparedDelivery { rules: Rules::of(config, prepared.plan.clone()), ..prepared }
             }
         };
@@ -67,11 +76,10 @@ pub(super) fn subscribe(
 
 fn prepare(
     file: &Arc<AlertmanagerFile>,
-    options: &engine::Options,
+    mut definition: PlanDefinition,
     external_url: &Arc<str>,
     may_execute: bool,
 ) -> Result<PreparedDelivery, Refusal> {
-    let mut definition = PlanDefinition::from_config(file, options.clone());
     let context = Arc::new(Context {
         templates: load_templates(&file.templates)
             .map_err(|error| format!("failed to parse templates: {error}"))?,
@@ -121,13 +129,14 @@ fn say_who_notifies(options: &engine::Options, forwards: bool) {
         Some(after) if after < SHORTEST_FALLBACK => tracing::warn!(
             component = "delivery",
             ?after,
-            "--delivery.fallback-after is so short that an Alertmanager which is back may not have been tried again: \
-             people may be notified twice. Take {SHORTEST_FALLBACK:?} or more"
+            "--delivery.fallback-after is shorter than the back-off between requests to an Alertmanager, so a \
+             restart of one may cause duplicate notifications. Use {SHORTEST_FALLBACK:?} or more"
         ),
         Some(after) => tracing::info!(
             component = "delivery",
             ?after,
-            "Alerts are notified from here only while no Alertmanager answers (--delivery.local=fallback)"
+            name = options.fallback_name.as_deref(),
+            "tocsin notifies only the alerts that no Alertmanager takes (--delivery.local=fallback)"
         ),
     }
 }

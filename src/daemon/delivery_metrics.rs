@@ -52,6 +52,7 @@ struct SilenceMetrics {
 pub(super) struct DeliveryMetrics {
     alerts: IntGaugeVec,
     groups: IntGauge,
+    stranded: IntGauge,
     group_limit_reached: IntCounter,
     receivers: IntGauge,
     integrations: IntGauge,
@@ -123,6 +124,10 @@ impl DeliveryMetrics {
             alerts: instruments.gauges("alertmanager_alerts", "How many alerts by state.", &["state"])?,
             groups: instruments
                 .gauge("alertmanager_dispatcher_aggregation_groups", "Number of active aggregation groups")?,
+            stranded: instruments.gauge(
+                "tocsin_fallback_stranded_alerts",
+                "Firing alerts that no Alertmanager has taken, which tocsin notifies by fallback.",
+            )?,
             group_limit_reached: instruments.counter(
                 "alertmanager_dispatcher_aggregation_group_limit_reached_total",
                 "Number of times when dispatcher failed to create new aggregation group due to limit.",
@@ -172,6 +177,7 @@ impl DeliveryMetrics {
         let (count, took) = figures.processed;
         self.processing.advance_to(&[], count, took.as_secs_f64());
         self.groups.set(whole(figures.groups));
+        self.stranded.set(whole(figures.stranded));
         raise(&self.group_limit_reached, figures.pipeline.group_limit_reached);
         self.receivers.set(whole(figures.receivers.0));
         self.integrations.set(whole(figures.receivers.1));

@@ -22,7 +22,7 @@ use super::state_files::SharedState;
 use super::upstream::{self, Upstream};
 use crate::engine::{
     Action, Cluster, DeliveryEvent, Detail, Engine, Event, Handled, Notifying, Report, SilenceError,
-    SilentRuleEngine,
+    SilentRuleEngine, probe_interval,
 };
 use crate::events::Recorder;
 use crate::forward::Manager;
@@ -76,12 +76,14 @@ pub(super) fn start(parts: Parts, commands: Commands) {
         parts,
         clock,
         caught_up_at: None,
+        last_ran: Instant::now(),
         refused: 0,
         limited: 0,
         processed: (0, Duration::ZERO),
         drained: None,
         silent: commands.silent,
         notifying: commands.notifying,
+        is_fallback: false,
         receipts: Vec::new(),
         push: None,
         decided_by: Rules::default(),
@@ -102,6 +104,8 @@ struct EngineTask {
     clock: SteppedClock,
     /// After a gap: until when the cluster has not settled, as after a start.
     caught_up_at: Option<Instant>,
+    /// When the task last read the clock.
+    last_ran: Instant,
     /// Alerts that did not fit into the store.
     refused: u64,
     /// Alerts dropped by `--alerts.per-alertname-limit`.
@@ -114,6 +118,8 @@ struct EngineTask {
     silent: watch::Sender<Vec<SilentRuleEngine>>,
     /// Whether people are notified from here, for readers.
     notifying: watch::Sender<Notifying>,
+    /// Whether the log says that the fallback has started.
+    is_fallback: bool,
     /// What services have just said, until the engine has decided what follows.
     receipts: Vec<(DeliveryId, Receipt)>,
     /// The request that has just brought alerts, in the same way.
@@ -232,6 +238,9 @@ impl EngineTask {
             None if current.is_some() => self.handle_at(now, Event::PlanRemoved),
             _ => {}
         }
+        self.handle_at(now, Event::Delivery(DeliveryEvent::ReceiversReloaded));
+        let fallback_after = prepared.plan.as_ref().and_then(|plan| plan.options().fallback_after);
+        self.parts.manager.set_probe_interval(fallback_after.map(probe_interval));
         // What was decided until now was decided by the old ones.
         self.report();
         self.decided_by = prepared.rules.clone();
@@ -296,6 +305,12 @@ impl EngineTask {
         });
         let notifying = self.parts.engine.delivery().notifying();
         self.notifying.send_if_modified(|known| std::mem::replace(known, notifying) != notifying);
+        // The wait after a clock gap pauses the fallback without ending it.
+        let stranded = self.parts.engine.delivery().stranded();
+        let is_fallback = notifying == Notifying::Fallback || (self.is_fallback && stranded > 0);
+        if std::mem::replace(&mut self.is_fallback, is_fallback) != is_fallback {
+            notices::log_fallback(is_fallback, stranded);
+        }
     }
 
     /// Passes on what the engine has decided.
@@ -352,10 +367,6 @@ impl EngineTask {
                 let _gone = reply.send(self.expire_silence(now, id));
             }
             Command::Owed { destination, works_since, has_restarted, limit, reply } => {
-                if has_restarted {
-                    let url = Arc::clone(&destination.url);
-                    self.happened(Event::Delivery(DeliveryEvent::AlertmanagerRestarted(url)));
-                }
                 let now = self.now();
                 let _gone =
                     reply.send(self.parts.engine.owed(now, &destination, works_since, has_restarted, limit));
@@ -412,6 +423,7 @@ impl EngineTask {
             balances: ledger.balances().map(|(to, balance)| (to.clone(), *balance)).collect(),
             rejected: ledger.rejected().map(|alert| (alert.clone(), fires(&alert.labels))).collect(),
             plan: delivery.plan().cloned(),
+            stranded: delivery.stranded(),
             integrations: delivery.counts().integrations.clone(),
             unheard: Unheard {
                 unnoticed: unheard.unnoticed,
@@ -577,6 +589,7 @@ impl EngineTask {
 
     /// The time. If the clock has been set, the engine hears of that first.
     fn now(&mut self) -> Timestamp {
+        let last_ran = std::mem::replace(&mut self.last_ran, Instant::now());
         let (Self { parts, clock, .. }, mut was_away) = (&mut *self, false);
         let now = clock.now(&mut |now, step| {
             was_away = matches!(step, DeliveryEvent::Gap(_));
@@ -596,7 +609,11 @@ impl EngineTask {
         });
         if let Some(peers) = self.parts.announcer.as_ref().filter(|_| was_away) {
             peers.come_back();
-            self.caught_up_at = Some(Instant::now() + CATCHING_UP);
+            // A wait that the gap interrupted continues, or a process that only runs for seconds at a time
+            // would never notify.
+            let remaining =
+                self.caught_up_at.map_or(CATCHING_UP, |at| at.saturating_duration_since(last_ran));
+            self.caught_up_at = Some(Instant::now() + remaining);
             self.cluster_changed(now);
         } else if self.caught_up_at.take_if(|at| *at <= Instant::now()).is_some() {
             self.cluster_changed(now);

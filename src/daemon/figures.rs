@@ -28,6 +28,7 @@ pub(super) struct DeliveryFigures {
     /// Alerts that fire in groups, by state.
     pub(super) alerts: BTreeMap<AlertState, usize>,
     pub(super) groups: usize,
+    pub(super) stranded: usize,
     pub(super) pipeline: PipelineCounts,
     pub(super) silences: SilenceCounts,
     /// How often silences were asked for an alert, and how many were compared with one.
@@ -52,6 +53,7 @@ impl DeliveryFigures {
             running: delivery.plan().is_some(),
             alerts: delivery.alert_states(now),
             groups: delivery.dispatcher().len(),
+            stranded: delivery.stranded(),
             pipeline: delivery.counts().clone(),
             silences: silences.counts(now),
             silence_queries: (silences.queries, silences.compared()),

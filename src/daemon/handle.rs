@@ -380,7 +380,10 @@ impl Handle {
         };
         let receivers = known.failing().map(|failing| ("receivers".to_owned(), failing));
         let silences = self.upstream.warnings().into_iter().map(|warning| ("silences".to_owned(), warning));
-        silences.chain(receivers).chain([("alerts".to_owned(), known.unheard.to_string())]).collect()
+        let is_active = self.engine.notifying() == Notifying::Fallback;
+        let fallback = known.fallback(is_active).map(|state| ("fallback".to_owned(), state));
+        let alerts = ("alerts".to_owned(), known.unheard.to_string());
+        fallback.into_iter().chain(silences).chain(receivers).chain([alerts]).collect()
     }
 
     /// Whether what is accepted is on disk.

@@ -31,6 +31,7 @@ mod debug_log;
 mod delivery;
 mod delivery_metrics;
 mod engine_task;
+mod fallback_name;
 mod features;
 mod figures;
 mod handle;

@@ -31,13 +31,6 @@ pub(super) fn log(notice: &Notice) {
             err = error,
             "Notify attempt failed, will retry later"
         ),
-        Notice::FallbackBegins => tracing::warn!(
-            component = "delivery",
-            "No Alertmanager acknowledges anything: people are notified from here"
-        ),
-        Notice::FallbackEnds => {
-            tracing::info!(component = "delivery", "An Alertmanager answers again, and notifies people")
-        }
         Notice::SilenceRefused { id, error } => tracing::error!(
             component = "silences",
             id = %id,
@@ -59,6 +52,19 @@ pub(super) fn log(notice: &Notice) {
             attempts,
             "Notify success"
         ),
+    }
+}
+
+/// Logs that the fallback has started or ended.
+pub(super) fn log_fallback(is_active: bool, stranded: usize) {
+    if is_active {
+        tracing::warn!(
+            component = "delivery",
+            stranded,
+            "Fallback started: tocsin notifies the alerts that no Alertmanager takes. `tocsin queues` shows why"
+        );
+    } else {
+        tracing::info!(component = "delivery", "Fallback ended: no alert is stranded");
     }
 }
 

@@ -2,19 +2,21 @@
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 use clap::{Args, FromArgMatches as _};
 
 use super::features::Features;
 use super::log::{LogFormat, LogLevel};
-use super::{clock, memory, open_files};
-use crate::engine::{self, StoreLimits};
+use super::{clock, fallback_name, memory, open_files};
+use crate::engine::{self, MatcherDefinition, StoreLimits};
 use crate::gossip::ClusterOptions;
 use crate::history;
 use crate::journal;
 use crate::model::{
-    MatcherMode, Regex, parse_flag_duration as parse_duration, parse_positive_duration as parse_positive,
+    MatcherMode, Matchers, Regex, parse_flag_duration as parse_duration,
+    parse_positive_duration as parse_positive, parse_selector,
 };
 use crate::net::ListenAddress;
 
@@ -243,14 +245,26 @@ pub struct Options {
         default_value_t = false, action = clap::ArgAction::Set, value_name = "BOOL")]
     pub allow_exec: bool,
 
-    /// With both kinds of configuration, when to notify from here: as a fallback while no Alertmanager answers, or
-    /// always. With shadow nobody ever is: all is decided, and `tocsin history` says who would have been notified.
+    /// When tocsin notifies receivers itself, given both a prometheus.yml and an alertmanager.yml. fallback: for
+    /// alerts that no Alertmanager takes. always: for all alerts. shadow: never, but `tocsin history` shows what it
+    /// would have sent.
     #[arg(long = "delivery.local", value_name = "WHEN", default_value = "fallback")]
     pub local: LocalDelivery,
 
-    /// How long no Alertmanager must have acknowledged anything before the fallback notifies.
+    /// How long an Alertmanager may accept nothing, or an alert may stay unaccepted, before the fallback notifies.
     #[arg(long = "delivery.fallback-after", value_name = "DURATION", default_value = "2m", value_parser = parse_positive)]
     pub fallback_after: Duration,
+
+    /// The name in the group label tocsin="fallback:NAME" of fallback notifications. Instances with the same name
+    /// share their incidents. Default: the host name and four random characters, kept in --storage.path; in a
+    /// cluster, --cluster.label or else "cluster".
+    #[arg(long = "delivery.fallback-name", value_name = "NAME", value_parser = fallback_name::parse)]
+    pub fallback_name: Option<Arc<str>>,
+
+    /// Notify all alerts by fallback while a matching alert fires, such as AlertmanagerClusterFailedToSendAlerts
+    /// or 'Name{label="value"}'. Repeatable.
+    #[arg(long = "delivery.fallback-on", value_name = "SELECTOR", value_parser = parse_trigger)]
+    pub fallback_on: Vec<Matchers>,
 
     #[command(flatten)]
     pub cluster: ClusterOptions,
@@ -304,6 +318,7 @@ impl Options {
         }
     }
 
+    /// The engine's options, unless tocsin is a fallback.
     pub(super) fn delivery(&self) -> engine::Options {
         engine::Options {
             max_aggregation_groups: self.max_aggregation_groups,
@@ -315,9 +330,22 @@ impl Options {
             max_silence_size_bytes: self.max_silence_size,
             peer_timeout: self.cluster.peer_timeout,
             classic_mode: self.features.matcher_mode == MatcherMode::Classic,
-            fallback_after: (self.local == LocalDelivery::Fallback).then_some(self.fallback_after),
+            fallback_after: None,
+            fallback_name: None,
+            fallback_on: Vec::new(),
             shadow: self.local == LocalDelivery::Shadow,
             max_requests: open_files::max_requests(),
+        }
+    }
+
+    /// The engine's options for the fallback called `name`.
+    pub(super) fn fallback(&self, name: Arc<str>) -> engine::Options {
+        let definitions = |matchers: &Matchers| matchers.iter().map(MatcherDefinition::from).collect();
+        engine::Options {
+            fallback_after: Some(self.fallback_after),
+            fallback_name: Some(name),
+            fallback_on: self.fallback_on.iter().map(definitions).collect(),
+            ..self.delivery()
         }
     }
 }
@@ -327,7 +355,7 @@ impl Options {
 pub enum LocalDelivery {
     /// Always.
     Always,
-    /// What no Alertmanager has acknowledged for some time.
+    /// For alerts that no Alertmanager takes.
     Fallback,
     /// Never: it is only decided who would be.
     Shadow,
@@ -365,6 +393,17 @@ impl std::str::FromStr for PageMode {
             _ => Err(format!("{text:?} is not a mode of the page: expected full or read-only")),
         }
     }
+}
+
+fn parse_trigger(text: &str) -> Result<Matchers, String> {
+    let example = "write AlertName, label=value or 'AlertName{label=\"value\"}'";
+    let matchers = parse_selector(text.trim(), true).map_err(|error| format!("{error}; {example}"))?;
+    if matchers.iter().all(|matcher| matcher.matches_value("")) {
+        return Err(format!(
+            "it matches alerts without any of its labels, so the fallback might never end; {example}"
+        ));
+    }
+    Ok(Matchers::from(matchers))
 }
 
 fn parse_mode(text: &str) -> Result<u32, String> {

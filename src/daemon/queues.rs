@@ -23,6 +23,8 @@ pub(super) struct ForwardingView {
     /// What became of requests to them since the start.
     pub(super) integrations: BTreeMap<IntegrationId, IntegrationCounts>,
     pub(super) unheard: Unheard,
+    /// How many alerts are stranded.
+    pub(super) stranded: usize,
 }
 
 /// Alerts that people could not hear of.
@@ -101,6 +103,17 @@ pub(super) struct ReceiverView<'a> {
 }
 
 impl ForwardingView {
+    /// The state of the fallback for `/-/ready?verbose`; `None` unless tocsin is one.
+    pub(super) fn fallback(&self, is_active: bool) -> Option<String> {
+        let name = self.plan.as_ref()?.options().fallback_name.as_ref()?;
+        Some(match self.stranded {
+            0 if is_active => format!("active as {name}: all Alertmanagers are down; no alert is stranded"),
+            0 => "idle: no alert is stranded".to_owned(),
+            1 => format!("active as {name}: 1 alert is stranded"),
+            count => format!("active as {name}: {count} alerts are stranded"),
+        })
+    }
+
     /// The receivers in the order of the configuration.
     pub(super) fn receivers(&self) -> Vec<ReceiverView<'_>> {
         let receivers = self.plan.iter().flat_map(|plan| &plan.definition().receivers);

@@ -60,6 +60,11 @@ impl Store for ForwardedAlerts {
         Box::pin(async move { engine.happened(Event::Outcomes { destination, outcomes, notifies }).await })
     }
 
+    fn attempted(&self, destination: Destination, accepted: bool) -> BoxFuture<()> {
+        let engine = self.engine.clone();
+        Box::pin(async move { engine.happened(Event::Attempted { destination, accepted }).await })
+    }
+
     fn reject(&self, destination: Destination, id: AlertId, reason: String) -> BoxFuture<()> {
         let engine = self.engine.clone();
         Box::pin(async move { engine.happened(Event::Rejected { destination, id, reason }).await })

@@ -12,6 +12,7 @@ use tokio::sync::{mpsc, watch};
 use super::delivery::{self, PreparedDelivery};
 use super::intake_rules::{self, IntakeRules};
 use super::mailbox::EngineHandle;
+use super::options::LocalDelivery;
 use super::store::ForwardedAlerts;
 use super::upstream::Upstream;
 use super::{Options, clock};
@@ -64,11 +65,9 @@ impl Wiring {
         let rules =
             intake_rules::subscribe(&mut coordinator, options.alerts_relabel, options.features.matcher_mode);
         let shown = subscribe_status(&mut coordinator);
-        let for_engine = options.delivery();
-        let asks_silences = for_engine.shadow || for_engine.fallback_after.is_some();
+        let asks_silences = options.local != LocalDelivery::Always;
         let upstream = Arc::new(Upstream::new(options, engine.clone(), Arc::clone(&id), &mut coordinator));
-        let delivery =
-            delivery::subscribe(&mut coordinator, for_engine, external_url.into(), options.allow_exec);
+        let delivery = delivery::subscribe(&mut coordinator, options.clone(), external_url.into());
         let manager = forward::Manager::new(
             forward_options(options, Arc::clone(&id), listeners.clone()),
             Arc::new(ForwardedAlerts { engine: engine.clone(), upstream: Arc::clone(&upstream) }),

@@ -1,6 +1,6 @@
 //! What the pipeline asks the outside to do, what it has to report, and what it counts.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -63,10 +63,6 @@ pub enum Notice {
         /// What went wrong.
         error: String,
     },
-    /// No Alertmanager acknowledges anything: people are notified from here.
-    FallbackBegins,
-    /// An Alertmanager does: it notifies.
-    FallbackEnds,
     /// A silence of a peer has no effect here, or only some of its sets of matchers have.
     SilenceRefused {
         /// Which one.
@@ -92,8 +88,6 @@ pub enum Notice {
 pub struct Cluster {
     /// Our place among the peers, sorted by name: how many are to notify before us.
     pub position: u32,
-    /// Whether one of these always notifies, as Alertmanagers do, and not only in place of others.
-    pub has_notifiers: bool,
     /// Whether the cluster has settled; until then nobody is notified.
     pub settled: bool,
 }
@@ -101,7 +95,7 @@ pub struct Cluster {
 impl Default for Cluster {
     /// No cluster: the first place, settled.
     fn default() -> Self {
-        Self { position: 0, has_notifiers: false, settled: true }
+        Self { position: 0, settled: true }
     }
 }
 
@@ -131,8 +125,6 @@ pub enum DeliveryEvent {
     },
     /// Our place in the cluster changed, or it settled.
     ClusterChanged(Cluster),
-    /// With the fallback: an Alertmanager has answered a question.
-    AlertmanagerAnswers,
     /// The clock was set back.
     ClockSetBack(Duration),
     /// Nothing happened here for so long: the process was stopped, the machine slept, or the clock was set forward.
@@ -144,10 +136,8 @@ pub enum DeliveryEvent {
         /// Until when we certainly ran ([`Engine::ran_until`](super::Engine::ran_until)).
         stopped_at: Timestamp,
     },
-    /// With the fallback: the Alertmanager at this push URL has started anew, and knows no alert.
-    AlertmanagerRestarted(Arc<str>),
-    /// With the fallback: the names of the receivers that the Alertmanagers have.
-    AlertmanagerReceivers(BTreeSet<Arc<str>>),
+    /// The configuration was reloaded. The plan does not show a receiver's corrected URL or secret.
+    ReceiversReloaded,
     /// We are about to stop: no more requests are asked for.
     Stopping,
     /// With the fallback: no Alertmanager has the silence with this id any more.

@@ -7,16 +7,21 @@
 //! | 6 silences | a value for each, in the order of their table: silence, until when it is kept |
 //! | 7 log | a value for each, by key: key, entry |
 //! | 8 groups | one after the other, by serial: `push_group` |
-//! | 9 gate | a value |
+//! | 9 | only in version 2, and ignored |
+//! | 10 coverage | a value; absent unless tocsin is a fallback |
 
 use std::collections::HashSet;
 use std::sync::Arc;
 
+use serde::de::DeserializeOwned;
+
+use super::action::Cluster;
 use super::alerts::Alerts;
 use super::codec::{DecodeError, Reader, Writer};
 use super::flush::{Content, Flush, FlushAlert};
 use super::group::{AggregationGroup, Member};
 use super::inhibit::Inhibitor;
+use super::legacy::v2;
 use super::local_delivery::LocalDelivery;
 use super::nflog::alert_hash;
 use super::plan::{Plan, PlannedReceiver};
@@ -32,7 +37,7 @@ pub(super) const PLAN: u8 = 5;
 pub(super) const SILENCES: u8 = 6;
 pub(super) const LOG: u8 = 7;
 pub(super) const GROUPS: u8 = 8;
-pub(super) const GATE: u8 = 9;
+pub(super) const COVERAGE: u8 = 10;
 
 /// The sections of local delivery, each with its number. They are written at once: a group in bytes is smaller than
 /// a copy of it.
@@ -65,19 +70,26 @@ pub(super) fn sections(delivery: &LocalDelivery) -> Vec<(u8, Vec<u8>)> {
         push_group(&mut groups, group);
     }
     sections.push((GROUPS, groups.bytes));
-    let mut gate = Writer::default();
-    gate.value(&delivery.gate);
-    sections.push((GATE, gate.bytes));
+    if let Some(coverage) = &delivery.coverage {
+        let mut writer = Writer::default();
+        writer.value(coverage);
+        sections.push((COVERAGE, writer.bytes));
+    }
     sections
 }
 
 /// Puts local delivery together again from its sections and the store.
-pub(super) fn restore(sections: &[(u8, Vec<u8>)], alerts: &Alerts) -> Result<LocalDelivery, DecodeError> {
+pub(super) fn restore(
+    version: u8,
+    sections: &[(u8, Vec<u8>)],
+    alerts: &Alerts,
+) -> Result<LocalDelivery, DecodeError> {
     let mut delivery = LocalDelivery::default();
     for (number, content) in sections {
         let mut reader = Reader::new(content);
         match *number {
-            DELIVERY => take_state(&mut delivery, &mut reader)?,
+            DELIVERY if version == v2::VERSION => take_state::<v2::Cluster>(&mut delivery, &mut reader)?,
+            DELIVERY => take_state::<Cluster>(&mut delivery, &mut reader)?,
             PLAN => take_plan(&mut delivery, content, alerts),
             SILENCES => {
                 while !reader.is_empty() {
@@ -91,21 +103,31 @@ pub(super) fn restore(sections: &[(u8, Vec<u8>)], alerts: &Alerts) -> Result<Loc
                     delivery.nflog.merge(key, entry, Timestamp::ZERO);
                 }
             }
-            GROUPS => take_groups(&mut delivery, &mut reader, alerts)?,
-            GATE => delivery.gate = reader.value("gate")?,
+            GROUPS => take_groups(version, &mut delivery, &mut reader, alerts)?,
+            COVERAGE => delivery.coverage = Some(reader.value("coverage")?),
             _ => {}
         }
+    }
+    // Groups are left out if their plan cannot be read.
+    let pending = delivery.count_pending();
+    delivery.balance.accepted = delivery.balance.accepted - delivery.balance.pending + pending;
+    delivery.balance.pending = pending;
+    if version == v2::VERSION {
+        v2::end_gate_flushes(&mut delivery);
     }
     Ok(delivery)
 }
 
-fn take_state(delivery: &mut LocalDelivery, reader: &mut Reader<'_>) -> Result<(), DecodeError> {
-    let (cluster, next_delivery, next_serial, memory, maintenance_at): (_, u64, u64, _, _) =
+fn take_state<C: DeserializeOwned + Into<Cluster>>(
+    delivery: &mut LocalDelivery,
+    reader: &mut Reader<'_>,
+) -> Result<(), DecodeError> {
+    let (cluster, next_delivery, next_serial, memory, maintenance_at): (C, u64, u64, _, _) =
         reader.value("state")?;
     if next_delivery.max(next_serial) >= u64::MAX / 2 {
         return Err(DecodeError::Invalid("counter"));
     }
-    (delivery.cluster, delivery.memory, delivery.maintenance_at) = (cluster, memory, maintenance_at);
+    (delivery.cluster, delivery.memory, delivery.maintenance_at) = (cluster.into(), memory, maintenance_at);
     (delivery.outbox.next_delivery, delivery.dispatcher.next_serial) = (next_delivery, next_serial);
     delivery.balance = take_balance(reader)?;
     Ok(())
@@ -124,13 +146,14 @@ fn take_plan(delivery: &mut LocalDelivery, definition: &[u8], alerts: &Alerts) {
 }
 
 fn take_groups(
+    version: u8,
     delivery: &mut LocalDelivery,
     reader: &mut Reader<'_>,
     alerts: &Alerts,
 ) -> Result<(), DecodeError> {
     let Some(plan) = delivery.plan.clone() else { return Ok(()) };
     while !reader.is_empty() {
-        let group = take_group(reader, &plan, alerts)?;
+        let group = take_group(version, reader, &plan, alerts)?;
         if group.serial >= delivery.dispatcher.next_serial {
             return Err(DecodeError::Invalid("serial"));
         }
@@ -170,7 +193,7 @@ fn push_group(writer: &mut Writer, group: &AggregationGroup) {
     ));
     writer.number(group.members.len() as u64);
     for member in &group.members {
-        let bits = (member.pending, member.notified, member.ours, member.unconfirmed);
+        let bits = (member.pending, member.notified, member.unconfirmed);
         writer.value(&(member.id, bits, member.orphaned, member.state));
     }
     writer.byte(u8::from(group.flush.is_some()));
@@ -187,6 +210,7 @@ type Retired = (Arc<str>, Arc<str>, Arc<RouteOptions>);
 struct LeftOpen(u64, Timestamp, #[serde(default)] Option<Timestamp>);
 
 fn take_group(
+    version: u8,
     reader: &mut Reader<'_>,
     plan: &Plan,
     alerts: &Alerts,
@@ -204,11 +228,15 @@ fn take_group(
     };
     let mut members = Vec::new();
     for _ in 0..reader.number("number of alerts")? {
-        let (id, (pending, notified, ours, unconfirmed), orphaned, state) =
-            reader.value("alert of a group")?;
+        let (id, (pending, notified, unconfirmed), orphaned, state) = if version == v2::VERSION {
+            let (id, masks, orphaned, state): (_, v2::Masks, _, _) = reader.value("alert of a group")?;
+            (id, masks.upgrade(plan), orphaned, state)
+        } else {
+            reader.value("alert of a group")?
+        };
         members.extend(alerts.get_by_id(id).map(|stored| {
             let (alert, hash) = (Arc::clone(&stored.alert), alert_hash(&stored.alert.labels));
-            Member { id, alert, hash, pending, notified, ours, unconfirmed, orphaned, state, muted_by: 0 }
+            Member { id, alert, hash, pending, notified, unconfirmed, orphaned, state, muted_by: 0 }
         }));
     }
     members.sort_unstable_by_key(|member| member.id);
@@ -220,7 +248,7 @@ fn take_group(
     Ok(AggregationGroup {
         serial,
         route,
-        key: group_key(&route_key, &labels).into(),
+        key: group_key(&route_key, &options.notified_labels(&labels)).into(),
         route_key,
         route_id,
         receiver: plan.receiver(&options.receiver).cloned().unwrap_or_else(nobody),

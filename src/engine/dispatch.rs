@@ -119,7 +119,7 @@ impl Dispatcher {
             route_id: Arc::clone(&route.id),
             options: Arc::clone(&route.options),
             receiver: Arc::clone(receiver),
-            key: group_key(&route.key, &labels).into(),
+            key: group_key(&route.key, &route.options.notified_labels(&labels)).into(),
             labels,
             members: Vec::new(),
             failing: 0,

@@ -8,8 +8,6 @@ use crate::model::Timestamp;
 
 /// What has a time at which it is due.
 enum Due {
-    /// No Alertmanager has answered for long enough.
-    Gate(Timestamp),
     Maintenance(Timestamp),
     Timer(Timer),
 }
@@ -19,21 +17,14 @@ impl LocalDelivery {
     #[must_use]
     pub fn next_timeout(&self) -> Option<Timestamp> {
         let timer = self.dispatcher.first_timer().map(|timer| timer.at);
-        [timer, self.maintenance_at, self.gate_timeout()].into_iter().flatten().min()
-    }
-
-    fn gate_timeout(&self) -> Option<Timestamp> {
-        let plan = self.plan.as_ref()?;
-        self.gate.next_timeout(plan.options().fallback_after?, plan.time_to_notify)
+        timer.into_iter().chain(self.maintenance_at).min()
     }
 
     /// What is due first, if it is due at `now`.
     fn first_due(&self, now: Timestamp) -> Option<Due> {
         let timer = self.dispatcher.first_timer().filter(|timer| timer.at <= now);
         let is_first = |at: &Timestamp| *at <= now && timer.is_none_or(|timer| *at < timer.at);
-        let gate = self.gate_timeout().filter(is_first).map(Due::Gate);
-        gate.or_else(|| self.maintenance_at.filter(is_first).map(Due::Maintenance))
-            .or_else(|| timer.map(Due::Timer))
+        self.maintenance_at.filter(is_first).map(Due::Maintenance).or_else(|| timer.map(Due::Timer))
     }
 
     /// Fires what is due first, if it is due at `now`, at its own time. Whether there was anything.
@@ -44,7 +35,6 @@ impl LocalDelivery {
             self.dispatcher.timers.remove(timer);
         }
         match due {
-            Due::Gate(at) => self.open_gate(at),
             Due::Maintenance(at) => self.maintain(at),
             Due::Timer(Timer { at, kind, slot, .. }) => match kind {
                 TimerKind::Tick => self.tick(slot, at),

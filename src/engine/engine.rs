@@ -11,6 +11,7 @@ use super::codec::DecodeError;
 use super::delivery_replay::DeliveryFact;
 use super::event::{Event, Handled};
 use super::ledger::{Ledger, Recipient, RecordedOutcome};
+use super::legacy::v2;
 use super::limits::{Exhausted, SWEEP, StoreLimits, names_of};
 use super::local_delivery::LocalDelivery;
 use super::plan::Plan;
@@ -224,7 +225,8 @@ impl Engine {
             _ => Some(now),
         };
         due.into_iter().for_each(|due| self.poll(due));
-        let may_be_repeats = matches!(event, Event::Alerts { .. } | Event::Outcomes { .. });
+        let may_be_repeats =
+            matches!(event, Event::Alerts { .. } | Event::Outcomes { .. } | Event::Attempted { .. });
         let mut handled = self.take(now, event);
         let has_change = handled.accepted.iter().any(|accepted| accepted.change.is_some());
         self.changes += u64::from(has_change || (handled.record.is_some() && !may_be_repeats));
@@ -233,6 +235,7 @@ impl Engine {
             self.owed.push(record);
             handled.record = record::joined(std::mem::take(&mut self.owed));
         }
+        self.debug_assert_invariants();
         handled
     }
 
@@ -251,21 +254,23 @@ impl Engine {
         match event {
             Event::Alerts { alerts, path } => self.handle_alerts(now, alerts, path),
             Event::Destinations(active) => {
-                let changed = self.ledger.set_destinations(now, &active, &self.alerts);
+                let changed = self.set_destinations(now, &active);
                 let record = changed.then(|| record::destinations(now, &active));
                 Handled { record, ..Handled::default() }
             }
             Event::Outcomes { destination, outcomes, notifies } => {
                 let recorded = self.ledger.record_outcomes(&destination, &outcomes, &self.alerts);
                 self.ledger.forget_taken(&destination, &recorded, &self.alerts);
-                let answer = self.answer(&outcomes, notifies);
-                if self.delivery.gate.answered(&answer, now) {
-                    self.delivery.outbox.push(Action::Notice(Notice::FallbackEnds));
-                }
-                self.note_rejected(now, &recorded);
+                let accepted = if notifies { self.accepted_pushes(&outcomes) } else { Vec::new() };
+                self.track_accepted(now, &destination, &accepted);
                 self.report_forwarded(now, &destination, &recorded);
                 self.changes += u64::from(!recorded.is_empty());
-                let record = record::outcomes(now, &destination, &recorded, &answer);
+                let record = record::outcomes(now, &destination, &recorded, &accepted);
+                Handled { record, ..Handled::default() }
+            }
+            Event::Attempted { destination, accepted } => {
+                let changed = self.track_attempt(now, &destination, accepted);
+                let record = changed.then(|| record::attempted(now, &destination, accepted));
                 Handled { record, ..Handled::default() }
             }
             Event::Rejected { destination, id, reason } => {
@@ -279,7 +284,7 @@ impl Engine {
                 Handled { record: Some(record::delivery(now, &fact)), ..Handled::default() }
             }
             Event::PlanRemoved => {
-                let removed = self.delivery.remove_plan();
+                let removed = self.remove_plan(now);
                 let record = removed.then(|| record::delivery(now, &DeliveryFact::Plan(Vec::new())));
                 Handled { record, ..Handled::default() }
             }
@@ -317,11 +322,7 @@ impl Engine {
             DeliveryEvent::Started { .. } | DeliveryEvent::Gap(_) => {
                 self.ledger.forget_repeats();
                 self.rule_engines.forget();
-                let (alerts, ledger) = (&self.alerts, &self.ledger);
-                let is_owed = |id| alerts.slot_of_id(id).is_some_and(|slot| ledger.is_pending(slot));
-                self.delivery.gate.await_only(is_owed);
             }
-            DeliveryEvent::AlertmanagerRestarted(url) => self.find_lost(now, url),
             DeliveryEvent::ClockSetBack(by) => {
                 self.rule_engines.forget();
                 self.alerts.set_back(now, *by);
@@ -368,8 +369,25 @@ impl Engine {
         let mut alerts: Vec<(AlertId, Arc<Alert>)> =
             self.alerts.iter().map(|stored| (stored.id, Arc::clone(&stored.alert))).collect();
         alerts.sort_unstable_by_key(|(id, _)| *id);
-
+        v2::thaw_gate(&mut self.delivery, now);
         self.delivery.apply_plan(now, plan, &alerts);
+        self.configure_fallback(now);
+    }
+
+    /// Returns true if there was a plan.
+    pub(super) fn remove_plan(&mut self, now: Timestamp) -> bool {
+        let removed = self.delivery.remove_plan();
+        self.configure_fallback(now);
+        removed
+    }
+
+    /// Returns true if the Alertmanagers changed.
+    pub(super) fn set_destinations(&mut self, now: Timestamp, active: &[Destination]) -> bool {
+        let changed = self.ledger.set_destinations(now, active, &self.alerts);
+        if changed {
+            self.configure_fallback(now);
+        }
+        changed
     }
 
     fn handle_alerts(&mut self, now: Timestamp, alerts: Vec<Alert>, path: Option<Arc<str>>) -> Handled {
@@ -462,6 +480,7 @@ impl Engine {
             times: 1,
         };
         self.ledger.reject(rejected, slot);
+        self.decide(now, [slot]);
         true
     }
 
@@ -496,13 +515,8 @@ impl Engine {
             let report = || Report::Changed { alert: Arc::clone(&stored), hash, change };
             self.delivery.outbox.reports.note(now, report);
         }
-        if put.change == Some(Change::Firing) && timed_out.is_some() {
-            self.delivery.gate.timed_out(id);
-        }
-        if put.previous.as_ref().is_some_and(|old| self.delivery.memory.has_missed_end(old, &put.received)) {
-            self.delivery.fires_anew(id, &put.received);
-        }
         self.delivery.put(now, (put.slot, id), &stored, put.change);
+        self.track_push(now, id, &put);
         let accepted = Accepted { id, sequence, alert: put.received, change: put.change, path };
         Some((accepted, put.previous))
     }
@@ -525,7 +539,9 @@ impl Engine {
     pub fn next_timeout(&self) -> Option<Timestamp> {
         let sweep = (!self.alerts.is_empty())
             .then(|| Timestamp::from_unix(self.swept.unix_seconds().saturating_add(SWEEP), 0));
-        [sweep, self.delivery.next_timeout(), self.rule_engines.next_check()].into_iter().flatten().min()
+        let timeouts =
+            [sweep, self.delivery.next_timeout(), self.coverage_timeout(), self.rule_engines.next_check()];
+        timeouts.into_iter().flatten().min()
     }
 
     /// Fires what is due at `now`, as if each had been fired on time. A group waits if the silences could not be compared
@@ -546,19 +562,29 @@ impl Engine {
         self.delivery.silences.shares.turn_ended(&share);
         self.delivery.silences.matches.done(&share);
         // After a crash only that time counts against the Alertmanagers of which the journal knows that we ran.
-        let counts = self.delivery.gate.is_counting(now) && now.unix_seconds() != self.polled.unix_seconds();
+        let counts = now.unix_seconds() != self.polled.unix_seconds() && self.is_fallback_counting(now);
         self.polled_at(now);
         self.clear(now);
         if counts || self.delivery.outbox.reports.count() > reported {
             self.recorded = None;
         }
+        self.debug_assert_invariants();
     }
 
-    /// When the next thing is due, if it is at `now`. The store has been swept until then.
+    /// When local delivery is due next, if that is by `now`. The store has been swept until then, and the
+    /// timers of the fallback have fired.
     pub(super) fn first_due(&mut self, now: Timestamp) -> Option<Timestamp> {
-        let due = self.delivery.next_timeout().filter(|due| *due <= now)?;
-        self.sweep(due - Duration::from_nanos(1));
-        Some(due)
+        loop {
+            let due = self.delivery.next_timeout().filter(|due| *due <= now);
+            let coverage = self.coverage_timeout().filter(|at| *at <= due.unwrap_or(now));
+            self.sweep(coverage.or(due)? - Duration::from_nanos(1));
+            let Some(at) = coverage else { return due };
+            self.expire_coverage(at);
+        }
+    }
+
+    fn coverage_timeout(&self) -> Option<Timestamp> {
+        self.delivery.coverage.as_ref()?.next_timeout()
     }
 
     pub(super) fn polled_at(&mut self, now: Timestamp) {

@@ -33,6 +33,13 @@ pub enum Event {
         /// Whether somebody notifies people there: a tocsin takes alerts though all behind it may be dead.
         notifies: bool,
     },
+    /// A request to an Alertmanager has ended, be it a probe. It follows the request's [`Self::Outcomes`].
+    Attempted {
+        /// Which one.
+        destination: Destination,
+        /// Whether the request was accepted by something that notifies.
+        accepted: bool,
+    },
     /// An Alertmanager refused an alert for good.
     Rejected {
         /// Which one.

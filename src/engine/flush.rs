@@ -1,7 +1,7 @@
 //! A group's flush on its way through the pipeline: a state machine that owns its alerts and its integrations' runs.
 //!
 //! [`Flush::stages`] has the stages that all integrations share, in Alertmanager's order; [`Flush::notify`] follows for
-//! each integration, independently of the others: dedup, retry, set-notifies. Waiting is the dispatcher's business: it
+//! the fallback filter and then each integration, independently of the others: dedup, retry, set-notifies. Waiting is the dispatcher's business: it
 //! comes back with a [`FlushEvent`].
 
 use std::collections::HashSet;
@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::action::{Cluster, PipelineCounts};
 use super::dispatch::GroupSlot;
-use super::gate::Gate;
+use super::fallback::Coverage;
 use super::group::{AggregationGroup, Member, record_outcome};
 use super::inhibit::Inhibitor;
 use super::marker::{AlertState, GroupMarker};
@@ -151,7 +151,8 @@ pub(crate) struct Context<'a> {
     pub(crate) inhibitor: &'a Inhibitor,
     pub(crate) silences: &'a mut Silences,
     pub(crate) nflog: &'a mut Nflog,
-    pub(crate) gate: &'a mut Gate,
+    /// `None` unless tocsin is a fallback.
+    pub(crate) coverage: Option<&'a Coverage>,
     pub(crate) counts: &'a mut PipelineCounts,
     pub(crate) balance: &'a mut Balance,
     pub(crate) outbox: &'a mut Outbox,
@@ -174,19 +175,13 @@ pub(crate) struct Content {
 impl Content {
     /// Notes what the stages found, and the outcome of what they dropped.
     fn mark(&mut self, marker: GroupMarker, silences_asked: bool, context: &mut Context<'_>) {
-        let was_muted = !std::mem::replace(&mut context.group.marker, marker).muted_by().is_empty();
+        context.group.marker = marker;
         for alert in &mut self.alerts {
             if let Some(reason) = alert.muted {
                 let pending = std::mem::take(&mut alert.pending);
                 record_outcome(context.balance, Outcome::Suppressed(reason), pending);
             }
             let Some(member) = context.group.member_mut(alert.id) else { continue };
-            if alert.muted.is_none() && (was_muted || member.state == AlertState::Suppressed) {
-                context.gate.changed(alert.id, context.now);
-            }
-            if alert.resolved {
-                context.gate.changed(alert.id, context.memory.end_of(&alert.alert));
-            }
             member.state = match alert.muted {
                 Some(Suppression::Silence | Suppression::Inhibition) => AlertState::Suppressed,
                 // Muted by time before the silences were asked: what they said last still stands.
@@ -257,12 +252,6 @@ impl Content {
         NotifiedAlerts { firing: firing.into(), resolved: resolved.into(), receiver_data, by }
     }
 
-    /// An integration that the receiver has got since the flush began is to know of what fires.
-    pub(crate) fn join(&mut self, mask: u64) {
-        let firing = self.alerts.iter_mut().filter(|alert| !alert.remembered && !alert.resolved);
-        firing.for_each(|alert| alert.firing |= mask);
-    }
-
     /// The hashes of the firing and of the resolved alerts for the integration of `mask`.
     pub(crate) fn hashes(&self, mask: u64) -> (Vec<u64>, Vec<u64>) {
         let firing = self.kept().filter(|alert| alert.firing & mask != 0).map(|alert| alert.hash).collect();
@@ -326,12 +315,6 @@ impl Flush {
         let (now, plan) = (context.now, context.plan);
         let (intervals, mut marker) = (&plan.time_intervals, GroupMarker::default());
         let Content { alerts, options, at, .. } = &mut self.content;
-        // Nobody would be notified of it if the Alertmanagers answered.
-        let is_nobodys = |alert: &&mut FlushAlert| {
-            context.gate.is_dropped(alert.id)
-                && context.group.member(alert.id).is_none_or(|member| member.ours == 0)
-        };
-        alerts.iter_mut().filter(is_nobodys).for_each(|alert| alert.muted = Some(Suppression::Relabel));
         let mut count = |reason, dropped: usize| {
             if dropped > 0 {
                 *context.counts.suppressed.entry(reason).or_default() += dropped as u64;
@@ -368,7 +351,6 @@ impl Flush {
     /// it counts as it is now.
     fn notify(&mut self, context: &mut Context<'_>) {
         self.phase = Phase::Notifying;
-        self.runs.iter().filter(|run| !run.is_done()).for_each(|run| run.note_peer(&self.content, context));
         self.dedup(context);
         if context.now > self.content.at && self.runs.iter().any(|run| !run.is_done()) {
             self.content.catch_up(context);
@@ -381,36 +363,6 @@ impl Flush {
         }
     }
 
-    /// Whether there is an integration for which nothing has been decided yet.
-    pub(crate) fn has_new(&self) -> bool {
-        self.runs.iter().any(|run| run.state == RunState::New)
-    }
-
-    /// An integration that a reload has added to the receiver does not wait for the others.
-    fn start_new(&mut self, context: &mut Context<'_>) {
-        for (place, run) in (0..).zip(&mut self.runs).filter(|(_, run)| run.state == RunState::New) {
-            run.decide(&mut self.content, context);
-            if !run.is_done() {
-                run.start(place, &mut self.content, context);
-            }
-        }
-    }
-
-    /// The integrations that the receiver has got since the flush began take part in it.
-    pub(crate) fn join(&mut self, receiver: &PlannedReceiver) {
-        if self.runs.is_empty() || self.phase == Phase::Cancelled {
-            return;
-        }
-        for (bit, (integration, send_resolved)) in (0..).zip(&receiver.integrations) {
-            let is_new = self.runs.iter().all(|run| run.integration != *integration);
-            if is_new && self.runs.len() < usize::from(u8::MAX) {
-                let run = Run::new(integration, *send_resolved, bit);
-                self.content.join(run.mask());
-                self.runs.push(run);
-            }
-        }
-    }
-
     /// If it waits for the peers before us, our turn comes at another time.
     pub(crate) fn wait_until(&mut self, turn: Timestamp) {
         if let Phase::Waiting(until) = &mut self.phase {
@@ -420,8 +372,9 @@ impl Flush {
     }
 
     fn dedup(&mut self, context: &mut Context<'_>) {
+        pipeline::fallback::fallback(&mut self.content, context);
         for run in self.runs.iter_mut().filter(|run| !run.is_done()) {
-            run.decide(&mut self.content, context);
+            run.dedup(&mut self.content, context);
         }
     }
 
@@ -465,8 +418,12 @@ impl Flush {
                 run.cancel(context);
             }
             self.is_stale = true;
-            self.start_new(context);
         }
+    }
+
+    /// Returns true if an attempt has failed and another one may follow.
+    pub(crate) fn is_retrying(&self) -> bool {
+        self.runs.iter().any(|run| !run.is_done() && run.last_error.is_some())
     }
 
     /// Whether every integration is done.

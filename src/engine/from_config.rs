@@ -24,6 +24,7 @@ impl PlanDefinition {
             receivers: file.receivers.iter().map(receiver).collect(),
             inhibit_rules: file.inhibit_rules.iter().map(inhibit_rule).collect(),
             time_intervals: intervals.cloned().collect(),
+            entries: Vec::new(),
             options,
         }
     }

@@ -11,8 +11,8 @@ use std::sync::Arc;
 
 use super::flush::{Flush, FlushAlert, bit_of, remap_bits, sort_alerts};
 use super::marker::{AlertState, GroupMarker};
-use super::memory::Memory;
-use super::nflog::alert_hash;
+use super::memory::{LastNotified, Memory};
+use super::nflog::{Nflog, alert_hash};
 use super::outbox::Outbox;
 use super::plan::PlannedReceiver;
 use super::report::GroupOrigin;
@@ -31,9 +31,6 @@ pub(crate) struct Member {
     /// These were notified that it fires, and not yet that it is resolved. The notification log forgets that while the
     /// alert is muted.
     pub(crate) notified: u64,
-    /// Those of them that were notified from here: it is on us to notify them that it is resolved, unless an Alertmanager
-    /// has had it for long enough since.
-    pub(crate) ours: u64,
     /// A request about it to these had no answer: they are notified of what is so now, whatever the log says.
     pub(crate) unconfirmed: u64,
     /// Its routes no longer lead here.
@@ -221,7 +218,6 @@ impl AggregationGroup {
                 hash,
                 pending: 0,
                 notified: 0,
-                ours: 0,
                 unconfirmed: 0,
                 orphaned: false,
                 state,
@@ -237,6 +233,17 @@ impl AggregationGroup {
         member.pending = member.concerned(change, all);
         balance.accepted += u64::from(member.pending.count_ones());
         balance.pending += u64::from(member.pending.count_ones());
+    }
+
+    /// Marks the alerts that the notification log lists as firing: a peer may have notified them.
+    pub(crate) fn note_logged(&mut self, nflog: &Nflog) {
+        for (bit, (integration, _)) in (0..).zip(&self.receiver.integrations) {
+            let Some(entry) = nflog.get(&self.key, integration) else { continue };
+            let last = LastNotified::of(Some(entry));
+            for member in self.members.iter_mut().filter(|member| last.has_firing(member.hash)) {
+                member.notified |= 1 << bit;
+            }
+        }
     }
 
     /// When all orphaned alerts will have been over for a `group_interval`; `None` without any.
@@ -275,7 +282,8 @@ impl AggregationGroup {
     /// Takes back what a flush leaves open: changes that still have to be notified, and what had no answer. A change
     /// that came meanwhile supersedes the older one.
     pub(crate) fn take_back(&mut self, flush: &Flush, balance: &mut Balance) {
-        for run in &flush.runs {
+        // The bit of an integration that a reload has removed may belong to another one by now.
+        for run in flush.runs.iter().filter(|run| bit_of(&self.receiver, &run.integration).is_some()) {
             let failed = if run.state == RunState::Done(true) { 0 } else { run.mask() };
             self.failing = self.failing & !run.mask() | failed;
         }
@@ -346,7 +354,6 @@ impl AggregationGroup {
         for member in &mut self.members {
             lost += moved(&mut member.pending);
             moved(&mut member.notified);
-            moved(&mut member.ours);
             moved(&mut member.unconfirmed);
         }
         moved(&mut self.failing);
@@ -366,7 +373,6 @@ impl AggregationGroup {
                     }
                 }
             }
-            flush.join(receiver);
         }
         record_outcomes(balance, Outcome::Expired(crate::model::Expiry::DestinationGone), lost);
     }
@@ -380,6 +386,7 @@ pub(crate) fn record_outcome(balance: &mut Balance, outcome: Outcome, bits: u64)
 /// Gives `count` pending changes this outcome.
 pub(crate) fn record_outcomes(balance: &mut Balance, outcome: Outcome, count: u32) {
     let count = u64::from(count);
+    debug_assert!(balance.pending >= count, "{count} changes end as {outcome:?}: {balance:?}");
     balance.pending = balance.pending.saturating_sub(count);
     if let Some(total) = balance.outcomes.get_mut(usize::from(outcome.index())) {
         *total += count;

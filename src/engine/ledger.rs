@@ -45,8 +45,10 @@ const NOTICED: u8 = 8;
 const NEWER: u8 = 16;
 /// The Alertmanager restarted and must get this firing alert before any resolve. Not durable.
 const LOST_IN_RESTART: u8 = 32;
+/// The latest push was not accepted by anything that notifies. Only the fallback sets it.
+const UNACCEPTED: u8 = 64;
 /// The flags that survive a restart.
-pub(super) const DURABLE: u8 = FIRING_OWED | RESOLVED_OWED | ACKNOWLEDGED | NOTICED;
+pub(super) const DURABLE: u8 = FIRING_OWED | RESOLVED_OWED | ACKNOWLEDGED | NOTICED | UNACCEPTED;
 const OWED: u8 = FIRING_OWED | RESOLVED_OWED;
 
 /// How long after the resolve the request that carried the firing may still be answered.
@@ -107,6 +109,11 @@ impl DestinationState {
         self.flags(slot) & ACKNOWLEDGED != 0
     }
 
+    /// Returns true if it has accepted the alert's latest push, be it a resend.
+    pub(super) fn has_latest_push(&self, slot: Slot) -> bool {
+        self.flags(slot) & (ACKNOWLEDGED | UNACCEPTED) == ACKNOWLEDGED
+    }
+
     /// Whether it is owed a change of the alert.
     pub(super) fn is_pending(&self, slot: Slot) -> bool {
         self.flags(slot) & OWED != 0
@@ -123,9 +130,13 @@ impl DestinationState {
         self.flags[place] = flags;
     }
 
+    pub(super) fn count_pending(&self) -> u64 {
+        self.flags.iter().map(|flags| u64::from((flags & OWED).count_ones())).sum()
+    }
+
     /// Counts what is pending from the flags: a snapshot with damage in it must not break the balance.
     pub(super) fn recount(&mut self) {
-        let pending = self.flags.iter().map(|flags| u64::from((flags & OWED).count_ones())).sum();
+        let pending = self.count_pending();
         self.balance.pending = pending;
         self.balance.accepted = pending + self.balance.outcomes.iter().sum::<u64>();
     }
@@ -350,7 +361,24 @@ impl Ledger {
         self.destinations.iter_mut().for_each(|state| state.accept(slot, change));
     }
 
-    fn place(&self, destination: &Destination) -> Option<usize> {
+    /// Notes for the fallback that no destination has accepted an alert's latest push.
+    pub(super) fn set_unaccepted(&mut self, slot: Slot) {
+        self.destinations.iter_mut().for_each(|state| state.set_flags(slot, state.flags(slot) | UNACCEPTED));
+    }
+
+    pub(super) fn set_accepted(&mut self, place: usize, slot: Slot) {
+        if let Some(state) = self.destinations.get_mut(place) {
+            state.set_flags(slot, state.flags(slot) & !UNACCEPTED);
+        }
+    }
+
+    /// The fallback is off, so nothing would clear these flags.
+    pub(super) fn forget_unaccepted(&mut self) {
+        let flags = self.destinations.iter_mut().flat_map(|state| &mut state.flags);
+        flags.for_each(|flags| *flags &= !UNACCEPTED);
+    }
+
+    pub(super) fn place(&self, destination: &Destination) -> Option<usize> {
         let states = || self.destinations.iter().map(|state| &state.destination);
         // A request that was under way when its entry changed is the same Alertmanager's.
         let moved = || states().position(|known| known.url == destination.url);
@@ -509,11 +537,6 @@ impl Ledger {
     /// Whether a change of this alert is owed to any destination.
     pub(super) fn is_pending(&self, slot: Slot) -> bool {
         self.destinations.iter().any(|state| state.is_pending(slot))
-    }
-
-    /// Whether any destination has yet to acknowledge the newest state of this alert, be it a repeat.
-    pub(super) fn is_awaited(&self, slot: Slot) -> bool {
-        self.destinations.iter().any(|state| state.flags(slot) & (OWED | NEWER) != 0)
     }
 
     /// Whether an Alertmanager has acknowledged the newest change of this alert.

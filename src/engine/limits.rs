@@ -137,16 +137,7 @@ impl Engine {
         self.report_timed_out(due);
         self.swept = due;
         self.ledger.expire(&self.alerts, self.limits.end_expiry, due);
-        // A firing alert that timed out is not sent any more.
-        let alerts = &self.alerts;
-        let is_sent = |stored: &Stored| stored.phase == Change::Resolved || !stored.alert.is_resolved_at(due);
-        self.delivery.gate.await_only(|id| alerts.get_by_id(id).is_some_and(is_sent));
-        let fallback_after = self.delivery.options().fallback_after;
-        for id in fallback_after.map(|after| self.delivery.gate.overtaken(after)).unwrap_or_default() {
-            if let Some(stored) = alerts.get_by_id(id) {
-                self.delivery.rejected(due, id, &stored.alert.labels);
-            }
-        }
+        self.sweep_stranded(due);
         self.names.sweep(&self.alerts);
     }
 

@@ -32,7 +32,7 @@ pub struct Live {
     pub alertmanagers: Vec<Arc<str>>,
     /// What those said that refuse an alert for good, by its number and theirs.
     refusals: HashMap<(AlertId, usize), Arc<str>>,
-    /// Whether the Alertmanagers notify, and nobody is notified from here until they fall silent.
+    /// Whether tocsin is a fallback with nothing to do: no alert is stranded, and an Alertmanager is up.
     pub is_idle: bool,
 }
 
@@ -45,6 +45,8 @@ pub struct LiveAlert {
     pub starts_at: Timestamp,
     /// When it counts as resolved if nothing is heard of it: it has timed out, maybe only because we were away.
     pub remembered_until: Option<Timestamp>,
+    /// Whether tocsin is a fallback, and leaves this alert to the Alertmanagers.
+    pub is_covered: bool,
     /// Those that have acknowledged that it fires.
     acknowledged: u64,
     /// Those that are still to be sent that.
@@ -107,6 +109,7 @@ impl Engine {
                 alert: memory.shown(&stored.alert),
                 starts_at: stored.alert.starts_at,
                 remembered_until: stored.alert.is_resolved_at(now).then(|| memory.end_of(&stored.alert)),
+                is_covered: self.delivery.is_covered(stored.id),
                 acknowledged,
                 pending,
                 matching: self.delivery.silences.matches.matching(stored.id),
@@ -114,7 +117,7 @@ impl Engine {
         }
         alerts.sort_unstable_by_key(|alert| alert.id);
 
-        let is_idle = self.delivery.is_idle();
+        let groups = self.delivery.dispatcher.groups();
         let alertmanagers: Vec<_> = known.map(|state| Arc::clone(&state.destination.url)).collect();
         let refusals = self.ledger.rejected().filter_map(|rejected| {
             let stored = self.alerts.get(&rejected.labels)?;
@@ -126,8 +129,8 @@ impl Engine {
             delivery: self.delivery.view(),
             alerts,
             timed_out,
-            groups: self.delivery.live_groups(is_idle, now),
-            is_idle,
+            groups: groups.filter_map(|group| self.delivery.live_group(group, now)).collect(),
+            is_idle: self.delivery.is_idle(),
             refusals: refusals.collect(),
             alertmanagers,
         }
@@ -140,7 +143,7 @@ pub enum Notifying {
     /// No.
     #[default]
     Nobody,
-    /// In the place of Alertmanagers that do not answer.
+    /// In place of the Alertmanagers: alerts are stranded, or every Alertmanager is down.
     Fallback,
     /// Whatever others do.
     Always,
@@ -158,13 +161,20 @@ impl LocalDelivery {
         }
     }
 
-    /// Whether the Alertmanagers notify, and this is the fallback.
+    /// See [`Live::is_idle`].
     pub(super) fn is_idle(&self) -> bool {
-        self.plan.as_ref().is_some_and(|plan| self.gate.is_idle(plan))
+        self.coverage.as_ref().is_some_and(|coverage| !coverage.is_active())
     }
 
-    fn live_groups(&self, is_idle: bool, now: Timestamp) -> Vec<LiveGroup> {
-        self.dispatcher.groups().filter_map(|group| self.live_group(group, is_idle, now)).collect()
+    /// Returns true if tocsin is a fallback, and leaves the alert to the Alertmanagers.
+    pub(super) fn is_covered(&self, id: AlertId) -> bool {
+        self.coverage.as_ref().is_some_and(|coverage| !coverage.is_stranded(id))
+    }
+
+    /// How many alerts are stranded.
+    #[must_use]
+    pub fn stranded(&self) -> usize {
+        self.coverage.as_ref().map_or(0, |coverage| coverage.stranded().len())
     }
 }
 
@@ -173,6 +183,13 @@ impl Live {
     #[must_use]
     pub fn place(&self, id: AlertId) -> Option<usize> {
         id.place_in(&self.alerts, |alert| alert.id).ok()
+    }
+
+    /// How many alerts are stranded; `None` unless the fallback is active.
+    #[must_use]
+    pub fn stranded(&self) -> Option<usize> {
+        self.delivery.as_ref().filter(|delivery| delivery.plan().fallback.is_some() && !self.is_idle)?;
+        Some(self.alerts.iter().filter(|alert| !alert.is_covered).count())
     }
 
     /// The alerts of which somebody was notified, or that an Alertmanager has.
@@ -253,7 +270,7 @@ impl Live {
             return Some(Held::Silenced(Arc::clone(silence)));
         }
         // The Alertmanagers have rules of their own; only their silences are known here.
-        if self.is_idle {
+        if alert.is_covered {
             return None;
         }
         let (_, inhibitor) = self.delivery.as_ref()?.inhibitor(targets, &alert.alert.labels, self.at)?;

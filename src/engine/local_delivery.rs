@@ -13,21 +13,21 @@ use smol_str::SmolStr;
 use super::action::{Action, Cluster, DeliveryEvent, Notice, PipelineCounts};
 use super::alerts::Slot;
 use super::dispatch::{Dispatcher, GroupSlot};
-use super::flush::{FlushEvent, bit_of};
-use super::gate::Gate;
+use super::fallback::Coverage;
+use super::flush::bit_of;
 use super::group::AggregationGroup;
 use super::inhibit::Inhibitor;
 use super::marker::AlertState;
 use super::memory::Memory;
 use super::nflog::{Nflog, alert_hash};
 use super::outbox::Outbox;
-use super::pipeline::wait::wait;
+use super::pipeline::set_notifies::lifetime;
 use super::plan::{Options, Plan, PlannedReceiver};
 use super::report::Report;
 use super::silence::{SilenceChange, SilenceError, Silences};
 use crate::model::{
-    Alert, AlertId, Balance, Change, Fingerprint, IntegrationId, LabelSet, LogEntry, LogKey, NotifiedBy,
-    Silence, Timestamp,
+    Alert, AlertId, Balance, Change, Fingerprint, IntegrationId, LabelSet, LogEntry, LogKey, Silence,
+    Timestamp,
 };
 
 /// Everything behind the store of alerts.
@@ -39,7 +39,8 @@ pub struct LocalDelivery {
     pub(super) inhibitor: Inhibitor,
     pub(super) silences: Silences,
     pub(super) nflog: Nflog,
-    pub(super) gate: Gate,
+    /// `None` unless tocsin is a fallback.
+    pub(super) coverage: Option<Coverage>,
     pub(super) balance: Balance,
     pub(super) counts: PipelineCounts,
     pub(super) outbox: Outbox,
@@ -93,6 +94,12 @@ impl LocalDelivery {
         &self.balance
     }
 
+    /// Counts the pending changes in the groups.
+    pub(super) fn count_pending(&self) -> u64 {
+        let pending = self.dispatcher.groups.iter().flatten().flat_map(|group| group.pending());
+        pending.map(|(_, integrations)| u64::from(integrations.count_ones())).sum()
+    }
+
     /// What the metrics of the pipeline read.
     #[must_use]
     pub fn counts(&self) -> &PipelineCounts {
@@ -130,9 +137,6 @@ impl LocalDelivery {
         self.inhibitor.update(&plan, id, alert);
         self.counts.inhibitor_writes += 1;
         self.counts.dispatcher_writes += 1;
-        if plan.options().fallback_after.is_some() {
-            self.gate.sent(id, change.is_some(), now);
-        }
         if let Some(slot) = self.dispatcher.only_group(stored, id) {
             self.insert(slot, now, id, alert, change);
         } else {
@@ -245,7 +249,7 @@ impl LocalDelivery {
 
     /// Takes note that an alert left the store.
     pub fn forget(&mut self, id: AlertId, labels: &LabelSet) {
-        self.gate.forget(id, alert_hash(labels));
+        self.coverage.iter_mut().for_each(|coverage| coverage.forget(id));
         self.silences.matches.alert_removed(id);
         if let Some(plan) = &self.plan {
             self.inhibitor.forget(plan, id, labels);
@@ -316,12 +320,7 @@ impl LocalDelivery {
             DeliveryEvent::SilenceGone(id) => self.forget_silence(&id, now),
             DeliveryEvent::PeerEntry { key, entry } => self.merge_entry(key, entry, now),
             DeliveryEvent::ClusterChanged(cluster) => self.set_cluster(now, cluster),
-            DeliveryEvent::AlertmanagerAnswers => {
-                self.gate.set_member(self.cluster.has_notifiers) | self.gate.heard(now)
-            }
-            // It has said so itself.
-            DeliveryEvent::AlertmanagerRestarted(_) => self.gate.forgotten(now) | self.gate.heard(now),
-            DeliveryEvent::AlertmanagerReceivers(receivers) => self.gate.set_receivers(receivers),
+            DeliveryEvent::ReceiversReloaded => self.restart_retries(now),
             DeliveryEvent::Stopping => !std::mem::replace(&mut self.outbox.is_closed, true),
             DeliveryEvent::ClockSetBack(by) => {
                 self.set_clock_back(now, by);
@@ -335,66 +334,6 @@ impl LocalDelivery {
                 self.start(now, stopped_at, cluster);
                 true
             }
-        }
-    }
-
-    /// No Alertmanager answers: groups with something to say flush now, unless they have yet to flush for the first time.
-    pub(super) fn open_gate(&mut self, now: Timestamp) {
-        let had = self.gate.open();
-        self.outbox.push(Action::Notice(Notice::FallbackBegins));
-        let turn = now + wait(self.cluster, self.options().peer_timeout);
-        for slot in self.dispatcher.slots() {
-            let Some(group) = self.dispatcher.group_mut(slot) else { continue };
-            let is_theirs = !self.gate.is_only_here(&group.receiver.name);
-            for (id, pending) in group.pending().into_iter().filter(|_| is_theirs) {
-                // What fires only because we remember it is no reason to notify.
-                let is_as_it_says =
-                    |alert: &Alert| alert.is_resolved_at(now) != self.memory.is_firing(alert, now);
-                if let Some((since, member)) = had.get(&id).zip(group.member_mut(id))
-                    && is_as_it_says(&member.alert)
-                {
-                    member.unconfirmed |= pending;
-                    // In a cluster the log tells what was notified since.
-                    group.unconfirmed_at = group.unconfirmed_at.max(*since);
-                }
-            }
-            // All members of a cluster see this moment, and take turns from here on: the ticks of their groups have drifted
-            // apart while each waited its own time for the Alertmanagers.
-            self.dispatcher.change_flush(slot, |flush| flush.wait_until(turn));
-            self.flush_if_owed(slot, now);
-        }
-    }
-
-    /// An Alertmanager refuses an alert for good, or does not take it while it takes others, and none has it.
-    pub(super) fn rejected(&mut self, now: Timestamp, id: AlertId, labels: &LabelSet) {
-        if self.gate.reject(id) {
-            self.flush_groups_of(labels, now);
-        }
-    }
-
-    /// No Alertmanager runs for long enough to notify an alert.
-    pub(super) fn lost(&mut self, now: Timestamp, id: AlertId, labels: &LabelSet) {
-        self.gate.lose(id);
-        self.flush_groups_of(labels, now);
-    }
-
-    fn flush_groups_of(&mut self, labels: &LabelSet, now: Timestamp) {
-        for slot in self.slots_of(labels) {
-            self.flush_if_owed(slot, now);
-        }
-    }
-
-    /// Flushes a group as soon as it can be if it has something to say, unless it has yet to flush for the first time.
-    fn flush_if_owed(&mut self, slot: GroupSlot, now: Timestamp) {
-        let Some(group) = self.dispatcher.group(slot) else { return };
-        let owes = group.members.iter().any(|member| (member.pending | member.unconfirmed) != 0);
-        if !group.has_flushed || !group.admitted {
-            return;
-        }
-        if group.flush.is_none() && (owes || group.has_unknown(self.memory, now)) {
-            self.dispatcher.schedule(slot, Some(now));
-        } else if owes {
-            self.on_flush(slot, FlushEvent::Outdated, now);
         }
     }
 
@@ -458,13 +397,8 @@ impl LocalDelivery {
     }
 
     fn merge_entry(&mut self, key: LogKey, entry: LogEntry, now: Timestamp) -> bool {
-        // Who notifies himself does not rely on what an Alertmanager must have notified.
-        if entry.by == NotifiedBy::Alertmanager && self.options().fallback_after.is_none() {
-            return false;
-        }
         let changed = self.nflog.merge(key.clone(), entry.clone(), now);
         if changed {
-            self.plan.iter().for_each(|plan| self.gate.heard_of(&entry, plan));
             self.forget_resolved(&key, &entry, now);
             self.counts.entries_propagated += 1;
             self.outbox.push(Action::GossipEntry(key, entry));
@@ -496,9 +430,6 @@ impl LocalDelivery {
             return false;
         }
         self.cluster = cluster;
-        if cluster.has_notifiers {
-            self.gate.set_member(true);
-        }
         if cluster.settled {
             self.dispatcher.settled(now);
         }
@@ -507,7 +438,7 @@ impl LocalDelivery {
 
     fn set_clock_back(&mut self, now: Timestamp, by: Duration) {
         self.dispatcher.set_clock_back(now, by);
-        self.gate.set_clock_back(by);
+        self.coverage.iter_mut().for_each(|coverage| coverage.set_clock_back(by));
         self.silences.matches.start_over();
         self.memory.stopped_at = self.memory.stopped_at - by;
         self.memory.ran = (self.memory.ran.0 - by, self.memory.ran.1 - by);
@@ -518,13 +449,34 @@ impl LocalDelivery {
 
     pub(super) fn maintain(&mut self, now: Timestamp) {
         self.silences.gc(now);
+        let next = now + self.options().maintenance_interval.max(Duration::from_secs(1));
+        self.maintenance_at = Some(next);
+        self.renew_fallback_entries(now, next);
         // After a long stop what has expired says who was notified of what is still remembered.
         if now > self.memory.ends_at() {
             self.nflog.gc(now);
         }
-        let options = self.options();
-        self.gate.gc(now, options.retention);
-        self.maintenance_at = Some(now + options.maintenance_interval.max(Duration::from_secs(1)));
+    }
+
+    /// Renews the log entries of open fallback incidents that would expire before `next`. A covered alert
+    /// causes no repeats, so nothing else keeps its entry.
+    fn renew_fallback_entries(&mut self, now: Timestamp, next: Timestamp) {
+        let retention = self.options().retention;
+        let is_open = |group: &&AggregationGroup| {
+            group.options.fallback.is_some() && group.members.iter().any(|member| member.known_to() != 0)
+        };
+        for group in self.dispatcher.groups().filter(is_open) {
+            for (integration, _) in &group.receiver.integrations {
+                if self.nflog.get(&group.key, integration).is_none_or(|entry| entry.expires_at > next) {
+                    continue;
+                }
+                let key = LogKey { group_key: Arc::clone(&group.key), integration: integration.clone() };
+                let expiry = next.since(now) + lifetime(&group.options, retention);
+                if let Some(entry) = self.nflog.renew(&key, expiry, now) {
+                    self.outbox.share(key, entry);
+                }
+            }
+        }
     }
 
     /// Removes a group that has lost its alerts, and lets those in that wait for room.

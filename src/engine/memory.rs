@@ -45,17 +45,6 @@ impl Memory {
         alert.updated_at < self.started_at && now < self.ends_at()
     }
 
-    /// Whether what fired before we were away has begun anew since: we have not heard that it was resolved.
-    pub(super) fn has_missed_end(self, old: &Alert, heard: &Alert) -> bool {
-        // For a sender that leaves out a time one is made up at each repeat.
-        let has_times = || !heard.timeout && heard.starts_at < heard.ends_at;
-        old.updated_at < self.started_at
-            && has_times()
-            && heard.starts_at > old.updated_at.max(old.starts_at)
-            && !old.is_resolved_at(old.updated_at)
-            && !heard.is_resolved_at(heard.updated_at)
-    }
-
     /// When the alert is over, unless it is heard of before.
     pub(super) fn end_of(self, alert: &Alert) -> Timestamp {
         let (ran_from, ran_until) = self.ran;

@@ -23,8 +23,7 @@
 //! | `group` | one group: its alerts, and what each integration knows of them |
 //! | `tick`, `flush`, `run` | a group's flush on its way through the pipeline, and its requests |
 //! | `rule_engines` | which rule engines have fallen silent |
-//! | `fallback` | what the gate has to know of the store and its Alertmanagers |
-//! | `gate` | fallback: whether people are notified from here, or by the Alertmanagers |
+//! | `fallback` | which alerts are stranded, so that tocsin notifies them in place of the Alertmanagers |
 //! | `memory`, `start` | what is remembered from before a stop, and when groups are due after it |
 //! | `reload` | what becomes of the groups under a new plan |
 //! | `pipeline` | the stages, one a file |
@@ -54,9 +53,9 @@ mod event;
 mod fallback;
 mod flush;
 mod from_config;
-mod gate;
 mod group;
 mod inhibit;
+mod invariants;
 mod ledger;
 mod legacy;
 mod limits;
@@ -95,6 +94,7 @@ pub use action::{Action, Cluster, DeliveryEvent, IntegrationCounts, Notice, Pipe
 pub use codec::DecodeError;
 pub use engine::Engine;
 pub use event::{Event, Handled};
+pub use fallback::{EntryDefinition, probe_interval};
 pub use flush::sort_alerts;
 pub use inhibit::{Inhibitor, Target};
 pub use legacy::Loader;
@@ -103,7 +103,7 @@ pub use live::{AtAlertmanager, Held, Live, LiveAlert, Notifying, muted_in_all};
 pub use local_delivery::{AlertStatus, LocalDelivery};
 pub use marker::{AlertState, GroupMarker};
 pub use nflog::alert_hash;
-pub use plan::{Options, Plan, PlanDefinition};
+pub use plan::{MatcherDefinition, Options, Plan, PlanDefinition};
 pub use report::{
     Detail, GroupOrigin, MutedAlert, MutedBy, NotifyAnswer, NotifyRequest, PeerNotification, Report,
 };
@@ -120,7 +120,7 @@ pub use view::{AlertView, DeliveryView, Edition, GroupView};
 pub use {
     alerts::Stored,
     nflog::Nflog,
-    plan::{InhibitRuleDefinition, Integration, MatcherDefinition, PlanError, Receiver, RouteDefinition},
+    plan::{InhibitRuleDefinition, Integration, PlanError, Receiver, RouteDefinition},
     route::group_key,
 };
 

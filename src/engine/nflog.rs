@@ -107,11 +107,14 @@ impl Nflog {
         Some(entry)
     }
 
-    /// Takes an entry from a peer or a file: the later of two wins, an expired one is ignored. Whether anything
-    /// changed.
+    /// Takes an entry from a peer or a file: the later of two wins. An expired one is ignored, and so is
+    /// an estimate. Returns true if the log changed.
     pub fn merge(&mut self, key: LogKey, entry: LogEntry, now: Timestamp) -> bool {
         let old = self.get(&key.group_key, &key.integration);
-        if entry.expires_at < now || old.is_some_and(|old| old.timestamp >= entry.timestamp) {
+        if entry.expires_at < now
+            || entry.by == NotifiedBy::Alertmanager
+            || old.is_some_and(|old| old.timestamp >= entry.timestamp)
+        {
             return false;
         }
         self.put(key, entry);

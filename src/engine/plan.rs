@@ -12,11 +12,14 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
 
+use super::fallback::{EntryDefinition, Policy};
 use super::flush::bit_of;
 use super::inhibit::InhibitRule;
 use super::route::RouteTree;
 use super::time_interval::{TimeIntervals, ZoneError};
-use crate::model::{GroupBy, IntegrationId, LabelSet, MatchType, Matcher, NamedTimeInterval, RegexError};
+use crate::model::{
+    GroupBy, IntegrationId, LabelSet, MatchType, Matcher, NamedTimeInterval, RegexError, RelabelError,
+};
 
 /// What the configuration says to the engine.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
@@ -32,6 +35,9 @@ pub struct PlanDefinition {
     /// The time intervals that routes may name.
     #[serde(default)]
     pub time_intervals: Vec<NamedTimeInterval>,
+    /// The entries of `alertmanagers`, if tocsin is their fallback.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub entries: Vec<EntryDefinition>,
     /// What flags set.
     #[serde(default)]
     pub options: Options,
@@ -148,10 +154,15 @@ pub struct Options {
     pub max_silence_size_bytes: usize,
     /// Whether names of labels must be of the classic kind (feature `classic-mode`).
     pub classic_mode: bool,
-    /// A change is notified from here only when no Alertmanager has acknowledged it for so long (`--delivery.fallback-after` with
-    /// `--delivery.local=fallback`); `None`: always, and at once.
+    /// `--delivery.fallback-after`; `None` unless tocsin is a fallback.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub fallback_after: Option<Duration>,
+    /// `--delivery.fallback-name`; set together with `fallback_after`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub fallback_name: Option<Arc<str>>,
+    /// `--delivery.fallback-on`: one list of matchers per flag.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub fallback_on: Vec<Vec<MatcherDefinition>>,
     /// Whether everything is decided and nobody is notified (`--delivery.local=shadow`).
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub shadow: bool,
@@ -173,6 +184,8 @@ impl Default for Options {
             max_silence_size_bytes: 0,
             classic_mode: false,
             fallback_after: None,
+            fallback_name: None,
+            fallback_on: Vec::new(),
             shadow: false,
             peer_timeout: Duration::from_secs(15),
             max_requests: usize::MAX,
@@ -232,6 +245,9 @@ pub enum PlanError {
     /// A time interval in a time zone that nobody knows.
     #[error(transparent)]
     Zone(#[from] ZoneError),
+    /// An invalid rule in `alert_relabel_configs`.
+    #[error(transparent)]
+    Relabel(#[from] RelabelError),
 }
 
 impl MatcherDefinition {
@@ -275,8 +291,8 @@ pub struct Plan {
     pub inhibit_rules: Vec<InhibitRule>,
     /// The time intervals, with their zones.
     pub time_intervals: TimeIntervals,
-    /// Within which every group has notified a change, if all goes well.
-    pub time_to_notify: Duration,
+    /// `None` unless tocsin is a fallback.
+    pub(super) fallback: Option<Policy>,
 }
 
 /// A receiver with the names of its integrations as the notification log writes them.
@@ -311,7 +327,10 @@ impl Plan {
         let time_intervals = TimeIntervals::new(
             definition.time_intervals.iter().map(|named| (&named.name, named.intervals.as_slice())),
         )?;
-        let routes = RouteTree::new(&definition.routes)?;
+        let mut routes = RouteTree::new(&definition.routes)?;
+        if let Some(name) = &definition.options.fallback_name {
+            routes.mark_as_fallback(name);
+        }
         for route in routes.iter() {
             if !receivers.contains_key(&route.options.receiver) {
                 return Err(PlanError::UndefinedReceiver(Arc::clone(&route.options.receiver)));
@@ -326,9 +345,8 @@ impl Plan {
         }
         let inhibit_rules =
             definition.inhibit_rules.iter().map(InhibitRule::new).collect::<Result<_, _>>()?;
-        let times = routes.iter().map(|route| route.options.time_to_notify());
-        let time_to_notify = times.max().unwrap_or_default();
-        Ok(Self { definition, routes, receivers, inhibit_rules, time_intervals, time_to_notify })
+        let fallback = Policy::new(&definition)?;
+        Ok(Self { definition, routes, receivers, inhibit_rules, time_intervals, fallback })
     }
 
     /// What the plan was made from.

@@ -7,7 +7,8 @@
 //! |---|---|
 //! | 1 alerts | the path (empty text: none), then entries up to the end |
 //! | 2 destinations | up to the end: sixteen bytes of the set's hash, URL (empty text: none is discovered) |
-//! | 3 outcomes | the destination; 1 if it acknowledged something; the number of alerts that the gate of fallback delivery awaits no longer, and their ids (each as its difference to the one before, signed); then up to the end: such an id, the number of the outcome × 2, plus 1 for a resolve |
+//! | 3 outcomes | the destination; for the fallback, the number of alerts whose latest push it accepted, and their ids (each as its difference to the one before, signed); then up to the end: such an id, the number of the outcome × 2, plus 1 for a resolve |
+//! | 5 attempted | the destination; 1 if it accepted the request |
 //! | 11 rejected | the destination, id of the alert, reason |
 //! | 4 delivery | what happened to local delivery (`delivery_replay`), as a value |
 //!
@@ -37,18 +38,21 @@ use std::sync::Arc;
 
 use super::codec::{DecodeError, Reader, Writer};
 use super::delivery_replay::DeliveryFact;
-use super::gate::Answer;
 use super::ledger::RecordedOutcome;
+use super::legacy::v2;
 use crate::lz4::{Compressor, expand};
 use crate::model::{Alert, AlertId, Change, Destination, Expiry, Outcome, Timestamp};
 
 /// The version of records and snapshots that is written. See `docs/dev/storage.md` before changing the format.
-pub(super) const VERSION: u8 = 2;
+pub(super) const VERSION: u8 = 3;
+/// The versions that share this layout. Version 1 has a reader of its own.
+pub(super) const READABLE: [u8; 2] = [v2::VERSION, VERSION];
 
 const ALERTS: u8 = 1;
 const DESTINATIONS: u8 = 2;
 const OUTCOMES: u8 = 3;
 const DELIVERY: u8 = 4;
+const ATTEMPTED: u8 = 5;
 const REJECTED: u8 = 11;
 const JOINED: u8 = 12;
 const COMPRESSED: u8 = 13;
@@ -74,7 +78,8 @@ pub(super) enum Fact {
     Alerts { path: Option<Arc<str>>, entries: Vec<Entry> },
     Destinations(Vec<Destination>),
     Rejected { destination: Destination, id: AlertId, reason: Arc<str> },
-    Outcomes { destination: Destination, recorded: Vec<RecordedOutcome>, answer: Answer },
+    Outcomes { destination: Destination, recorded: Vec<RecordedOutcome>, accepted: Vec<AlertId> },
+    Attempted { destination: Destination, accepted: bool },
     Delivery(DeliveryFact),
 }
 
@@ -203,19 +208,25 @@ pub(super) fn outcomes(
     now: Timestamp,
     destination: &Destination,
     recorded: &[RecordedOutcome],
-    answer: &Answer,
+    accepted: &[AlertId],
 ) -> Option<Vec<u8>> {
-    if recorded.is_empty() && answer.ids.is_empty() {
+    if recorded.is_empty() && accepted.is_empty() {
         return None;
     }
     let mut writer = start(OUTCOMES, now);
     push_destination(&mut writer, destination);
-    writer.byte(u8::from(answer.acknowledged));
-    writer.number(answer.ids.len() as u64);
+    writer.number(accepted.len() as u64);
     let mut last_id = 0;
-    answer.ids.iter().for_each(|id| push_id(&mut writer, *id, &mut last_id));
+    accepted.iter().for_each(|id| push_id(&mut writer, *id, &mut last_id));
     push_recorded(&mut writer, recorded);
     Some(writer.bytes)
+}
+
+pub(super) fn attempted(now: Timestamp, destination: &Destination, accepted: bool) -> Vec<u8> {
+    let mut writer = start(ATTEMPTED, now);
+    push_destination(&mut writer, destination);
+    writer.byte(u8::from(accepted));
+    writer.bytes
 }
 
 pub(super) fn delivery(now: Timestamp, fact: &DeliveryFact) -> Vec<u8> {
@@ -241,7 +252,7 @@ pub(super) fn joined(mut records: Vec<Vec<u8>>) -> Option<Vec<u8>> {
 
 /// The records that [`joined`] made one.
 pub(super) fn parts(record: &[u8]) -> Result<Vec<&[u8]>, DecodeError> {
-    let Some(joined) = record.strip_prefix(&[VERSION, JOINED]) else { return Ok(vec![record]) };
+    let Some(joined) = content_of(record, JOINED) else { return Ok(vec![record]) };
     let mut reader = Reader::new(joined);
     let mut parts = Vec::new();
     while !reader.is_empty() {
@@ -250,14 +261,19 @@ pub(super) fn parts(record: &[u8]) -> Result<Vec<&[u8]>, DecodeError> {
     Ok(parts)
 }
 
+/// What follows the version and the kind, if the record is of this kind.
+fn content_of(record: &[u8], kind: u8) -> Option<&[u8]> {
+    READABLE.into_iter().find_map(|version| record.strip_prefix(&[version, kind]))
+}
+
 /// Reads a record: when it happened and what it says.
 pub(super) fn decode(record: &[u8]) -> Result<(Timestamp, Fact), DecodeError> {
-    let compressed = record.strip_prefix(&[VERSION, COMPRESSED]);
+    let compressed = content_of(record, COMPRESSED);
     let expanded =
         compressed.map(|bytes| expand(bytes).ok_or(DecodeError::Invalid("compression"))).transpose()?;
     let mut reader = Reader::new(expanded.as_deref().unwrap_or(record));
     let version = reader.byte("version")?;
-    if version != VERSION {
+    if !READABLE.contains(&version) {
         return Err(DecodeError::Version(version));
     }
     let kind = reader.byte("kind")?;
@@ -279,18 +295,25 @@ pub(super) fn decode(record: &[u8]) -> Result<(Timestamp, Fact), DecodeError> {
         }
         OUTCOMES => {
             let destination = take_destination(&mut reader)?;
-            let mut answer = Answer { acknowledged: reader.byte("answer")? == 1, ids: Vec::new() };
-            let mut last_id = 0;
-            for _ in 0..reader.number("number of alerts")? {
-                answer.ids.push(take_id(&mut reader, &mut last_id)?);
+            if version == v2::VERSION {
+                reader.byte("the gate's flag")?;
             }
-            Fact::Outcomes { destination, recorded: take_recorded(&mut reader)?, answer }
+            let (mut accepted, mut last_id) = (Vec::new(), 0);
+            for _ in 0..reader.number("number of alerts")? {
+                accepted.push(take_id(&mut reader, &mut last_id)?);
+            }
+            Fact::Outcomes { destination, recorded: take_recorded(&mut reader)?, accepted }
+        }
+        ATTEMPTED => {
+            let destination = take_destination(&mut reader)?;
+            Fact::Attempted { destination, accepted: reader.byte("flag")? == 1 }
         }
         REJECTED => {
             let destination = take_destination(&mut reader)?;
             let id = AlertId(reader.number("id")?);
             Fact::Rejected { destination, id, reason: reader.shared_text("reason")? }
         }
+        DELIVERY if version == v2::VERSION => Fact::Delivery(reader.value::<v2::Fact>("event")?.into()),
         DELIVERY => Fact::Delivery(reader.value("event")?),
         kind => return Err(DecodeError::Kind(kind)),
     };

@@ -1,6 +1,6 @@
 //! A new plan: groups that are the same keep everything, the rest is made anew.
 //!
-//! A group is the same across a reload if its route's key, receiver and group labels are; where several routes share
+//! A group is the same across a reload if its route's key, receiver, fallback name and group labels are; where several routes share
 //! key and receiver, their order decides. It keeps its alerts, timers and what is in flight, and
 //! changed intervals apply from its next flush. Alerts are routed again: they leave groups that their routes no
 //! longer lead to, except where a receiver that is still there was notified that they fire, or is just being notified.
@@ -10,17 +10,16 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
 use super::dispatch::{Dispatcher, GroupSlot};
-use super::flush::FlushEvent;
-use super::gate::Gate;
+use super::flush::{Flush, FlushEvent};
 use super::group::{AggregationGroup, record_outcome};
 use super::inhibit::Inhibitor;
 use super::local_delivery::LocalDelivery;
-use super::memory::LastNotified;
 use super::plan::{Plan, PlannedReceiver};
+use super::route::RouteOptions;
 use crate::model::{Alert, AlertId, Expiry, Outcome, Timestamp};
 
-/// Route key, receiver, and the number of the route among those that share them.
-type RouteName = (Arc<str>, Arc<str>, usize);
+/// Route key, receiver, fallback label, and the number of the route among those that share them.
+type RouteName = (Arc<str>, Arc<str>, Option<Arc<str>>, usize);
 
 impl LocalDelivery {
     /// Works by `plan` from now on. `alerts` are those of the store, by id.
@@ -37,11 +36,6 @@ impl LocalDelivery {
         if self.maintenance_at.is_none() {
             self.maintenance_at = Some(now + plan.options().maintenance_interval);
         }
-        if plan.options().fallback_after.is_none() {
-            self.gate = Gate::default();
-        } else if is_new {
-            self.gate.forgotten(now);
-        }
         self.inhibitor = Inhibitor::new(&plan, self.memory);
         for (id, alert) in alerts {
             self.inhibitor.update(&plan, *id, alert);
@@ -56,7 +50,7 @@ impl LocalDelivery {
             }
         }
         let slots = self.dispatcher.slots();
-        slots.iter().for_each(|slot| self.note_peers(*slot));
+        self.dispatcher.groups.iter_mut().flatten().for_each(|group| group.note_logged(&self.nflog));
         let places = self.route_again(&plan, alerts, now);
         for slot in slots {
             let is_led_elsewhere = self.leave(slot, &places, now);
@@ -76,6 +70,20 @@ impl LocalDelivery {
         }
         self.admit(now);
         self.take_turns(now);
+    }
+
+    /// Flushes again the groups whose notifications are being retried: a reloaded receiver may work, and
+    /// must not be sent what was muted since the flush began. Returns true if there were any.
+    pub(super) fn restart_retries(&mut self, now: Timestamp) -> bool {
+        let is_retrying = |slot: &GroupSlot| {
+            self.dispatcher
+                .group(*slot)
+                .and_then(|group| group.flush.as_deref())
+                .is_some_and(Flush::is_retrying)
+        };
+        let slots: Vec<GroupSlot> = self.dispatcher.slots().into_iter().filter(is_retrying).collect();
+        slots.iter().for_each(|slot| self.on_flush(*slot, FlushEvent::Outdated, now));
+        !slots.is_empty()
     }
 
     /// Whether a group waits for its next flush because a notification failed.
@@ -99,7 +107,6 @@ impl LocalDelivery {
         }
         self.dispatcher.clear_lookup();
         self.inhibitor = Inhibitor::default();
-        self.gate = Gate::default();
         self.maintenance_at = None;
         true
     }
@@ -118,9 +125,7 @@ impl LocalDelivery {
             let place = match group.route {
                 Some(place) => old_names.get(&place).and_then(|name| new_places.get(name)).copied(),
                 // It had lost its route; perhaps it is back.
-                None => new_places
-                    .get(&(Arc::clone(&group.route_key), Arc::clone(&group.options.receiver), 0))
-                    .copied(),
+                None => new_places.get(&name(&group.route_key, &group.options, 0)).copied(),
             };
             group.route = None;
             let receiver = plan.receiver(&group.options.receiver).unwrap_or(&nobody);
@@ -173,22 +178,11 @@ impl LocalDelivery {
         places
     }
 
-    /// A peer may have notified a group since our last flush.
-    fn note_peers(&mut self, slot: GroupSlot) {
-        let Some(group) = self.dispatcher.group_mut(slot) else { return };
-        for (bit, (integration, _)) in (0..).zip(&group.receiver.integrations) {
-            let last = LastNotified::of(self.nflog.get(&group.key, integration));
-            for member in group.members.iter_mut().filter(|member| last.has_firing(member.hash)) {
-                member.notified |= 1 << bit;
-            }
-        }
-    }
-
     /// Looks which alerts of a group do not belong there any more. They leave, unless somebody was notified that they
     /// fire, or is just being notified: those are orphaned. Whether there were any.
     fn leave(&mut self, slot: GroupSlot, places: &HashMap<AlertId, Vec<GroupSlot>>, now: Timestamp) -> bool {
         let Some(group) = self.dispatcher.group_mut(slot) else { return false };
-        let mut changed = group.flush.as_ref().is_some_and(|flush| flush.is_done() || flush.has_new());
+        let mut changed = group.flush.as_ref().is_some_and(|flush| flush.is_done());
         for member in &mut group.members {
             let belongs = places.get(&member.id).is_some_and(|slots| slots.contains(&slot));
             changed |= belongs == member.orphaned;
@@ -251,18 +245,20 @@ impl Dispatcher {
     }
 }
 
+fn name(route_key: &Arc<str>, options: &RouteOptions, number: usize) -> RouteName {
+    (Arc::clone(route_key), Arc::clone(&options.receiver), options.fallback.clone(), number)
+}
+
 /// The routes of a plan with their names.
 fn names(plan: &Plan) -> Vec<(RouteName, usize)> {
-    let mut seen: HashMap<(Arc<str>, Arc<str>), usize> = HashMap::new();
+    let mut seen: HashMap<RouteName, usize> = HashMap::new();
     plan.routes
         .iter()
         .enumerate()
         .map(|(place, route)| {
-            let key = (Arc::clone(&route.key), Arc::clone(&route.options.receiver));
-            let count = seen.entry(key.clone()).or_default();
-            let name = (key.0, key.1, *count);
+            let count = seen.entry(name(&route.key, &route.options, 0)).or_default();
             *count += 1;
-            (name, place)
+            (name(&route.key, &route.options, *count - 1), place)
         })
         .collect()
 }

@@ -62,23 +62,25 @@ impl Engine {
                 }
             }
             Fact::Destinations(active) => {
-                self.ledger.set_destinations(now, &active, &self.alerts);
+                self.set_destinations(now, &active);
                 count(true);
+            }
+            Fact::Attempted { destination, accepted } => {
+                count(self.track_attempt(now, &destination, accepted))
             }
             Fact::Rejected { destination, id, reason } => {
                 count(self.reject(now, &destination, id, &reason));
             }
-            Fact::Outcomes { destination, recorded, answer } => {
-                self.delivery.gate.answered(&answer, now);
+            Fact::Outcomes { destination, recorded, accepted } => {
                 for recorded in &recorded {
                     count(self.ledger.record_outcome(&destination, recorded, &self.alerts));
                 }
                 self.ledger.forget_taken(&destination, &recorded, &self.alerts);
-                self.note_rejected(now, &recorded);
+                self.track_accepted(now, &destination, &accepted);
                 self.report_forwarded(now, &destination, &recorded);
             }
             Fact::Delivery(DeliveryFact::Plan(definition)) if definition.is_empty() => {
-                count(self.delivery.remove_plan());
+                count(self.remove_plan(now));
             }
             Fact::Delivery(DeliveryFact::Plan(definition)) => {
                 // A plan that this version cannot read is left out; the plan of the next start follows.

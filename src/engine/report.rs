@@ -256,12 +256,11 @@ pub(super) fn report_muted(content: &Content, context: &mut Context<'_>) {
     if detail == Detail::Nothing {
         return;
     }
-    // While the Alertmanagers notify, their silences count, and no rule and no time interval of ours.
-    let is_theirs = context.gate.is_idle(context.plan);
-    let counts = |by: &&MutedBy| !is_theirs || matches!(by, MutedBy::Silence(_));
     let mut muted: Vec<(Suppression, Vec<MutedAlert>)> = Vec::new();
     for alert in &content.alerts {
-        let by = alert.muted_by.as_ref().filter(counts);
+        // The Alertmanagers' silences apply to a covered alert, but none of tocsin's rules or time intervals.
+        let is_covered = context.coverage.is_some_and(|coverage| !coverage.is_stranded(alert.id));
+        let by = alert.muted_by.as_ref().filter(|by| !is_covered || matches!(by, MutedBy::Silence(_)));
         let key = by.map_or(0, MutedBy::key);
         let Some(member) = context.group.member_mut(alert.id) else { continue };
         let is_new = std::mem::replace(&mut member.muted_by, key) != key;

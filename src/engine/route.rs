@@ -14,7 +14,7 @@ use smol_str::SmolStr;
 
 use super::matcher_index::MatcherIndex;
 use super::plan::{PlanError, RouteDefinition, compile};
-use crate::model::{GroupBy, LabelSet, Matcher, Matchers, format_label_set};
+use crate::model::{GroupBy, LabelSet, LabelSetBuilder, Matcher, Matchers, format_label_set};
 
 /// What a route says about its groups, its parents' options included.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -35,12 +35,23 @@ pub struct RouteOptions {
     pub active_time_intervals: Vec<Arc<str>>,
     /// The route's labels: templates.
     pub labels: Arc<BTreeMap<SmolStr, String>>,
+    /// The value of the group label `tocsin` that marks fallback notifications: `fallback:NAME`.
+    #[serde(default)]
+    pub fallback: Option<Arc<str>>,
 }
 
 impl RouteOptions {
-    /// How long an Alertmanager takes at most to notify a change.
-    pub(super) fn time_to_notify(&self) -> Duration {
-        self.group_wait + self.group_interval
+    /// The group labels that receivers see, and from which the group key is made. An alert's own `tocsin`
+    /// label is renamed as Prometheus renames a conflicting label, so that two groups never share a key.
+    #[must_use]
+    pub fn notified_labels(&self, group_labels: &LabelSet) -> LabelSet {
+        let Some(mark) = &self.fallback else { return group_labels.clone() };
+        let mut labels = LabelSetBuilder::new(group_labels);
+        if let Some(own) = group_labels.get("tocsin") {
+            labels.set("exported_tocsin", own);
+        }
+        labels.set("tocsin", mark);
+        labels.build()
     }
 
     /// The labels of the group that an alert with `labels` belongs to.
@@ -134,6 +145,14 @@ impl RouteTree {
         Ok(Self(routes))
     }
 
+    /// Marks the notifications of every route as those of the fallback called `name`.
+    pub(super) fn mark_as_fallback(&mut self, name: &str) {
+        let mark: Arc<str> = Arc::from(format!("fallback:{name}"));
+        for route in &mut self.0 {
+            Arc::make_mut(&mut route.options).fallback = Some(Arc::clone(&mark));
+        }
+    }
+
     /// The route at `place`.
     #[must_use]
     pub fn get(&self, place: usize) -> Option<&Route> {
@@ -213,6 +232,7 @@ fn root(definition: &RouteDefinition) -> Result<Route, PlanError> {
         mute_time_intervals: Vec::new(),
         active_time_intervals: Vec::new(),
         labels: Arc::default(),
+        fallback: None,
     };
     let text: Arc<str> = Arc::from("{}");
     Ok(Route {
@@ -259,5 +279,6 @@ fn inherit(parent: &RouteOptions, own: &RouteDefinition) -> RouteOptions {
         mute_time_intervals: own.mute_time_intervals.clone(),
         active_time_intervals: own.active_time_intervals.clone(),
         labels,
+        fallback: None,
     }
 }

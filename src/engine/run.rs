@@ -1,6 +1,5 @@
 //! One integration in a group's flush: whether it has something to hear, its attempts, and what follows from their end.
 
-use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,6 +10,7 @@ use super::flush::{Content, Context, FlushAlert, time_of};
 use super::group::record_outcome;
 use super::memory::LastNotified;
 use super::pipeline::dedup::{Candidate, dedup};
+use super::pipeline::fallback::is_left_to_alertmanagers;
 use super::pipeline::retry::next_attempt;
 use super::pipeline::set_notifies::{lifetime, set_notifies};
 use super::report::{NotifyAnswer, NotifyRequest, PeerNotification, Report};
@@ -97,33 +97,25 @@ impl Run {
         bits & self.mask() != 0
     }
 
-    /// Whether there is something to say, and whether that is on us; if not, the run is done.
-    pub(crate) fn decide(&mut self, content: &mut Content, context: &mut Context<'_>) {
-        if self.is_theirs(content, context) {
-            self.leave(content, context);
-        } else {
-            self.dedup(content, context);
-        }
-    }
-
-    /// Whether it is left to the Alertmanagers.
-    fn is_theirs(&self, content: &Content, context: &Context<'_>) -> bool {
-        context.gate.is_idle(context.plan) && !self.is_on_us(content, context)
-    }
-
     /// Dedup: why the integration is to be notified, given what it was last notified of. If there is no reason, it is
     /// done.
-    fn dedup(&mut self, content: &mut Content, context: &mut Context<'_>) {
-        // A reload has taken all away while the peers had their turn: they know of alerts, and must not take them for new.
+    pub(crate) fn dedup(&mut self, content: &mut Content, context: &mut Context<'_>) {
+        // The fallback stage or a reload has dropped every alert. That does not resolve what the log lists.
         if content.kept().next().is_none() {
             self.state = RunState::Done(true);
+            if context.group.failing & self.mask() != 0
+                && let Some(counts) = context.counts.integrations.get_mut(&self.integration)
+            {
+                // The notification that failed is not retried, so no success would ever clear this.
+                counts.trouble = None;
+            }
             return;
         }
         let entry = context.nflog.query(&context.group.key, &self.integration);
         let last = LastNotified::of(entry.as_ref());
         self.decided_by = entry.as_ref().map(|entry| entry.timestamp).unwrap_or_default();
         content.look(self.mask(), &last, context);
-        let entry = entry.map(|entry| self.with_acknowledged(entry, &last, content, context));
+        let entry = entry.map(|entry| self.with_quiet(entry, &last, content, context));
         self.reason = if content.kept().all(|alert| (alert.firing | alert.over) & self.mask() == 0) {
             // We only remember these, and it knows of none. What it knows is not over for that.
             NotificationReason::None
@@ -144,7 +136,7 @@ impl Run {
             let nothing_new = Outcome::Suppressed(Suppression::NothingNew);
             self.done(last.is_by_peer(), nothing_new, content, context);
             let next = context.now + content.options.group_interval * 2;
-            if entry.is_some_and(|entry| entry.expires_at <= next) && self.is_acknowledged(content, context) {
+            if entry.is_some_and(|entry| entry.expires_at <= next) && self.is_quiet(content, context) {
                 self.stay_in_log(content, context);
             }
             return;
@@ -155,9 +147,9 @@ impl Run {
         };
     }
 
-    /// What an integration was notified of, the log forgets while that is muted. Somebody works on it: the end of a silence
-    /// is no reason to notify again.
-    fn with_acknowledged(
+    /// The log forgets an alert while it is muted. If the alert is [quiet](is_quiet), the end of the silence is
+    /// no reason to notify it again.
+    fn with_quiet(
         &self,
         entry: LogEntry,
         last: &LastNotified,
@@ -169,7 +161,7 @@ impl Run {
             alert.firing & mask != 0
                 && !last.has_firing(alert.hash)
                 && context.group.member(alert.id).is_some_and(|member| member.notified & mask != 0)
-                && context.silences.is_acknowledged(alert.id, alert.alert.starts_at, context.now)
+                && is_quiet(alert, context)
         };
         let mut forgotten = content.kept().filter(is_forgotten).map(|alert| alert.hash).peekable();
         if forgotten.peek().is_none() {
@@ -178,116 +170,19 @@ impl Run {
         LogEntry { firing: entry.firing.iter().copied().chain(forgotten).collect(), ..entry }
     }
 
-    /// Whether somebody works on all that fires.
-    fn is_acknowledged(&self, content: &Content, context: &Context<'_>) -> bool {
+    /// Returns true if alerts fire, and all of them are [quiet](is_quiet).
+    fn is_quiet(&self, content: &Content, context: &Context<'_>) -> bool {
         let mut firing = content.kept().filter(|alert| alert.firing & self.mask() != 0).peekable();
-        firing.peek().is_some()
-            && firing
-                .all(|alert| context.silences.is_acknowledged(alert.id, alert.alert.starts_at, context.now))
+        firing.peek().is_some() && firing.all(|alert| is_quiet(alert, context))
     }
 
-    /// Of what a peer has notified in place of the Alertmanagers they know as little as of what we have: it is on us all to
-    /// notify how that ends.
-    pub(crate) fn note_peer(&self, content: &Content, context: &mut Context<'_>) {
-        let entry = context.nflog.get(&context.group.key, &self.integration);
-        let Some(entry) = entry.filter(|entry| context.gate.is_by_fallback(entry, context.plan)) else {
-            return;
-        };
-        let [firing, resolved] =
-            [&entry.firing, &entry.resolved].map(|hashes| hashes.iter().copied().collect::<HashSet<u64>>());
-        let mask = self.mask();
-        for alert in content.kept() {
-            let Some(member) = context.group.member_mut(alert.id) else { continue };
-            if firing.contains(&alert.hash) {
-                member.ours |= mask;
-                member.notified |= mask;
-            } else if resolved.contains(&alert.hash) {
-                member.ours &= !mask;
-            }
-        }
-    }
-
-    /// Whether this integration waits for us although Alertmanagers notify: to hear of an alert that they refuse, or that
-    /// what we notified is resolved. That has been so for a `group_interval` first: if the alert fires again within it, an
-    /// Alertmanager may not notice, and would not say so.
-    fn is_on_us(&self, content: &Content, context: &Context<'_>) -> bool {
-        let (mask, gate, time) = (self.mask(), &*context.gate, content.options.time_to_notify());
-        let is_only_here = gate.is_only_here(&context.group.receiver.name);
-        let is_ours = |alert: &FlushAlert| {
-            let over_at = context.memory.end_of(&alert.alert) + content.options.group_interval;
-            let member = context.group.member(alert.id);
-            over_at <= content.at
-                && member.is_some_and(|member| {
-                    member.ours & mask != 0
-                        && (is_only_here || member.orphaned || !gate.had_before(alert.id, time))
-                })
-        };
-        let is_back = |alert: &FlushAlert| {
-            alert.firing & mask != 0
-                && !gate.is_member()
-                && gate.was_resolved_here(
-                    alert.hash,
-                    alert.alert.starts_at,
-                    time,
-                    content.options.repeat_interval,
-                )
-                && !gate.had_before(alert.id, time)
-        };
-        // After a start an Alertmanager may know of what we only remember as firing, and have said since that it is over.
-        let is_heard = content.kept().all(|alert| !alert.remembered || alert.resolved);
-        content.kept().any(|alert| {
-            (alert.resolved && is_heard && is_ours(alert))
-                || (alert.pending & mask != 0 && (gate.is_rejected(alert.id) || is_back(alert)))
+    /// Returns true if a stranded alert's reminder has come due since the last notification.
+    fn is_reminder_due(&self, entry: &LogEntry, content: &Content, context: &Context<'_>) -> bool {
+        let Some(coverage) = context.coverage else { return false };
+        content.kept().filter(|alert| !alert.remembered && alert.firing & self.mask() != 0).any(|alert| {
+            let at = coverage.reminder_at(alert.id, content.options.group_interval);
+            at.is_some_and(|at| entry.timestamp < at && at <= content.at) && !is_quiet(alert, context)
         })
-    }
-
-    /// Alertmanagers notify: of what they have had for long enough the log says that it was notified. Of the rest it says
-    /// what it said, and the changes stay pending. So they do for a receiver that only we can notify, until there is
-    /// nothing left to say.
-    fn leave(&mut self, content: &mut Content, context: &mut Context<'_>) {
-        self.state = RunState::Done(true);
-        // Nobody tries it any longer: that it failed does not go on.
-        if let Some(counts) = context.counts.integrations.get_mut(&self.integration) {
-            counts.trouble = None;
-        }
-        let entry = context.nflog.query(&context.group.key, &self.integration);
-        let last = LastNotified::of(entry.as_ref());
-        content.look(self.mask(), &last, context);
-        let (mask, time) = (self.mask(), content.options.time_to_notify());
-        let is_only_here = context.gate.is_only_here(&context.group.receiver.name);
-        for alert in content.alerts.iter_mut().filter(|alert| alert.muted.is_none()) {
-            let member = context.group.member(alert.id);
-            let is_ours = member.is_some_and(|member| member.ours & mask != 0);
-            // No Alertmanager speaks for a route that is gone.
-            let is_settled = if is_only_here || member.is_some_and(|member| member.orphaned) {
-                alert.resolved && !is_ours
-            } else if context.gate.is_member() && !(is_ours && alert.resolved) {
-                last.has_firing(alert.hash) != alert.resolved && (alert.resolved || last.is_by_peer())
-            } else {
-                // It has timed out, and none has been sent it since they were away: there is nothing to wait for.
-                let is_gone =
-                    alert.resolved && !is_ours && alert.pending & mask == 0 && !context.gate.has(alert.id);
-                is_gone || context.gate.has_had(alert.id, time)
-            };
-            if !is_settled {
-                alert.over &= !mask;
-                alert.firing = alert.firing & !mask | if last.has_firing(alert.hash) { mask } else { 0 };
-                continue;
-            }
-            if let Some(member) = context.group.member_mut(alert.id) {
-                member.ours &= !mask;
-                member.notified = member.notified & !mask | alert.firing & mask;
-                member.unconfirmed &= !mask;
-            }
-            let outcome = Outcome::Suppressed(Suppression::FallbackIdle);
-            record_outcome(context.balance, outcome, alert.pending & mask);
-            alert.pending &= !mask;
-        }
-        let is_supposed = !context.gate.is_member();
-        if is_supposed && self.reason(content, entry.as_ref(), &last, context) != NotificationReason::None {
-            let data = entry.and_then(|entry| entry.receiver_data);
-            self.log(NotifiedBy::Alertmanager, data, content, context);
-        }
     }
 
     fn reason(
@@ -299,9 +194,9 @@ impl Run {
     ) -> NotificationReason {
         let mask = self.mask();
         let (firing, resolved) = content.hashes(mask);
-        // What is only remembered is not repeated, nor what somebody works on.
+        // Restored alerts and quiet ones cause no repeats.
         let is_heard = content.kept().any(|alert| !alert.remembered && alert.firing & mask != 0);
-        let is_repeated = entry.is_some() && is_heard && !self.is_acknowledged(content, context);
+        let is_repeated = entry.is_some() && is_heard && !self.is_quiet(content, context);
         let candidate = Candidate {
             firing: &firing,
             resolved: &resolved,
@@ -311,6 +206,9 @@ impl Run {
         let reason = dedup(entry, candidate, content.at);
         if reason != NotificationReason::None {
             return reason;
+        }
+        if entry.is_some_and(|entry| self.is_reminder_due(entry, content, context)) {
+            return NotificationReason::RepeatIntervalElapsed;
         }
         // The log does not know all: a request had no answer, or the alert was muted when the log was written, or a peer
         // wrote it that had just started and did not know of the alert.
@@ -348,22 +246,12 @@ impl Run {
         if by_peer {
             self.report_peer(content, context);
         }
-        let is_delivered = outcome == Outcome::Delivered;
-        let is_from_here = is_delivered && context.plan.options().fallback_after.is_some();
         for alert in content.alerts.iter_mut().filter(|alert| alert.muted.is_none()) {
-            if is_from_here {
-                context.gate.notified(alert.hash, alert.over & mask != 0, context.now);
-                if alert.remembered && alert.firing & mask != 0 {
-                    context.gate.overrule(alert.id);
-                }
-            }
             if let Some(member) = context.group.member_mut(alert.id) {
                 if alert.firing & mask != 0 {
                     member.notified |= mask;
-                    member.ours |= if is_delivered { mask } else { 0 };
                 } else if alert.over & mask != 0 {
                     member.notified &= !mask;
-                    member.ours &= !mask;
                 }
                 // Of an orphaned alert nothing was said if it fires again: that it is resolved is still to come.
                 if !member.orphaned || alert.over & mask != 0 {
@@ -456,7 +344,7 @@ impl Run {
             attempt: self.attempts,
             integration: self.integration.clone(),
             group_key: Arc::clone(&context.group.key),
-            group_labels: context.group.labels.clone(),
+            group_labels: content.options.notified_labels(&context.group.labels),
             route_id: Arc::clone(&context.group.route_id),
             route_labels: Arc::clone(&content.options.labels),
             reason: self.reason,
@@ -464,7 +352,7 @@ impl Run {
             alerts: alerts.map(|alert| shown(alert, self.mask(), content.at)).collect(),
             receiver_data: self.receiver_data.clone(),
             deadline: content.deadline,
-            fallback: context.plan.options().fallback_after.is_some(),
+            fallback: is_fallback(content, context),
         };
         context.outbox.send(notification, context.slot, place);
         self.report(NotifyAnswer::Awaited, content, context);
@@ -483,7 +371,7 @@ impl Run {
             group: context.group.origin(),
             integration: self.integration.clone(),
             reason: self.reason,
-            fallback: context.plan.options().fallback_after.is_some(),
+            fallback: is_fallback(content, context),
             attempts: self.attempts,
             flushed_at: content.at,
             alerts: alerts.map(|alert| shown(alert, self.mask(), content.at)).collect(),
@@ -601,11 +489,11 @@ impl Run {
     }
 
     /// Whether others notify the integration since it was decided what there is to say: a peer has done so, and what we
-    /// have may be older by now; or an Alertmanager answers again.
+    /// have may be older by now; or an Alertmanager has accepted an alert that was stranded.
     pub(crate) fn is_overtaken(&self, content: &Content, context: &Context<'_>) -> bool {
         let entry = context.nflog.get(&context.group.key, &self.integration);
         entry.is_some_and(|entry| entry.by == NotifiedBy::Peer && entry.timestamp > self.decided_by)
-            || self.is_theirs(content, context)
+            || content.kept().any(|alert| is_left_to_alertmanagers(alert, context))
     }
 
     /// The group's next flush decides anew about what has not been asked for.
@@ -621,6 +509,17 @@ impl Run {
         let error = self.last_error.as_ref().map_or("context deadline exceeded", |(error, _)| error.as_str());
         format!("{}: notify failed after {} attempts: {error}", self.integration, self.attempts)
     }
+}
+
+/// Returns true if a firing alert causes no repeats: it is acknowledged, or an Alertmanager covers it.
+fn is_quiet(alert: &FlushAlert, context: &Context<'_>) -> bool {
+    context.coverage.is_some_and(|coverage| !coverage.is_stranded(alert.id))
+        || context.silences.is_acknowledged(alert.id, alert.alert.starts_at, context.now)
+}
+
+/// A group can outlive the `--delivery.local` under which it opened its incident, in both directions.
+fn is_fallback(content: &Content, context: &Context<'_>) -> bool {
+    content.options.fallback.is_some() || context.coverage.is_some()
 }
 
 /// Whether a peer has to say how the group ends: a reload has left only orphaned alerts in it, and the peer has notified

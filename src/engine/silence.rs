@@ -22,7 +22,7 @@ const MOST_BYTES: usize = 128 << 20;
 /// Why a silence was not taken. The texts are Alertmanager's.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum SilenceError {
-    /// This is the fallback, and the gate is shut: nobody shall believe in a silence that has no effect.
+    /// The fallback is idle, so the silence would have no effect.
     #[error(
         "the Alertmanagers notify people, and do not ask what is silenced here: make the silence at one of them, or end it \
          there, and that holds here too"

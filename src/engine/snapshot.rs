@@ -24,11 +24,11 @@ use std::thread;
 
 use super::alerts::{Alerts, Slot, Stored};
 use super::codec::{DecodeError, Reader, Writer};
-use super::delivery_snapshot::{self, DELIVERY, GATE};
+use super::delivery_snapshot::{self, COVERAGE, DELIVERY};
 use super::engine::Engine;
 use super::ledger::{DURABLE, DestinationState, Ledger};
 use super::local_delivery::LocalDelivery;
-use super::record::{VERSION, push_destination, take_destination};
+use super::record::{READABLE, VERSION, push_destination, take_destination};
 use crate::lz4::{Compressor, expand};
 use crate::model::{Alert, AlertId, Balance, Change, Destination, RejectedAlert, Sequence, Timestamp};
 
@@ -66,6 +66,8 @@ pub(super) struct Restored {
 /// The state at one moment, to be encoded elsewhere: making one clones no text.
 #[derive(Debug)]
 pub struct Snapshot {
+    /// The version in which `delivery` is encoded.
+    pub(super) version: u8,
     pub(super) swept: Timestamp,
     pub(super) polled: Timestamp,
     pub(super) next_id: u64,
@@ -85,6 +87,7 @@ impl Snapshot {
             (stored.clone(), flags)
         });
         Self {
+            version: VERSION,
             swept: engine.swept,
             polled: engine.polled,
             next_id: alerts.next_id(),
@@ -163,10 +166,11 @@ impl Snapshot {
         if beginning != MAGIC {
             return Err(DecodeError::Invalid("beginning"));
         }
-        if version != [VERSION] {
+        if !READABLE.contains(&version[0]) {
             return Err(DecodeError::Version(version[0]));
         }
         let mut snapshot = Self {
+            version: version[0],
             swept: Timestamp::ZERO,
             polled: Timestamp::ZERO,
             next_id: 1,
@@ -185,7 +189,7 @@ impl Snapshot {
                 // Whoever takes them has found a fault, and says so.
                 ALERTS => drop(alerts.send(take_alerts(&bytes, snapshot.destinations.len())?)),
                 REJECTED => snapshot.take_rejected(&mut content)?,
-                DELIVERY..=GATE => snapshot.delivery.push((section, bytes)),
+                DELIVERY..=COVERAGE => snapshot.delivery.push((section, bytes)),
                 _ => {}
             }
         }
@@ -259,7 +263,7 @@ impl Snapshot {
             polled: self.polled,
             sequence: self.sequence,
             ledger: Ledger::restore(destinations, self.gone, self.rejected),
-            delivery: delivery_snapshot::restore(&self.delivery, &alerts)?,
+            delivery: delivery_snapshot::restore(self.version, &self.delivery, &alerts)?,
             alerts,
         })
     }

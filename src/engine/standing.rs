@@ -2,9 +2,9 @@
 
 use std::collections::HashSet;
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::flush::Phase;
-use super::gate::Gate;
 use super::group::{AggregationGroup, Member};
 use super::live::LiveAlert;
 use super::local_delivery::LocalDelivery;
@@ -26,12 +26,10 @@ pub struct LiveGroup {
     integrations: Vec<LiveIntegration>,
     /// `None` while it waits for room among the groups, or for the end of its flush.
     next_flush: Option<Timestamp>,
-    /// As [`Live::is_idle`](super::Live::is_idle).
-    is_idle: bool,
-    /// Whether people are notified from here only in place of the Alertmanagers.
-    is_fallback: bool,
-    /// Whether somebody works on all of them, so that nobody is notified again.
-    is_acknowledged: bool,
+    /// Whether every firing alert is acknowledged or covered, so that no notification is repeated.
+    is_quiet: bool,
+    /// When the reminders of its stranded alerts are due.
+    reminders: Vec<Timestamp>,
 }
 
 /// An alert in a group; a bit for each integration.
@@ -39,9 +37,6 @@ pub struct LiveGroup {
 pub struct LiveMember {
     pub id: AlertId,
     notified: u64,
-    notified_from_here: u64,
-    /// Whether no Alertmanager is sent it, so that nobody is notified in their place either.
-    is_dropped: bool,
 }
 
 #[derive(Debug, Clone, Default)]
@@ -84,16 +79,19 @@ pub enum Standing {
 }
 
 impl LocalDelivery {
-    pub(super) fn live_group(
-        &self,
-        group: &AggregationGroup,
-        is_idle: bool,
-        now: Timestamp,
-    ) -> Option<LiveGroup> {
+    pub(super) fn live_group(&self, group: &AggregationGroup, now: Timestamp) -> Option<LiveGroup> {
         let mut firing = firing(group, self.memory, now).peekable();
         firing.peek()?;
-        let is_acknowledged =
-            firing.all(|member| self.silences.is_acknowledged(member.id, member.alert.starts_at, now));
+        let mut repeating = firing
+            .filter(|member| !self.is_covered(member.id))
+            .filter(|member| !self.silences.is_acknowledged(member.id, member.alert.starts_at, now))
+            .peekable();
+        let is_quiet = repeating.peek().is_none();
+        let reminders = self.coverage.as_ref().map(|coverage| {
+            repeating
+                .filter_map(|member| coverage.reminder_at(member.id, group.options.group_interval))
+                .collect()
+        });
         // What a flush before this one could not say counts until somebody was notified.
         let failed_before = |bit: u8, id| {
             let counts = self.counts.integrations.get(id).filter(|_| group.failing & (1 << bit) != 0);
@@ -133,32 +131,19 @@ impl LocalDelivery {
                 .members
                 .iter()
                 .filter(|member| !member.orphaned)
-                .map(|member| LiveMember::of(member, &self.gate))
+                .map(|member| LiveMember { id: member.id, notified: member.notified })
                 .collect(),
             integrations: integrations.collect(),
             receiver: Arc::clone(&group.receiver),
             next_flush: group.next_flush,
-            is_idle,
-            is_fallback: self.plan.as_ref().is_some_and(|plan| plan.options().fallback_after.is_some()),
-            is_acknowledged,
+            is_quiet,
+            reminders: reminders.unwrap_or_default(),
         })
     }
 }
 
 fn firing(group: &AggregationGroup, memory: Memory, now: Timestamp) -> impl Iterator<Item = &Member> {
     group.members.iter().filter(move |member| !member.orphaned && memory.is_firing(&member.alert, now))
-}
-
-impl LiveMember {
-    /// Without a look at the alert, which lies elsewhere in memory.
-    fn of(member: &Member, gate: &Gate) -> Self {
-        Self {
-            id: member.id,
-            notified: member.notified,
-            notified_from_here: member.ours,
-            is_dropped: gate.is_dropped(member.id),
-        }
-    }
 }
 
 /// Whether the log has as firing all that an integration was not notified of by the group.
@@ -211,8 +196,10 @@ impl LiveGroup {
         member: LiveMember,
     ) -> impl Iterator<Item = (&IntegrationId, Standing)> {
         let (starts_at, integrations) = (alert.starts_at, self.receiver.integrations.iter());
+        let is_forwarded = alert.is_covered && member.notified == 0;
         (0..).zip(integrations.zip(&self.integrations)).map(move |(bit, ((id, _), integration))| {
-            (id, self.standing(starts_at, member, 1 << bit, integration))
+            let standing = || self.standing(starts_at, member, 1 << bit, integration);
+            (id, if is_forwarded { Standing::Forwarded } else { standing() })
         })
     }
 
@@ -223,12 +210,6 @@ impl LiveGroup {
         mask: u64,
         integration: &LiveIntegration,
     ) -> Standing {
-        // What the log of a fallback says beside that was an Alertmanager's to notify.
-        let is_theirs =
-            self.is_idle || member.is_dropped || (self.is_fallback && member.notified & mask != 0);
-        if is_theirs && member.notified_from_here & mask == 0 {
-            return Standing::Forwarded;
-        }
         let next = integration.attempt_at.or(self.next_flush);
         if integration.is_failing {
             let (attempts, error) = (integration.attempts, integration.error.clone());
@@ -252,13 +233,16 @@ impl LiveGroup {
         }
     }
 
-    /// The tick at which a notification of `at` is repeated: the first one that is more than the repeat interval later.
+    /// The tick at which a notification of `at` is repeated: the first one that is more than the repeat interval later,
+    /// or at which a reminder is due.
     fn repeat_after(&self, at: Timestamp) -> Option<Timestamp> {
-        if self.is_acknowledged {
+        if self.is_quiet {
             return None;
         }
         let (tick, interval) = (self.next_flush?, self.options.group_interval);
-        let due = at + self.options.repeat_interval;
+        let reminders =
+            self.reminders.iter().filter(|due| **due > at).map(|due| *due - Duration::from_nanos(1));
+        let due = reminders.fold(at + self.options.repeat_interval, Timestamp::min);
         if tick > due {
             return Some(tick);
         }

@@ -10,7 +10,7 @@ use super::local_delivery::LocalDelivery;
 use super::memory::LastNotified;
 use super::nflog::Nflog;
 use super::run::RunState;
-use crate::model::{Alert, AlertId, Timestamp};
+use crate::model::Timestamp;
 
 impl LocalDelivery {
     /// We start: what was in flight had no answer, and the rest of its flush is decided anew.
@@ -41,22 +41,6 @@ impl LocalDelivery {
         }
     }
 
-    /// An alert was resolved while we were away, and fires again. An Alertmanager may have notified the first, and be gone
-    /// before the second: what our log says of it counts no longer, until one has had it for long enough.
-    pub(super) fn fires_anew(&mut self, id: AlertId, alert: &Alert) {
-        if self.options().fallback_after.is_none() {
-            return;
-        }
-        self.gate.timed_out(id);
-        for slot in self.slots_of(&alert.labels) {
-            let Some(group) = self.dispatcher.group_mut(slot) else { continue };
-            if let Some(member) = group.member_mut(id).filter(|member| member.notified & !member.ours != 0) {
-                member.unconfirmed |= member.notified & !member.ours;
-                group.unconfirmed_at = group.unconfirmed_at.max(alert.starts_at.min(self.memory.started_at));
-            }
-        }
-    }
-
     /// What a flush had to say may be over by now: another one looks.
     fn decide_anew(&mut self, slot: GroupSlot, now: Timestamp) {
         let flush = self.dispatcher.take_flush(slot);
@@ -70,8 +54,7 @@ impl LocalDelivery {
 
     fn remember(&mut self, stopped_at: Timestamp, now: Timestamp) {
         self.memory = self.memory.after(stopped_at, now);
-        let fallback_after = self.options().fallback_after.unwrap_or_default();
-        self.gate.restart(self.memory.ran, now, fallback_after);
+        self.coverage.iter_mut().for_each(|coverage| coverage.resume(stopped_at, now));
         self.inhibitor.remember(self.memory);
     }
 

@@ -5,8 +5,10 @@ use std::sync::Arc;
 
 use super::action::{Action, Notice};
 use super::dispatch::GroupSlot;
+use super::fallback::Coverage;
 use super::flush::{Content, Context, Flush, FlushEvent, Phase, time_of};
-use super::group::AggregationGroup;
+use super::group::{AggregationGroup, Member};
+use super::legacy::v2;
 use super::local_delivery::LocalDelivery;
 use super::pipeline::wait::wait;
 use super::report::Report;
@@ -21,7 +23,8 @@ impl LocalDelivery {
             self.dispatcher.schedule(slot, None);
             return;
         };
-        let held_until = self.memory.started_at + plan.options().start_delay;
+        let held_until = self.coverage.as_ref().and_then(Coverage::held_until).unwrap_or_default();
+        let held_until = held_until.max(self.memory.started_at + v2::start_delay(plan.options()));
         if at < held_until {
             self.dispatcher.schedule(slot, Some(held_until));
             return;
@@ -33,8 +36,13 @@ impl LocalDelivery {
             return;
         }
         (group.has_flushed, group.awaits_change) = (true, false);
+        // No Alertmanager can resolve a fallback incident, so tocsin does, even under a silence.
+        let is_fallback = group.options.fallback.is_some();
+        if is_fallback {
+            group.note_logged(&self.nflog);
+        }
         let mut alerts = group.take_alerts(orphans_too, at, self.memory);
-        if plan.options().resolve_when_muted {
+        if is_fallback || self.coverage.is_some() || plan.options().resolve_when_muted {
             for alert in alerts.iter_mut().filter(|alert| alert.resolved && !alert.remembered) {
                 alert.unmutable |= group.member(alert.id).is_some_and(|member| member.known_to() != 0);
             }
@@ -60,7 +68,16 @@ impl LocalDelivery {
             let routes = plan.routes.iter().enumerate().filter(|(_, route)| route.key == group.route_key);
             let groups = routes
                 .filter_map(|(place, _)| self.dispatcher.group(self.dispatcher.find(place, &group.labels)?));
-            groups.flat_map(|other| &other.members).any(|member| self.memory.is_firing(&member.alert, at))
+            let is_notified = |member: &Member| {
+                member.known_to() != 0
+                    || self.coverage.as_ref().is_none_or(|coverage| coverage.is_stranded(member.id))
+            };
+            // The Alertmanagers share a key that has no fallback label, so any firing alert may be in it.
+            let is_shared = group.options.fallback.is_none();
+            groups
+                .filter(|other| is_shared || other.key == group.key)
+                .flat_map(|other| &other.members)
+                .any(|member| self.memory.is_firing(&member.alert, at) && (is_shared || is_notified(member)))
         };
         group.orphans_due(self.memory).is_some_and(|due| due <= at) && !(group.is_old() && is_incident_open())
     }
@@ -91,7 +108,7 @@ impl LocalDelivery {
                 inhibitor: &self.inhibitor,
                 silences: &mut self.silences,
                 nflog: &mut self.nflog,
-                gate: &mut self.gate,
+                coverage: self.coverage.as_ref(),
                 counts: &mut self.counts,
                 balance: &mut self.balance,
                 outbox: &mut self.outbox,

@@ -69,6 +69,8 @@ pub(super) enum Step {
     Meet,
     /// Ask the store what it is owed.
     Owed { has_restarted: bool },
+    /// Post an empty list.
+    Probe,
     /// Post these alerts.
     Post(Vec<AlertId>),
 }
@@ -100,6 +102,10 @@ pub(super) struct Alertmanager {
     /// How many requests failed since the last one that did not.
     failures: u32,
     back_off_until: Option<Instant>,
+    /// When it last accepted a request.
+    accepted_at: Option<Instant>,
+    /// Whether the last request was a probe.
+    was_probed: bool,
     reminded_at: Option<Instant>,
     pub(super) last_answer: Option<LastAnswer>,
     /// What it last said of itself, if it is a tocsin.
@@ -130,6 +136,8 @@ impl Alertmanager {
             carries_suspects: false,
             failures: 0,
             back_off_until: None,
+            accepted_at: None,
+            was_probed: false,
             reminded_at: None,
             last_answer: None,
             tocsin: None,
@@ -157,13 +165,22 @@ impl Alertmanager {
     }
 
     /// When there is something to do that waits for its time.
-    pub(super) fn next_timeout(&self, now: Instant) -> Option<Instant> {
-        let due = || self.suspects.next_due().into_iter().chain(self.ask_again_at).min();
-        self.back_off(now).or_else(|| due().filter(|_| self.busy.is_none()))
+    pub(super) fn next_timeout(&self, now: Instant, probe_interval: Option<Duration>) -> Option<Instant> {
+        let due = [self.suspects.next_due(), self.ask_again_at, self.probe_at(probe_interval, now)];
+        self.back_off(now).or_else(|| due.into_iter().flatten().min().filter(|_| self.busy.is_none()))
+    }
+
+    fn probe_at(&self, interval: Option<Duration>, now: Instant) -> Option<Instant> {
+        interval.map(|interval| self.accepted_at.map_or(now, |at| at + interval))
     }
 
     /// Says what to do next.
-    pub(super) fn next_step(&mut self, max: usize, now: Instant) -> Option<Step> {
+    pub(super) fn next_step(
+        &mut self,
+        max: usize,
+        probe_interval: Option<Duration>,
+        now: Instant,
+    ) -> Option<Step> {
         if self.busy.is_some() || self.back_off(now).is_some() {
             return None;
         }
@@ -186,11 +203,20 @@ impl Alertmanager {
         {
             return Some(Step::Owed { has_restarted: false });
         }
+        // Probes take turns with alerts: an Alertmanager that fails on every queued alert may still be up.
+        let is_probe_due = self.probe_at(probe_interval, now).is_some_and(|at| at <= now);
+        let has_turn = !is_probe_due || self.was_probed || !self.is_failing();
+        let batch = has_turn.then(|| self.next_batch(max, now)).flatten();
+        self.was_probed = batch.is_none();
+        batch.map(Step::Post).or_else(|| is_probe_due.then_some(Step::Probe))
+    }
+
+    fn next_batch(&mut self, max: usize, now: Instant) -> Option<Vec<AlertId>> {
         // Suspects and the others take turns, and never share a request.
         let suspects = if self.carries_suspects { None } else { self.suspects.next(now) };
         let others = if suspects.is_none() { self.next_others(max, now) } else { None };
         self.carries_suspects = others.is_none();
-        others.or(suspects).or_else(|| self.suspects.next(now)).map(Step::Post)
+        others.or(suspects).or_else(|| self.suspects.next(now))
     }
 
     /// The next batch from the queue, without suspects.
@@ -226,10 +252,9 @@ impl Alertmanager {
         }
     }
 
-    /// Whether the process that started at this time is given what fires. If not, it is met next.
-    pub(super) fn has_met(&mut self, started_at: Timestamp) -> bool {
+    /// Its process started at this time. A new one is asked for its status next.
+    pub(super) fn note_startup(&mut self, started_at: Timestamp) {
         self.has_new_process = self.started_at.is_none_or(|known| started_at > known);
-        !self.has_new_process && !self.has_restarted
     }
 
     /// Its process is a new one: what was to be sent waits for what fires.
@@ -265,6 +290,10 @@ impl Alertmanager {
         let (reason, refused) = match verdict {
             Verdict::Delivered | Verdict::Looped => {
                 self.works(now);
+                self.accepted_at = Some(instant);
+                if batch.ids.is_empty() {
+                    return None;
+                }
                 self.suspects.acknowledged(&batch.ids, instant);
                 return None;
             }

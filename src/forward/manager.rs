@@ -2,6 +2,7 @@
 
 mod answers;
 mod drain;
+mod probe;
 mod sets;
 mod state;
 
@@ -50,6 +51,7 @@ struct Shared {
     more: mpsc::Sender<()>,
     more_receiver: Mutex<Option<mpsc::Receiver<()>>>,
     stopping: watch::Sender<bool>,
+    probe_interval: watch::Sender<Option<Duration>>,
     discovered: watch::Sender<Arc<Discovered>>,
 }
 
@@ -65,8 +67,8 @@ struct Inbox {
     overflowed: bool,
     config: Option<Prepared>,
     views: Vec<oneshot::Sender<Vec<QueueView>>>,
-    /// What [`Manager::has_met`] asks.
-    processes: Vec<(Destination, Timestamp, oneshot::Sender<bool>)>,
+    /// See [`Manager::note_startup`].
+    startups: Vec<(Destination, Timestamp)>,
 }
 
 impl Manager {
@@ -86,6 +88,7 @@ impl Manager {
             more,
             more_receiver: Mutex::new(Some(more_receiver)),
             stopping: watch::Sender::new(false),
+            probe_interval: watch::Sender::default(),
             discovered: watch::Sender::default(),
         }))
     }
@@ -146,22 +149,19 @@ impl Manager {
 
     /// Every queue as it is now; nothing once the manager has stopped.
     pub async fn queues(&self) -> Vec<QueueView> {
-        self.ask(|inbox, answer| inbox.views.push(answer)).await
-    }
-
-    /// Whether the process of an Alertmanager that started at this time has been given what fires. If not, it is now.
-    pub async fn has_met(&self, destination: Destination, started_at: Timestamp) -> bool {
-        self.ask(|inbox, answer| inbox.processes.push((destination, started_at, answer))).await
-    }
-
-    async fn ask<T: Default>(&self, question: impl FnOnce(&mut Inbox, oneshot::Sender<T>)) -> T {
         let (sender, receiver) = oneshot::channel();
-        question(&mut self.inbox(), sender);
+        self.inbox().views.push(sender);
         self.set_more();
         tokio::select! {
             answer = receiver => answer.unwrap_or_default(),
-            () = self.0.more.closed() => T::default(),
+            () = self.0.more.closed() => Vec::new(),
         }
+    }
+
+    /// The process of an Alertmanager started at this time. If it is a new one, it is sent the firing alerts.
+    pub fn note_startup(&self, destination: Destination, started_at: Timestamp) {
+        self.inbox().startups.push((destination, started_at));
+        self.set_more();
     }
 
     /// The manager's task: takes states, targets and configurations and keeps a request in flight for every
@@ -174,7 +174,7 @@ impl Manager {
         let mut stopping = self.0.stopping.subscribe();
         let mut discovering = true;
         while !*stopping.borrow_and_update() {
-            let wake = state.next_timeout(Instant::now());
+            let wake = state.next_timeout(Instant::now(), self.probe_interval());
             tokio::select! {
                 biased;
                 _ = stopping.changed() => break,
@@ -231,8 +231,10 @@ impl Manager {
                 alertmanager.queue.set_behind(true);
             }
         }
-        for (destination, started_at, answer) in inbox.processes {
-            let _gone = answer.send(state.find(&destination).is_some_and(|known| known.has_met(started_at)));
+        for (destination, started_at) in inbox.startups {
+            if let Some(alertmanager) = state.find(&destination) {
+                alertmanager.note_startup(started_at);
+            }
         }
         if !inbox.views.is_empty() {
             let views = state.views(Instant::now(), now);
@@ -247,6 +249,7 @@ impl Manager {
     fn send_all(&self, state: &mut State) {
         let (max, limit) = (self.0.options.max_batch_size, self.0.options.queue_capacity);
         let now = Instant::now();
+        let probe_interval = self.probe_interval().filter(|_| !*self.0.stopping.borrow());
         for set in state.sets.values_mut() {
             let entry = Arc::clone(&set.entry);
             for alertmanager in set.active_mut() {
@@ -255,7 +258,7 @@ impl Manager {
                     continue;
                 }
                 let is_failing = alertmanager.is_failing() && !alertmanager.is_unmet;
-                let Some(step) = alertmanager.next_step(max, now) else { continue };
+                let Some(step) = alertmanager.next_step(max, probe_interval, now) else { continue };
                 let to = Recipient {
                     destination: alertmanager.destination.clone(),
                     entry: Arc::clone(&entry),
@@ -265,13 +268,14 @@ impl Manager {
                 };
                 let store = Arc::clone(&self.0.store);
                 let (task, count) = match step {
-                    Step::Meet => (state.tasks.spawn(to.meet(store)), 0),
+                    Step::Meet => (state.tasks.spawn(self.clone().reporting(to.meet(store))), 0),
+                    Step::Probe => (state.tasks.spawn(self.clone().reporting(self.clone().probe(to))), 0),
                     Step::Owed { has_restarted } => {
                         (state.tasks.spawn(to.owed(store, has_restarted, limit)), 0)
                     }
                     Step::Post(ids) => {
                         let count = ids.len();
-                        (state.tasks.spawn(self.clone().send_one(to, ids)), count)
+                        (state.tasks.spawn(self.clone().reporting(self.clone().send_one(to, ids))), count)
                     }
                 };
                 alertmanager.busy = Some(Busy { task: task.id(), count });

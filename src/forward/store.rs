@@ -45,6 +45,9 @@ pub trait Store: Send + Sync {
         outcomes: Vec<ForwardOutcome>,
         notifies: bool,
     ) -> BoxFuture<()>;
+    /// A request to this one has ended, after the report of its outcomes. `accepted` if the response was a
+    /// success and something behind it notifies. Called only while probes are on.
+    fn attempted(&self, destination: Destination, accepted: bool) -> BoxFuture<()>;
     /// This one refused an alert for good.
     fn reject(&self, destination: Destination, id: AlertId, reason: String) -> BoxFuture<()>;
 }

@@ -29,7 +29,7 @@ pub mod wire;
 pub use cluster::Status;
 pub use error::GossipError;
 pub use metrics::{ClusterCollector, Metrics};
-pub use name::{comes_last, fallback_name, ulid};
+pub use name::{fallback_name, ulid};
 pub use options::{ClusterOptions, Context};
 pub use peer::{Channel, ClusterView, Peer};
 #[cfg(feature = "internals")]

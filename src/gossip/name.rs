@@ -23,12 +23,6 @@ pub fn fallback_name(name: &str) -> String {
     format!("{LAST}{name}")
 }
 
-/// Whether a member of this name notifies in place of others only, or never ([`fallback_name`]).
-#[must_use]
-pub fn comes_last(name: &str) -> bool {
-    name.starts_with(LAST)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -42,6 +36,5 @@ mod tests {
         assert!(early < late);
         assert!(late < fallback_name(&early));
         assert!("zzz-stable-name" < fallback_name(&early).as_str());
-        assert!(comes_last(&fallback_name(&early)) && !comes_last(&early));
     }
 }

@@ -47,7 +47,7 @@ pub enum Change {
 ///
 /// An Alertmanager whose set's configuration changed is another destination: a changed relabelling, credential
 /// or path may mean that it does not have what the old one acknowledged.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Destination {
     /// The hash of the configuration of the set (`config::ConfigHash`).
     pub set: [u8; 16],
@@ -266,7 +266,6 @@ pub struct Balance {
 
 impl Balance {
     /// Whether the counters balance: accepted = outcomes + pending.
-    #[cfg(any(test, feature = "internals"))]
     #[must_use]
     pub fn holds(&self) -> bool {
         self.accepted == self.pending + self.outcomes.iter().sum::<u64>()

@@ -56,7 +56,8 @@ pub enum NotifiedBy {
     Us,
     /// Another member of the cluster, which has said so.
     Peer,
-    /// An Alertmanager outside the cluster. Nobody has said so: it has had the alerts for long enough.
+    /// tocsin 0.1 estimated that an Alertmanager had notified. Its files and peers still carry such
+    /// entries; the log ignores them.
     Alertmanager,
     /// Nobody: a shadow notes what it would have sent. That is nobody else's business.
     Nobody,

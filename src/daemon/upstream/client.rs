@@ -14,7 +14,7 @@ use crate::config::{Config, Coordinator};
 use crate::forward::{TOCSIN_PATH, Tocsin};
 use crate::model::{
     ApiTime, Destination, GettableAlert, GettableSilence, LabelSet, MatchType, PostableSilence,
-    ReceiverReference, SilenceMatcher, Timestamp,
+    SilenceMatcher, Timestamp,
 };
 use crate::net::{ClientOptions, HttpClient, NetError, Request};
 
@@ -95,10 +95,6 @@ impl Client {
             uptime: ApiTime,
         }
         Ok(self.get::<Status>(self.endpoint(&["status"])?).await?.0.uptime.at)
-    }
-
-    pub(super) async fn receivers(&self) -> Result<Vec<ReceiverReference>, String> {
-        Ok(self.get(self.endpoint(&["receivers"])?).await?.0)
     }
 
     /// The alert with exactly these labels.

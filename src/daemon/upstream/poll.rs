@@ -1,7 +1,7 @@
 //! Copies the Alertmanagers' silences into the engine. They enter like a peer's, so the journal has the last copy when no
 //! Alertmanager responds. Each Alertmanager has its own task, so one that hangs delays no other.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,7 +11,6 @@ use tokio::time::MissedTickBehavior;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::Upstream;
-use super::client::Client;
 use super::plan::is_handover_id;
 use crate::daemon::clock;
 use crate::engine::{DeliveryEvent, Event};
@@ -21,20 +20,15 @@ use crate::model::{Destination, GettableSilence, Silence, SilenceState, Timestam
 /// Short, because a host is often silenced less than a minute before it goes down.
 const POLL_INTERVAL: Duration = Duration::from_secs(10);
 
-/// The result of one poll.
-#[derive(Debug, Default)]
-struct Polled {
-    /// The local copies of silences that this poll and the one before it both lacked.
-    lost: HashSet<SmolStr>,
-    receivers: Option<BTreeSet<Arc<str>>>,
-}
+/// The local copies of silences that two polls in a row have lacked.
+type Lost = HashSet<SmolStr>;
 
 impl Upstream {
     /// Polls every active Alertmanager. Never returns.
     pub(in crate::daemon) async fn run(self: Arc<Self>, manager: Manager, retention: Duration) {
-        let (report, mut reports) = mpsc::channel::<(Destination, Polled)>(1);
-        let mut pollers = BTreeMap::<Destination, (AbortOnDropHandle<()>, Polled)>::new();
-        let (mut discovered, mut all_receivers) = (self.engine.active(), BTreeSet::new());
+        let (report, mut reports) = mpsc::channel::<(Destination, Lost)>(1);
+        let mut pollers = BTreeMap::<Destination, (AbortOnDropHandle<()>, Lost)>::new();
+        let mut discovered = self.engine.active();
         loop {
             let active = discovered.borrow_and_update().clone();
             pollers.retain(|destination, _| active.contains(destination));
@@ -49,30 +43,23 @@ impl Upstream {
                         versions: HashMap::new(),
                         missing: HashSet::new(),
                     };
-                    (AbortOnDropHandle::new(tokio::spawn(poller.run(report.clone()))), Polled::default())
+                    (AbortOnDropHandle::new(tokio::spawn(poller.run(report.clone()))), Lost::default())
                 });
             }
-            let (destination, polled) = tokio::select! {
+            let (destination, lost) = tokio::select! {
                 Ok(()) = discovered.changed() => continue,
                 Some(report) = reports.recv() => report,
             };
             if let Some((_, last)) = pollers.get_mut(&destination) {
-                *last = Polled { receivers: polled.receivers.or(last.receivers.take()), ..polled };
+                *last = lost;
             }
-            self.forget_lost(pollers.values_mut().map(|(_, polled)| &mut polled.lost).collect()).await;
+            self.forget_lost(pollers.values_mut().map(|(_, lost)| lost).collect()).await;
             self.finish_handovers(&active).await;
-
-            let receivers = pollers.values().flat_map(|(_, polled)| polled.receivers.iter().flatten());
-            let receivers: BTreeSet<Arc<str>> = receivers.cloned().collect();
-            if receivers != all_receivers {
-                all_receivers.clone_from(&receivers);
-                self.engine.happened(Event::Delivery(DeliveryEvent::AlertmanagerReceivers(receivers))).await;
-            }
         }
     }
 
     /// Deletes the copies of silences that every Alertmanager has lost, as one that is killed does.
-    async fn forget_lost(&self, mut lost: Vec<&mut HashSet<SmolStr>>) {
+    async fn forget_lost(&self, mut lost: Vec<&mut Lost>) {
         let Some((first, others)) = lost.split_first_mut() else { return };
         let everywhere: Vec<SmolStr> =
             first.extract_if(|id| others.iter().all(|lost| lost.contains(id))).collect();
@@ -114,7 +101,7 @@ struct Poller {
 }
 
 impl Poller {
-    async fn run(mut self, report: mpsc::Sender<(Destination, Polled)>) {
+    async fn run(mut self, report: mpsc::Sender<(Destination, Lost)>) {
         let mut ticks = tokio::time::interval(POLL_INTERVAL);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
@@ -127,32 +114,22 @@ impl Poller {
         }
     }
 
-    async fn poll(&mut self) -> Result<Polled, String> {
+    async fn poll(&mut self) -> Result<Lost, String> {
         let was_missing = std::mem::take(&mut self.missing);
         // Without an `alertmanager.yml` there is nothing to silence.
         let has_plan = self.upstream.engine.delivery().await.is_some();
         let Some(client) = self.upstream.client(&self.destination).filter(|_| has_plan) else {
-            return Ok(Polled::default());
+            return Ok(Lost::default());
         };
         let listing = client.silences().await?;
         self.upstream.hand_over(&client, &listing).await;
         self.copy_changed(listing.silences).await;
         self.missing = self.find_missing().await;
-        if self.has_alerts(&client).await && listing.notifies {
-            self.upstream.engine.happened(Event::Delivery(DeliveryEvent::AlertmanagerAnswers)).await;
+        // Behind a proxy the connection survives a restart, so the forwarder would not notice one.
+        if let Ok(started_at) = client.started_at().await {
+            self.manager.note_startup(self.destination.clone(), started_at);
         }
-        let receivers = client.receivers().await.ok();
-        Ok(Polled {
-            lost: &self.missing & &was_missing,
-            receivers: receivers
-                .map(|listed| listed.into_iter().map(|receiver| Arc::from(receiver.name)).collect()),
-        })
-    }
-
-    /// Returns false, and has the manager resend the firing alerts, if the Alertmanager restarted between two pushes.
-    async fn has_alerts(&self, client: &Client) -> bool {
-        let Ok(started_at) = client.started_at().await else { return true };
-        self.manager.has_met(self.destination.clone(), started_at).await
+        Ok(&self.missing & &was_missing)
     }
 
     async fn copy_changed(&mut self, listed: Vec<GettableSilence>) {

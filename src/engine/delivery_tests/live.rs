@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use tokio::time::Instant;
 
-use super::sim::{Answer, START, Sim, matcher, plan, receiver, root, secs, silence_matcher};
+use super::sim::{Answer, START, Sim, matcher, plan, root, secs, silence_matcher};
 use crate::engine::plan::InhibitRuleDefinition;
 use crate::engine::{Detail, Event, Held, Live, Options, PlanDefinition, Report, RouteDefinition, Standing};
 use crate::model::{Destination, NamedTimeInterval, Silence, TimeInterval, TimeRange, Timestamp};
@@ -114,11 +114,18 @@ fn a_muted_route_says_until_when() {
     assert_eq!(muted, Some((vec![name], Some(at(65 * 60)))));
 }
 
+/// A fallback whose Alertmanager never responds.
+fn fallback(definition: PlanDefinition) -> Sim {
+    let options =
+        Options { fallback_after: Some(secs(120)), fallback_name: Some("eu".into()), ..Options::default() };
+    let mut sim = Sim::new(PlanDefinition { options, ..definition });
+    sim.handle(Event::Destinations(vec![Destination { set: [1; 16], url: "http://am".into() }]));
+    sim
+}
+
 #[test]
 fn while_alertmanagers_notify_nobody_is_pending_here() {
-    let options = Options { fallback_after: Some(secs(120)), ..Options::default() };
-    let definition = PlanDefinition { options, ..plan(vec![root(&["group"])]) };
-    let mut sim = Sim::new(PlanDefinition { receivers: vec![receiver("team", &[true])], ..definition });
+    let mut sim = fallback(plan(vec![root(&["group"])]));
     sim.fire(&[("name", "a")]);
     assert_eq!(standings(&sim, "a"), [Standing::Forwarded]);
     sim.advance(secs(200));
@@ -177,9 +184,7 @@ fn rules_of_ours_hold_nothing_back_while_alertmanagers_notify() {
         target_matchers: vec![matcher("name=target")],
         ..InhibitRuleDefinition::default()
     };
-    let options = Options { fallback_after: Some(secs(120)), ..Options::default() };
-    let definition = PlanDefinition { inhibit_rules: vec![rule], options, ..plan(vec![root(&["group"])]) };
-    let mut sim = Sim::new(definition);
+    let mut sim = fallback(PlanDefinition { inhibit_rules: vec![rule], ..plan(vec![root(&["group"])]) });
     sim.engine.report(Detail::Changes);
     sim.fire(&[("name", "source")]);
     sim.fire(&[("name", "target")]);

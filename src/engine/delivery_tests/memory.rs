@@ -191,7 +191,7 @@ fn what_a_peer_notified_as_resolved_while_we_were_away_is_not_paged() {
     fire(&mut sim, "a");
     sim.take_sent();
     away(&mut sim, 10, true);
-    let unsettled = Cluster { position: 1, settled: false, ..Cluster::default() };
+    let unsettled = Cluster { position: 1, settled: false };
     sim.handle(Event::Delivery(DeliveryEvent::ClusterChanged(unsettled)));
     a_peer_notified(&mut sim, &[], &["a"]);
     sim.handle(Event::Delivery(DeliveryEvent::ClusterChanged(Cluster { settled: true, ..unsettled })));

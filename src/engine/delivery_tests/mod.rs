@@ -1,10 +1,9 @@
 //! Tests of the engine in virtual time.
 
 mod dispatcher;
-mod gate;
+mod fallback;
 mod inhibition;
 mod live;
-mod lives;
 mod log;
 mod memory;
 mod peers;

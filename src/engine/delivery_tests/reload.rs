@@ -6,7 +6,9 @@ use std::time::Duration;
 
 use super::sim::{Answer, Sent, Sim, matcher, plan, receiver, root, secs, sent};
 use super::stages::silence;
-use crate::engine::{Event, Plan, PlanDefinition, RouteDefinition};
+use crate::engine::{
+    DeliveryEvent, Event, Integration, Plan, PlanDefinition, Receiver, RouteDefinition, Standing,
+};
 
 fn two_routes(group_interval: u64) -> PlanDefinition {
     let db = RouteDefinition {
@@ -132,7 +134,7 @@ fn a_request_in_flight_finishes() {
     let mut changed = two_routes(300);
     changed.receivers[1]
         .integrations
-        .insert(0, crate::engine::Integration { kind: Arc::from("email"), index: 0, send_resolved: true });
+        .insert(0, Integration { kind: Arc::from("email"), index: 0, send_resolved: true });
     sim.apply(changed);
     sim.advance(secs(340));
     let notified: Vec<String> =
@@ -439,8 +441,8 @@ fn with_integrations(count: usize) -> PlanDefinition {
 }
 
 #[test]
-fn a_new_integration_hears_at_once_what_fires_however_the_old_one_answers() {
-    for answer in [Answer::Ok, Answer::Never] {
+fn a_new_integration_is_notified_as_soon_as_no_flush_is_running() {
+    for (answer, at) in [(Answer::Ok, 60), (Answer::Never, 335)] {
         let mut sim = Sim::new(with_integrations(1));
         sim.answers.insert("team".to_owned(), answer);
         sim.fire(&[("name", "a")]);
@@ -448,8 +450,9 @@ fn a_new_integration_hears_at_once_what_fires_however_the_old_one_answers() {
         assert_eq!(sim.take_sent(), [sent(30, &["a"])]);
         sim.answers.clear();
         sim.apply(with_integrations(2));
-        sim.advance(secs(200));
-        assert_eq!(sim.take_sent(), [sent(60, &["a"])], "{answer:?}");
+        sim.advance(secs(300));
+        sim.sent.retain(|sent| sent.notification.integration.index == 1);
+        assert_eq!(sim.take_sent(), [sent(at, &["a"])], "{answer:?}");
     }
 }
 
@@ -478,4 +481,41 @@ fn an_integration_that_is_removed_between_two_attempts_is_not_tried_again() {
     sim.advance(secs(600));
     assert_eq!(sim.attempts, attempts);
     assert!(sim.engine.delivery().counts().integrations.values().all(|counts| counts.trouble.is_none()));
+}
+
+#[test]
+fn a_reload_between_retries_does_not_send_what_was_silenced_meanwhile() {
+    let mut sim = Sim::new(plan(vec![root(&[])]));
+    sim.answers.insert("team".to_owned(), Answer::Retry);
+    sim.fire(&[("name", "a")]);
+    sim.fire(&[("name", "b")]);
+    sim.advance(secs(100));
+    sim.handle(Event::SilenceSet { silence: Box::new(silence(&["name=a"], 3600)), new_id: "id".into() });
+    // A corrected URL is not part of the plan.
+    sim.answers.clear();
+    sim.handle(Event::Delivery(DeliveryEvent::ReceiversReloaded));
+    sim.advance(secs(600));
+    assert_eq!(sim.take_sent(), [sent(100, &["b"])]);
+}
+
+#[test]
+fn a_removed_integration_does_not_clear_the_failure_of_the_one_that_takes_its_place() {
+    // slack fails, and moves to the bit of the webhook, which is removed.
+    let receiver = |kinds: &[&str]| {
+        let integrations =
+            kinds.iter().map(|kind| Integration { kind: (*kind).into(), index: 0, send_resolved: true });
+        let receivers = vec![Receiver { name: "team".into(), integrations: integrations.collect() }];
+        PlanDefinition { receivers, ..plan(vec![root(&[])]) }
+    };
+    let mut sim = Sim::new(receiver(&["slack", "webhook"]));
+    sim.answers.insert("team/slack/0".to_owned(), Answer::Refuse);
+    sim.answers.insert("team/webhook/0".to_owned(), Answer::Retry);
+    sim.fire(&[("name", "a")]);
+    sim.advance(secs(40));
+    sim.answers.insert("team/slack/0".to_owned(), Answer::Never);
+    sim.apply(receiver(&["email", "slack"]));
+    let live = sim.engine.live(sim.now);
+    let (alert, member) = live.members(&live.groups[0]).next().unwrap();
+    let (_, slack) = live.groups[0].standings(alert, member).nth(1).unwrap();
+    assert!(matches!(slack, Standing::Failed { .. }), "{slack:?}");
 }

@@ -5,7 +5,6 @@ use std::time::Duration;
 use super::values::{self, Named, alert, at, cluster, destination, secs, silence};
 use crate::engine::DeliveryEvent;
 use crate::engine::delivery_replay::DeliveryFact;
-use crate::engine::gate::Answer;
 use crate::engine::ledger::RecordedOutcome;
 use crate::engine::record::{self, AlertsRecord, Entry, Fact, TO_MAKE_ROOM};
 use crate::model::{Alert, AlertId, Change, DeliveryId, DeliveryOutcome, Expiry, Outcome, Timestamp};
@@ -19,6 +18,7 @@ pub(super) fn samples() -> Vec<(String, Vec<u8>)> {
         ("joined".to_owned(), record::joined(vec![destinations.clone(), rejected.clone()]).unwrap()),
         ("destinations".to_owned(), destinations),
         ("rejected".to_owned(), rejected),
+        ("attempted".to_owned(), record::attempted(at(10), &destination(), true)),
     ];
     samples.extend(outcomes());
     for (name, fact) in delivery_facts() {
@@ -30,7 +30,7 @@ pub(super) fn samples() -> Vec<(String, Vec<u8>)> {
 /// These matches stop compiling when there is a new record kind or entry. Add a sample for it above.
 #[test]
 fn every_record_kind_and_entry_has_a_sample() {
-    let mut seen = [false; 8];
+    let mut seen = [false; 9];
     for (_, bytes) in samples() {
         match record::decode(record::parts(&bytes).unwrap()[0]).unwrap().1 {
             Fact::Alerts { entries, .. } => entries.iter().for_each(|entry| match entry {
@@ -43,9 +43,10 @@ fn every_record_kind_and_entry_has_a_sample() {
             Fact::Rejected { .. } => seen[5] = true,
             Fact::Outcomes { .. } => seen[6] = true,
             Fact::Delivery(_) => seen[7] = true,
+            Fact::Attempted { .. } => seen[8] = true,
         }
     }
-    assert_eq!(seen, [true; 8]);
+    assert_eq!(seen, [true; 9]);
 }
 
 /// Sets each bit of an entry's tag on its own, then all changes together.
@@ -87,9 +88,7 @@ fn outcomes() -> Vec<(String, Vec<u8>)> {
         let changes = variants!(Change: Firing, Resolved).into_iter();
         let recorded: Vec<_> =
             changes.map(|(_, change)| RecordedOutcome { id: AlertId(7), change, outcome }).collect();
-        let answer =
-            Answer { acknowledged: outcome == Outcome::Delivered, ids: vec![AlertId(9), AlertId(7)] };
-        let bytes = record::outcomes(at(10), &destination(), &recorded, &answer).unwrap();
+        let bytes = record::outcomes(at(10), &destination(), &recorded, &[AlertId(9), AlertId(7)]).unwrap();
         (format!("outcomes/{outcome:?}"), bytes)
     };
     all.into_iter().map(sample).collect()
@@ -106,6 +105,7 @@ fn delivery_facts() -> Vec<(String, DeliveryFact)> {
         Waits(12, at(13)),
     );
     let mut all: Vec<_> = facts.into_iter().map(|(name, fact)| (name.to_owned(), fact)).collect();
+    all.push(("Plan/fallback".to_owned(), DeliveryFact::Plan(values::fallback_plan().encode())));
     let mut add = |name: String, event| all.push((format!("Event/{name}"), DeliveryFact::Event(event)));
     for (name, event) in events() {
         add(name.to_owned(), event);
@@ -134,12 +134,10 @@ fn events() -> Named<DeliveryEvent> {
         PeerSilence { silence: Box::new(silence()), expires_at: at(9000) },
         PeerEntry { key: key, entry: entry },
         ClusterChanged(cluster()),
-        AlertmanagerAnswers,
         ClockSetBack(Duration::new(14, 15)),
         Gap(secs(16)),
         Started { cluster: cluster(), stopped_at: at(8) },
-        AlertmanagerRestarted(destination().url),
-        AlertmanagerReceivers(["team".into()].into()),
+        ReceiversReloaded,
         Stopping,
         SilenceGone(silence().id),
     )

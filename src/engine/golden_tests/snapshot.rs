@@ -6,8 +6,8 @@ use serde_json::json;
 
 use super::values::{self, alert, at, destination, secs};
 use crate::engine::codec::Reader;
+use crate::engine::fallback::Coverage;
 use crate::engine::flush::{Content, Flush, FlushAlert, Phase};
-use crate::engine::gate::Gate;
 use crate::engine::group::{AggregationGroup, Member};
 use crate::engine::memory::Memory;
 use crate::engine::route::RouteOptions;
@@ -51,7 +51,10 @@ pub(super) fn contents(engine: &Engine) -> Vec<String> {
     lines.extend(snapshot.alerts.iter().map(|alert| format!("{alert:?}")));
     lines.extend(delivery.silences.iter().map(|silence| serde_json::to_string(&silence).unwrap()));
     for group in delivery.dispatcher.groups() {
-        let members = group.members.iter().map(|member| (member.id, member.pending, member.orphaned));
+        // A flush that restarts returns its pending changes to the group.
+        let pending =
+            |id| group.pending().iter().filter(|(of, _)| *of == id).fold(0, |all, (_, some)| all | some);
+        let members = group.members.iter().map(|member| (member.id, pending(member.id), member.orphaned));
         lines.push(format!("{} {:?}", group.key, Vec::from_iter(members)));
     }
     lines
@@ -73,12 +76,13 @@ pub(super) fn engine() -> Engine {
     delivery.memory = Memory { stopped_at: at(22), ran: (at(23), at(24)), started_at: at(25) };
     delivery.maintenance_at = Some(at(26));
     let outcomes = std::array::from_fn(|index| index as u64 + 1);
-    delivery.balance = Balance { accepted: 99 + outcomes.iter().sum::<u64>(), pending: 99, outcomes };
+    let pending = delivery.count_pending();
+    delivery.balance = Balance { accepted: pending + outcomes.iter().sum::<u64>(), pending, outcomes };
     delivery.silences.merge(values::silence(), at(9000), Timestamp::ZERO);
     for (_, (key, entry)) in values::log_entries() {
         delivery.nflog.merge(key, entry, Timestamp::ZERO);
     }
-    delivery.gate = gate();
+    delivery.coverage = Some(coverage());
     engine
 }
 
@@ -122,7 +126,6 @@ fn group(number: usize, plan: &Plan, stored: &Stored) -> AggregationGroup {
         hash: alert_hash(&stored.alert.labels),
         pending: 1,
         notified: 2,
-        ours: 4,
         unconfirmed: 8,
         orphaned: number == 0,
         state: nth(&variants!(AlertState: Unprocessed, Active, Suppressed), number),
@@ -165,7 +168,8 @@ fn flush(number: usize, options: &RouteOptions, member: &Member) -> Flush {
         muted_by: None,
     };
     let group_wait = if number == 0 { secs(7) } else { options.group_wait };
-    let options = Arc::new(RouteOptions { group_wait, ..options.clone() });
+    let fallback = (number == 0).then(|| "fallback:eu".into());
+    let options = Arc::new(RouteOptions { group_wait, fallback, ..options.clone() });
     let phases = variants!(Phase: Settling, Waiting(at(33)), Notifying, Cancelled, Settled(at(34)));
     Flush {
         content: Content { at: at(35), deadline: at(36), options, alerts: vec![alert] },
@@ -195,24 +199,15 @@ fn run(number: usize) -> Run {
     }
 }
 
-/// The gate's fields are private, so they are set by name.
-fn gate() -> Gate {
+/// The fields are private, so they are set by name.
+fn coverage() -> Coverage {
     let fields = json!({
-        "open": true,
-        "silent_since": at(41),
-        "answered_at": at(42),
-        "awaited": {"1": at(43)},
-        "taken": at(44),
-        "had": {"2": {"since": at(45), "before": secs(46), "taken_at": at(47), "is_lost": true}},
-        "youngest": at(48),
-        "is_asked": false,
-        "restarts": {"http://am.example/api/v2/alerts": [at(49), at(50)]},
-        "rejected": [4],
-        "resolved_here": {"5": at(51)},
-        "resolves_taken": {"6": at(52)},
-        "dropped": [3],
-        "receivers": ["team"],
-        "is_member": true,
+        "alertmanagers": [{"destination": destination(), "down_at": at(41), "is_tried": true}],
+        "unaccepted": {"1": at(42)},
+        "deadlines": [[at(43), 2]],
+        "stranded": {"3": at(44)},
+        "forced_until": at(45),
+        "held_until": at(46),
     });
     serde_json::from_value(fields).unwrap()
 }

@@ -7,11 +7,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::engine::plan::{InhibitRuleDefinition, Integration, MatcherDefinition, Options, Receiver};
-use crate::engine::{Cluster, Plan, PlanDefinition, RouteDefinition};
+use crate::engine::{Cluster, EntryDefinition, Plan, PlanDefinition, RouteDefinition};
 use crate::model::{
     Alert, Destination, FailureReason, GroupBy, IntegrationId, LabelSet, LogEntry, LogKey, MatchType,
-    NamedTimeInterval, NotifiedBy, Range, ReceiverData, ReceiverValue, Silence, SilenceMatcher, Suppression,
-    TimeInterval, TimeRange, Timestamp,
+    NameValidation, NamedTimeInterval, NotifiedBy, Range, ReceiverData, ReceiverValue, Regex, RelabelAction,
+    RelabelConfig, Silence, SilenceMatcher, Suppression, TimeInterval, TimeRange, Timestamp,
 };
 
 pub(super) type Named<T> = Vec<(&'static str, T)>;
@@ -46,7 +46,7 @@ pub(super) fn destination() -> Destination {
 }
 
 pub(super) fn cluster() -> Cluster {
-    Cluster { position: 2, has_notifiers: true, settled: false }
+    Cluster { position: 2, settled: false }
 }
 
 pub(super) fn failure_reasons() -> Named<FailureReason> {
@@ -139,6 +139,24 @@ fn time_interval(name: &str) -> NamedTimeInterval {
     NamedTimeInterval { name: name.into(), intervals: vec![interval] }
 }
 
+/// [`plan`] with the fields that version 3 added.
+pub(super) fn fallback_plan() -> Plan {
+    let rule = RelabelConfig {
+        source_labels: Some(vec!["team".into()]),
+        separator: ",".into(),
+        regex: Some(Regex::relabel("db.*").unwrap()),
+        modulus: 2,
+        target_label: "owner".into(),
+        replacement: "storage".into(),
+        action: Some(RelabelAction::Replace),
+    };
+    let mut definition = plan().definition().clone();
+    definition.entries = vec![EntryDefinition::new(destination().set, &[rule], NameValidation::Legacy)];
+    definition.options.fallback_name = Some("eu".into());
+    definition.options.fallback_on = vec![matchers("=")];
+    Plan::new(definition).unwrap()
+}
+
 pub(super) fn plan() -> Plan {
     let integration = Integration { kind: "webhook".into(), index: 1, send_resolved: true };
     let definition = PlanDefinition {
@@ -151,6 +169,7 @@ pub(super) fn plan() -> Plan {
             equal: vec!["cluster".into()],
         }],
         time_intervals: vec![time_interval("night"), time_interval("day")],
+        entries: Vec::new(),
         options: Options {
             max_aggregation_groups: 100,
             start_delay: secs(1),
@@ -161,6 +180,8 @@ pub(super) fn plan() -> Plan {
             max_silence_size_bytes: 4096,
             classic_mode: false,
             fallback_after: Some(secs(120)),
+            fallback_name: None,
+            fallback_on: Vec::new(),
             shadow: true,
             peer_timeout: secs(15),
             max_requests: 512,

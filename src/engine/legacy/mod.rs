@@ -1,6 +1,7 @@
-//! Loading a journal of any version. The reader of each old version has a folder of its own.
+//! Loading a journal of any version. The reader of each old version has a module of its own.
 
 mod v1;
+pub(super) mod v2;
 
 use std::io::BufRead;
 

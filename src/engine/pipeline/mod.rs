@@ -1,11 +1,12 @@
 //! The notification pipeline, in Alertmanager's order: settle → inhibit → time active → time mute → silence; then
-//! for every integration of the receiver, independently of the others, wait → dedup → retry → set-notifies.
+//! wait → fallback; then for every integration of the receiver, independently of the others, dedup → retry → set-notifies.
 //!
 //! A stage is a pure function of state, alerts and time. A stage that leaves no alert ends the chain with success;
 //! a failing integration leaves the others their log entries. Waiting and retrying are timeouts of the engine:
 //! the stages only say until when.
 
 pub mod dedup;
+pub mod fallback;
 pub mod inhibit;
 pub mod retry;
 pub mod set_notifies;

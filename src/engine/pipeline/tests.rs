@@ -203,6 +203,7 @@ fn world() -> (Plan, Silences) {
     let root = RouteDefinition { receiver: Some(Arc::from("team")), ..RouteDefinition::default() };
     let webhook = Integration { kind: Arc::from("webhook"), index: 0, send_resolved: true };
     let definition = PlanDefinition {
+        entries: Vec::new(),
         routes: vec![root, child],
         receivers: vec![Receiver { name: Arc::from("team"), integrations: vec![webhook] }],
         inhibit_rules: vec![InhibitRuleDefinition {

@@ -77,12 +77,12 @@ impl Manager {
     fn note(&self, destination: &Destination, count: usize, verdict: &Verdict, took: Duration) -> LastAnswer {
         let (metrics, url) = (&self.0.metrics, &*destination.url);
         let reason = match verdict {
-            Verdict::Delivered => {
+            Verdict::Delivered if count > 0 => {
                 metrics.sent.with_label_values(&[url]).inc_by(count as f64);
                 metrics.observe(url, took.as_secs_f64());
                 ""
             }
-            Verdict::Looped => "",
+            Verdict::Delivered | Verdict::Looped => "",
             Verdict::Refused { reason, .. } | Verdict::Failed { reason, .. } => {
                 metrics.errors.with_label_values(&[url]).inc_by(count as f64);
                 reason

@@ -141,8 +141,13 @@ impl State {
         self.sets.get_mut(&ConfigHash::from_bytes(destination.set))?.get_mut(&destination.url)
     }
 
-    pub(super) fn next_timeout(&self, now: Instant) -> Option<Instant> {
-        self.active().filter_map(|alertmanager| alertmanager.next_timeout(now)).min()
+    pub(super) fn next_timeout(&self, now: Instant, probe_interval: Option<Duration>) -> Option<Instant> {
+        // An Alertmanager that waits for a request of a removed entry is woken when that request ends.
+        let is_free = |am: &&Alertmanager| self.leaving.values().all(|gone| gone.url != am.destination.url);
+        self.active()
+            .filter(is_free)
+            .filter_map(|alertmanager| alertmanager.next_timeout(now, probe_interval))
+            .min()
     }
 
     pub(super) fn views(&self, instant: Instant, now: Timestamp) -> Vec<QueueView> {

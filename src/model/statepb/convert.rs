@@ -129,8 +129,7 @@ fn mesh_of(silence: &Silence, expires_at: Timestamp) -> MeshSilence {
     MeshSilence { silence: Some(pb), expires_at: Some(WireTime::from(expires_at)) }
 }
 
-/// Marks the kind of the integration in an entry that says what an Alertmanager must have notified. Alertmanagers know no
-/// such kind: they keep the entry for the others, and do not take anybody for notified.
+/// The prefix of the integration's kind by which tocsin 0.1 marks an estimate ([`NotifiedBy::Alertmanager`]).
 const SUPPOSED: &str = "~";
 /// In bytes: a name and an address.
 const LONGEST_PEER: usize = 320;

@@ -8,6 +8,7 @@ use std::collections::VecDeque;
 use super::snapshot::State;
 use crate::engine::engine::Engine;
 use crate::engine::ledger::RecordedOutcome;
+use crate::engine::record::VERSION;
 use crate::engine::snapshot::Snapshot;
 use crate::model::{Balance, Change, Destination, Outcome, Sequence, Timestamp};
 
@@ -47,6 +48,7 @@ pub(super) fn take_store(state: &mut State) -> Snapshot {
     }
     let updated = alerts.iter().map(|(stored, _)| stored.alert.updated_at);
     Snapshot {
+        version: VERSION,
         swept: state.swept,
         polled: updated.fold(state.swept, Timestamp::max),
         next_id: state.next_id,

@@ -46,7 +46,6 @@ impl Notified {
                 let Some(&(change, by)) = alerts.get(&member.hash) else { continue };
                 let firing = if change == Change::Firing { mask } else { 0 };
                 member.notified = member.notified & !mask | firing;
-                member.ours = member.ours & !mask | if by == NotifiedBy::Us { firing } else { 0 };
                 if member.alert.is_resolved_at(now) == (change == Change::Resolved) {
                     let by_peer = Outcome::Suppressed(Suppression::Peer);
                     let outcome = if by == NotifiedBy::Us { Outcome::Delivered } else { by_peer };
@@ -124,7 +123,7 @@ fn restore_group(engine: &mut Engine, plan: &Plan, old: Group) -> Result<(), Dec
         group.insert(id, &stored.alert, None, &mut delivery.balance);
         let Some(member) = group.member_mut(id) else { continue };
         (member.pending, member.unconfirmed) = (old.pending, old.unconfirmed);
-        (member.notified, member.ours) = (old.notified, old.notified);
+        member.notified = old.notified;
         delivery.balance.pending += u64::from(old.pending.count_ones());
         delivery.balance.accepted += u64::from(old.pending.count_ones());
     }

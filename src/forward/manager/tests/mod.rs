@@ -1,6 +1,7 @@
 //! The manager against Alertmanagers that do as the test says, with the engine as its store, in virtual time.
 
 mod outages;
+mod probes;
 mod refusals;
 mod restarts;
 mod sending;
@@ -197,6 +198,8 @@ impl Post for Client {
 /// The engine as the store.
 struct EngineStore {
     engine: Mutex<Engine>,
+    /// Whether each reported request was accepted.
+    attempted: Mutex<Vec<bool>>,
     clock: Clock,
 }
 
@@ -237,6 +240,11 @@ impl Store for EngineStore {
         self.happened(Event::Outcomes { destination, outcomes, notifies })
     }
 
+    fn attempted(&self, destination: Destination, accepted: bool) -> BoxFuture<()> {
+        self.attempted.lock().expect("no panic").push(accepted);
+        self.happened(Event::Attempted { destination, accepted })
+    }
+
     fn reject(&self, destination: Destination, id: AlertId, reason: String) -> BoxFuture<()> {
         self.happened(Event::Rejected { destination, id, reason })
     }
@@ -270,6 +278,7 @@ impl Rig {
         adjust(&mut options);
         let store = Arc::new(EngineStore {
             engine: Mutex::new(Engine::new(StoreLimits::default())),
+            attempted: Mutex::default(),
             clock: Arc::clone(&clock),
         });
         let registry = Registry::new();

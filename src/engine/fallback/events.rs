@@ -1,0 +1,176 @@
+//! Keeps [`Coverage`] up to date with pushes, requests to the Alertmanagers and time.
+
+use std::sync::Arc;
+
+use super::Coverage;
+use crate::engine::alerts::{Put, Slot};
+use crate::engine::engine::Engine;
+use crate::engine::ledger::DestinationState;
+use crate::engine::plan::Plan;
+use crate::model::{AlertId, Change, Destination, ForwardOutcome, Outcome, Timestamp};
+
+impl Engine {
+    /// Follows a new plan, or new destinations.
+    pub(in crate::engine) fn configure_fallback(&mut self, now: Timestamp) {
+        let Some(policy) = self.delivery.plan.as_ref().and_then(|plan| plan.fallback.as_ref()) else {
+            let held_until = self.delivery.coverage.take().and_then(|coverage| coverage.held_until());
+            held_until.into_iter().for_each(|until| self.delivery.flush_held(until, now));
+            self.ledger.forget_unaccepted();
+            return;
+        };
+        let coverage = self.delivery.coverage.get_or_insert_with(|| Coverage::new(now));
+        let destinations = self.ledger.destinations().iter().map(|state| &state.destination);
+        coverage.set_destinations(destinations, now + policy.after);
+        self.decide_all(now);
+    }
+
+    /// An alert was pushed.
+    pub(in crate::engine) fn track_push(&mut self, now: Timestamp, id: AlertId, put: &Put) {
+        let (Some(plan), Some(coverage)) = (&self.delivery.plan, &mut self.delivery.coverage) else { return };
+        let (Some(policy), Some(stored)) = (&plan.fallback, self.alerts.at(put.slot)) else { return };
+        let is_firing = stored.phase == Change::Firing;
+        if !is_firing && put.change.is_none() {
+            return;
+        }
+        // The pushes of an alert that timed out are not sent any more, so they can never be accepted.
+        let had_timed_out = put.previous.as_ref().is_some_and(|previous| {
+            !previous.is_resolved_at(previous.updated_at) && !self.delivery.memory.is_firing(previous, now)
+        });
+        if had_timed_out {
+            coverage.forget(id);
+        }
+        // This starts the alert's clock when it is decided. A resolve does not: it may be held back on purpose.
+        self.ledger.set_unaccepted(put.slot);
+        if policy.is_trigger(&stored.alert.labels) {
+            match &mut coverage.forced_until {
+                Some(until) if is_firing => *until = stored.alert.ends_at.max(*until),
+                _ => return self.decide_all(now),
+            }
+        }
+        self.decide(now, [put.slot]);
+    }
+
+    /// Returns the alerts of which an Alertmanager has accepted the latest push, if there is a fallback.
+    pub(in crate::engine) fn accepted_pushes(&self, outcomes: &[ForwardOutcome]) -> Vec<AlertId> {
+        // A resend that arrived while the request was in flight says nothing new; a change does.
+        let is_accepted = |reported: &&ForwardOutcome| {
+            reported.outcome == Outcome::Delivered
+                && self
+                    .alerts
+                    .get_by_id(reported.id)
+                    .is_some_and(|stored| reported.sequence >= stored.changed)
+        };
+        let outcomes = self.delivery.coverage.iter().flat_map(|_| outcomes);
+        outcomes.filter(is_accepted).map(|reported| reported.id).collect()
+    }
+
+    /// An Alertmanager has accepted the latest push of these alerts.
+    pub(in crate::engine) fn track_accepted(&mut self, now: Timestamp, by: &Destination, ids: &[AlertId]) {
+        let Some((index, down_at)) = self.alertmanager(now, by).filter(|_| !ids.is_empty()) else { return };
+        let Some(coverage) = &mut self.delivery.coverage else { return };
+        let mut stranded = Vec::new();
+        for id in ids {
+            let Some(slot) = self.alerts.slot_of_id(*id) else { continue };
+            self.ledger.set_accepted(index, slot);
+            coverage.remove_unaccepted(*id);
+            stranded.extend(coverage.is_stranded(*id).then_some(slot));
+        }
+        if coverage.set_up(index, down_at) { self.decide_all(now) } else { self.decide(now, stranded) }
+    }
+
+    /// A request to an Alertmanager has ended. Returns true if that changed anything.
+    pub(in crate::engine) fn track_attempt(
+        &mut self,
+        now: Timestamp,
+        to: &Destination,
+        accepted: bool,
+    ) -> bool {
+        let Some((index, down_at)) = self.alertmanager(now, to) else { return false };
+        let Some(coverage) = &mut self.delivery.coverage else { return false };
+        if !coverage.is_news(index, accepted.then_some(down_at)) {
+            return false;
+        }
+        coverage.set_tried(index);
+        if accepted && coverage.set_up(index, down_at) {
+            self.decide_all(now);
+        }
+        self.release(now);
+        true
+    }
+
+    /// The index of an Alertmanager, and when it is down if it accepts a request now and none later.
+    fn alertmanager(&self, now: Timestamp, destination: &Destination) -> Option<(usize, Timestamp)> {
+        let policy = self.delivery.plan.as_ref()?.fallback.as_ref()?;
+        Some((self.ledger.place(destination)?, now + policy.after))
+    }
+
+    /// Fires the timers of the fallback that are due at `now`.
+    pub(in crate::engine) fn expire_coverage(&mut self, now: Timestamp) {
+        let Some(coverage) = &mut self.delivery.coverage else { return };
+        let expired = coverage.expire_pushes(now);
+        if coverage.expire_alertmanagers(now) | coverage.forced_until.take_if(|until| *until <= now).is_some()
+        {
+            self.decide_all(now);
+        } else {
+            let slots: Vec<Slot> = expired.iter().filter_map(|id| self.alerts.slot_of_id(*id)).collect();
+            self.decide(now, slots);
+        }
+        self.release(now);
+    }
+
+    /// Removes the alerts that have timed out from the stranded ones.
+    pub(in crate::engine) fn sweep_stranded(&mut self, now: Timestamp) {
+        let (memory, Some(coverage)) = (self.delivery.memory, &mut self.delivery.coverage) else { return };
+        let is_firing =
+            |id| self.alerts.get_by_id(id).is_some_and(|stored| memory.is_firing(&stored.alert, now));
+        let timed_out: Vec<AlertId> = coverage.stranded().filter(|id| !is_firing(*id)).collect();
+        timed_out.into_iter().for_each(|id| coverage.set_resolved(id));
+    }
+
+    /// Returns true if the journal must show that tocsin was running at `now`.
+    pub(in crate::engine) fn is_fallback_counting(&self, now: Timestamp) -> bool {
+        let policy = self.delivery.plan.as_ref().and_then(|plan| plan.fallback.as_ref());
+        policy
+            .zip(self.delivery.coverage.as_ref())
+            .is_some_and(|(policy, coverage)| coverage.is_counting(now, policy))
+    }
+
+    fn release(&mut self, now: Timestamp) {
+        if let Some(held_until) = self.delivery.coverage.as_mut().and_then(|coverage| coverage.release(now)) {
+            self.decide_all(now);
+            self.delivery.flush_held(held_until, now);
+        }
+    }
+
+    fn decide_all(&mut self, now: Timestamp) {
+        let (Some(plan), Some(coverage)) = (&self.delivery.plan, &mut self.delivery.coverage) else { return };
+        let Some(policy) = &plan.fallback else { return };
+        let triggers = self.alerts.iter().filter(|stored| policy.is_trigger(&stored.alert.labels));
+        let ends = triggers.map(|stored| self.delivery.memory.end_of(&stored.alert));
+        coverage.forced_until = ends.max().filter(|until| *until > now);
+        let slots: Vec<Slot> = self.alerts.slots().map(|(slot, _)| slot).collect();
+        self.changes += 1;
+        self.decide(now, slots);
+    }
+
+    /// Decides for the alerts in `slots` whether they are stranded, and flushes those that newly are.
+    pub(in crate::engine) fn decide(&mut self, now: Timestamp, slots: impl IntoIterator<Item = Slot>) {
+        let plan: Option<&Plan> = self.delivery.plan.as_deref();
+        let policy = plan.and_then(|plan| plan.fallback.as_ref());
+        let (Some(policy), Some(coverage)) = (policy, &mut self.delivery.coverage) else { return };
+        let (before, mut newly_stranded) = (coverage.stranded().len(), Vec::new());
+        for slot in slots {
+            let Some(stored) = self.alerts.at(slot) else { continue };
+            let accepted = |state: &DestinationState| state.has_latest_push(slot);
+            if !self.delivery.memory.is_firing(&stored.alert, now) {
+                coverage.set_resolved(stored.id);
+            } else if coverage.decide(policy, stored, self.ledger.destinations().iter().map(accepted), now) {
+                newly_stranded.push(Arc::clone(&stored.alert));
+            }
+        }
+        self.changes += u64::from(coverage.stranded().len() != before);
+        if !newly_stranded.is_empty() {
+            self.delivery.flush_stranded(&newly_stranded, before == 0, now);
+        }
+    }
+}

@@ -1,0 +1,24 @@
+//! The accounting invariants, which debug builds check after every event: each accepted change is pending
+//! or has exactly one outcome.
+
+use super::engine::Engine;
+
+/// Recounting a larger store after every event would make the tests of storms quadratic.
+const MAX_RECOUNTED_ALERTS: usize = 64;
+
+impl Engine {
+    pub(super) fn debug_assert_invariants(&self) {
+        if !cfg!(debug_assertions) {
+            return;
+        }
+        let is_small = self.alerts.len() <= MAX_RECOUNTED_ALERTS;
+        for state in self.ledger.destinations() {
+            let (url, balance) = (&state.destination.url, &state.balance);
+            assert!(balance.holds(), "{url}: {balance:?}");
+            assert!(!is_small || balance.pending == state.count_pending(), "{url}: {balance:?}");
+        }
+        let balance = &self.delivery.balance;
+        assert!(balance.holds(), "local delivery: {balance:?}");
+        assert!(!is_small || balance.pending == self.delivery.count_pending(), "local delivery: {balance:?}");
+    }
+}

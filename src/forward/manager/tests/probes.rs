@@ -1,0 +1,68 @@
+//! Probes, and what the store learns about each request.
+
+use super::*;
+
+const INTERVAL: Duration = Duration::from_secs(10);
+
+async fn probing() -> Rig {
+    let rig = Rig::with(&["one"], |_| {}).await;
+    rig.manager.set_probe_interval(Some(INTERVAL));
+    rig.settle().await;
+    rig
+}
+
+/// Whether each request of the next `seconds` was accepted.
+async fn attempts(rig: &Rig, seconds: u64) -> Vec<bool> {
+    rig.store.attempted.lock().unwrap().clear();
+    tokio::time::sleep(Duration::from_secs(seconds)).await;
+    rig.store.attempted.lock().unwrap().clone()
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_idle_alertmanager_is_probed_only_for_the_fallback() {
+    let rig = probing().await;
+    assert_eq!(attempts(&rig, 35).await, [true; 3]);
+    assert_eq!(rig.metric("prometheus_notifications_sent_total", "one"), Some(0.0));
+    rig.manager.set_probe_interval(None);
+    rig.push(rig.firing(numbered(0..1)));
+    assert_eq!(attempts(&rig, 35).await, [false; 0]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn accepted_alerts_replace_probes() {
+    let rig = probing().await;
+    for number in 0..5 {
+        rig.push(rig.firing(numbered(number..number + 1)));
+        assert_eq!(attempts(&rig, 9).await, [true]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn failed_probes_back_off_and_notice_the_return() {
+    for mood in [Mood::Down, Mood::Status(502), Mood::Status(400), Mood::LoginPage] {
+        let rig = probing().await;
+        rig.network.set("one", mood.clone());
+        let failed = attempts(&rig, 70).await;
+        assert!((15..60).contains(&failed.len()) && !failed.contains(&true), "{mood:?}: {failed:?}");
+        rig.network.set("one", Mood::Up);
+        assert_eq!(attempts(&rig, 5).await, [true], "{mood:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_alertmanager_that_fails_on_every_queued_alert_is_still_probed() {
+    let rig = probing().await;
+    rig.network.set("one", Mood::BreaksOn("alert", 503));
+    rig.push(rig.firing(numbered(0..1)));
+    let accepted = attempts(&rig, 60).await.into_iter().filter(|accepted| *accepted).count();
+    assert!(accepted >= 4, "{accepted}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_tocsin_that_relies_on_this_one_does_not_count() {
+    let rig = probing().await;
+    rig.network.set("one", Mood::Tocsin("them"));
+    assert_eq!(attempts(&rig, 15).await, [true]);
+    rig.network.set("one", Mood::Tocsin("them,us"));
+    assert_eq!(attempts(&rig, 10).await, [false]);
+}
