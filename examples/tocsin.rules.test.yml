@@ -6,6 +6,27 @@ rule_files:
 evaluation_interval: 1m
 
 tests:
+  - name: a fallback from minute 3 to minute 7
+    interval: 1m
+    input_series:
+      - series: 'tocsin_fallback_stranded_alerts{job="tocsin", instance="a"}'
+        values: 0x2 4x4 0x5
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: TocsinAlertsStranded
+      - eval_time: 3m
+        alertname: TocsinAlertsStranded
+        exp_alerts:
+          - exp_labels:
+              job: tocsin
+              instance: a
+              severity: critical
+            exp_annotations:
+              summary: "tocsin a notifies in place of the Alertmanagers"
+              description: "No Alertmanager covers 4 firing alerts, so tocsin sends fallback notifications. Run `tocsin queues` and `tocsin rejected` to see why."
+      - eval_time: 8m
+        alertname: TocsinAlertsStranded
+
   - name: an alert that was over before an Alertmanager took it
     interval: 1m
     input_series:

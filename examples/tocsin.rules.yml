@@ -71,6 +71,14 @@ groups:
           summary: "The queue for {{ $labels.alertmanager }} fills up"
           description: "At this rate it is full within 30 minutes. Alerts then wait in the store of tocsin {{ $labels.instance }}."
 
+      - alert: TocsinAlertsStranded
+        expr: tocsin_fallback_stranded_alerts{job="tocsin"} > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "tocsin {{ $labels.instance }} notifies in place of the Alertmanagers"
+          description: "No Alertmanager covers {{ $value }} firing alerts, so tocsin sends fallback notifications. Run `tocsin queues` and `tocsin rejected` to see why."
+
       - alert: TocsinAlertsUnnoticed
         expr: sum by (job, instance) (increase(tocsin_changes_total{job="tocsin", outcome="unnoticed"}[15m])) > 0
         labels:

@@ -175,7 +175,8 @@ impl Board {
             let targets = live.targets(alert, before.map(|(before, entry)| (&*before.live, &entry.targets)));
             let held = live.held_as(alert, &targets);
             let acknowledgement = live.acknowledgement(alert).cloned();
-            let is_muted = muted_in_all(groups().map(|group| muted[group].as_ref())).is_some();
+            let is_muted =
+                !alert.is_covered && muted_in_all(groups().map(|group| muted[group].as_ref())).is_some();
             entries.push(Entry {
                 state: match &held {
                     Some(Held::Silenced(_)) => State::Silenced,

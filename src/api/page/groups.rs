@@ -38,6 +38,9 @@ struct Shown<'a> {
     /// Who notifies people: `tocsin`; `alertmanagers`; `fallback`: the Alertmanagers while they answer; or `shadow`:
     /// others, and it is shown of whom we would.
     notifies: &'static str,
+    /// How many alerts are stranded; absent unless the fallback is active.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    stranded: Option<usize>,
     problems: Vec<Problem>,
     durable: bool,
 }
@@ -162,6 +165,7 @@ fn show(board: &Board, found: &[usize], wanted: &Wanted, failing: &Failing, dura
         more: more + rows.len() - groups.len(),
         groups,
         notifies: who_notifies(&board.live),
+        stranded: board.live.stranded(),
         problems: problems(board, failing),
         durable,
     };

@@ -118,14 +118,14 @@ fn add(sums: &mut Sums, board: &Board, alert: &LiveAlert, entry: &Entry) {
         sum.alerts += 1;
         sum.at = sum.at.max(Some(acknowledgement.starts_at));
     }
-    let mut is_forwarded = board.live.delivery.is_none() || board.live.is_idle;
+    let mut is_forwarded = board.live.delivery.is_none() || alert.is_covered;
     for (group, member, muted) in board.groups(entry) {
-        if let Some(muted) = muted {
+        if let Some(muted) = muted.filter(|_| !alert.is_covered) {
             let sum = sums.entry((Kind::Muted, muted.names.as_str().into())).or_default();
             sum.alerts += 1;
             sum.until = sum.until.max(muted.until);
             sum.is_outside = muted.is_outside;
-        } else if !group.has_integrations() && !board.live.is_idle {
+        } else if !group.has_integrations() && !alert.is_covered {
             sums.entry((Kind::Nobody, Arc::clone(&group.options.receiver))).or_default().alerts += 1;
         } else {
             is_forwarded |= add_receiver(sums, group, alert, member);

@@ -186,7 +186,7 @@ impl Story {
             delivery.silences().acknowledgements(&texts.labels, since, until)
         });
         let acknowledgements = acknowledgements.collect();
-        let is_theirs = live.is_idle && now.is_some();
+        let is_theirs = now.as_ref().is_some_and(|now| now.is_covered);
         let nobody = receivers.first().filter(|_| !receivers.iter().any(|name| has_integrations(live, name)));
         let nobody = nobody.cloned();
         let options = live.delivery.as_ref().map(|delivery| delivery.plan().options());
@@ -232,6 +232,11 @@ impl Story {
         }
     }
 
+    /// Returns true if it fires, and tocsin notifies it because no Alertmanager takes it.
+    pub(super) fn is_stranded(&self) -> bool {
+        self.is_fallback && self.now.is_some() && !self.is_theirs
+    }
+
     /// Since when it fires, or fired.
     pub(super) fn starts_at(&self) -> Timestamp {
         match (&self.now, self.firings.first()) {
@@ -255,6 +260,7 @@ impl Story {
             "alert": {
                 "fingerprint": Fingerprint::of(&self.texts.labels),
                 "state": self.state(),
+                "stranded": self.is_stranded(),
                 "labels": self.texts.labels,
                 "annotations": self.texts.annotations,
                 "startsAt": self.starts_at().to_rfc3339_millis(),

@@ -17,6 +17,8 @@ pub(super) struct Now {
     pub(super) hindrance: Option<Hindrance>,
     /// Whether nobody is ever notified from here.
     pub(super) is_shadow: bool,
+    /// Whether tocsin is a fallback, and leaves the alert to the Alertmanagers.
+    pub(super) is_covered: bool,
     /// Who works on it.
     pub(super) acknowledged_by: Option<String>,
     /// By receiver; each integration has its own. Of one that is muted only what it was notified of.
@@ -52,7 +54,7 @@ impl Now {
         let (mut standings, mut nobody, mut muted) = (Vec::new(), Vec::new(), Vec::new());
         for (group, member) in live.groups_of(found.id) {
             let receiver = &group.options.receiver;
-            let muted_by = Muted::of(live, group);
+            let muted_by = Muted::of(live, group).filter(|_| !found.is_covered);
             if group.has_integrations() {
                 let stands =
                     |standing| if muted_by.is_none() { Some(standing) } else { while_muted(standing) };
@@ -78,6 +80,7 @@ impl Now {
             alert: Arc::clone(&found.alert),
             hindrance,
             is_shadow: live.delivery.as_ref().is_some_and(|delivery| delivery.plan().options().shadow),
+            is_covered: found.is_covered,
             acknowledged_by,
             standings,
             remembered_until: found.remembered_until,

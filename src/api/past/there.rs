@@ -32,8 +32,7 @@ impl<'a> Found<'a> {
                 ". The Alertmanagers have changed since: a new one hears of it when it is repeated",
             );
         }
-        let steps_in = story.is_fallback && story.now.is_some() && !story.is_theirs;
-        if let Some(here) = Self::not_from_here(story).filter(|_| story.is_always || steps_in) {
+        if let Some(here) = Self::not_from_here(story).filter(|_| story.is_always || story.is_stranded()) {
             text = format!("{text}. {}", from_here(&here.text));
         }
         Some(Self::new(Word::Forwarded, text, None))

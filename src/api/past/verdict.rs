@@ -46,7 +46,11 @@ pub(super) struct Found<'a> {
 
 /// Whether anybody was notified that the alert fires, and why (not).
 pub(super) fn verdict(story: &Story) -> Value {
-    let found = Found::of(story).or_unknown(story);
+    let mut found = Found::of(story).or_unknown(story);
+    if story.is_stranded() {
+        let text = found.text.trim_end_matches('.');
+        found.text = format!("{text}. The alert is stranded, so tocsin's fallback applies to it.");
+    }
     let mut verdict = json!({
         "notified": found.notified,
         "known": found.is_known(story),

@@ -23,7 +23,7 @@ const DEFAULT_STATES = 'firing,acknowledged';
 const WHO_NOTIFIES = {
   alertmanagers: 'Alerts are only forwarded here: the Alertmanagers notify, and know the silences.',
   shadow: 'Nobody is notified from here (--delivery.local=shadow). You see who would have been.',
-  fallback: 'The Alertmanagers notify. tocsin steps in if none of them answers.',
+  fallback: 'The Alertmanagers notify. tocsin notifies the alerts that none of them takes.',
 };
 const PROBLEMS_SHOWN = 2;
 
@@ -70,6 +70,7 @@ function toggleFacets() {
 
 function content({ data, isWaiting }, address, feed) {
   return html`
+    ${'stranded' in data && fallbackBar(data)}
     ${data.problems.length > 0 && problemBar(data)}
     ${data.notifies in WHO_NOTIFIES && html`<p class="faint note">${WHO_NOTIFIES[data.notifies]}</p>`}
     <div class="columns ${isWaiting ? 'waiting' : ''}">
@@ -90,6 +91,19 @@ function moreLink({ more }, { params }) {
   const limit = Number(params.get('limit') ?? PAGE_SIZE) + PAGE_SIZE;
   const link = linkTo('alerts', params, { limit });
   return html`<a class="button more" href=${link}>Show more (${plural(more, 'group')} left)</a>`;
+}
+
+function fallbackBar({ stranded }) {
+  return html`
+    <a class="problems fallback" href="#/delivery">
+      ${icon('warning')}
+      <span>
+        <b>Fallback is active: ${plural(stranded, 'alert')} stranded.</b>
+        tocsin notifies stranded alerts in place of the Alertmanagers.
+      </span>
+      ${icon('open')}
+    </a>
+  `;
 }
 
 /** One line, however much is wrong. The view "Delivery" has it all. */
