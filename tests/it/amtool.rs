@@ -227,11 +227,12 @@ async fn at_tocsin(program: &Program) -> Vec<(String, Answer)> {
 }
 
 #[tokio::test]
+#[ignore = "needs real peers"]
 async fn tocsin_answers_amtool_and_prints_as_it_does() {
     let home = home();
-    let Some(path) = program("prometheus-alertmanager", "0.33", "amtool") else { return };
+    let path = program("prometheus-alertmanager", "0.33", "amtool");
     let real = Program { path, prefix: "amtool: error: ", home: home.path().into() };
-    let alertmanager = Alertmanager::start("0.33", CONFIG).await.expect("an Alertmanager beside its amtool");
+    let alertmanager = Alertmanager::start("0.33", CONFIG).await;
     let (theirs, answered, printed) = tokio::join!(
         async { real.run(&format!("http://{}/", alertmanager.address())).await },
         at_tocsin(&real),
@@ -242,11 +243,12 @@ async fn tocsin_answers_amtool_and_prints_as_it_does() {
 }
 
 #[tokio::test]
+#[ignore = "needs real peers"]
 async fn tocsin_answers_an_older_amtool_too() {
     let home = home();
-    let Some(path) = program("prometheus-alertmanager", "0.28", "amtool") else { return };
+    let path = program("prometheus-alertmanager", "0.28", "amtool");
     let real = Program { path, prefix: "amtool: error: ", home: home.path().into() };
-    let alertmanager = Alertmanager::start("0.33", CONFIG).await.expect("an Alertmanager beside amtool");
+    let alertmanager = Alertmanager::start("0.33", CONFIG).await;
     let url = format!("http://{}/", alertmanager.address());
     let (theirs, answered) = tokio::join!(real.run(&url), at_tocsin(&real));
     assert_same(&theirs, &answered, "amtool at tocsin");

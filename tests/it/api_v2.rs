@@ -162,24 +162,17 @@ async fn assert_answers(who: &str, api: &Api) {
     }
 }
 
-/// A tocsin and, where there is one, a real Alertmanager with the same file.
-async fn both(config: &str) -> (crate::harness::Tocsin, Option<(Alertmanager, Api)>) {
-    let tocsin = TocsinBuilder::new(config).start().await;
-    let real = Alertmanager::start("0.33", config).await.map(|real| {
-        let port = real.address().rsplit(':').next().and_then(|port| port.parse().ok());
-        let api = Api::new(port.expect("a port"));
-        (real, api)
-    });
-    (tocsin, real)
+#[tokio::test]
+async fn refusals_are_those_of_alertmanager() {
+    let tocsin = TocsinBuilder::new(CONFIG).start().await;
+    assert_answers("tocsin", &tocsin).await;
 }
 
 #[tokio::test]
-async fn refusals_are_those_of_alertmanager() {
-    let (tocsin, real) = both(CONFIG).await;
-    assert_answers("tocsin", &tocsin).await;
-    if let Some((_real, api)) = real {
-        assert_answers("Alertmanager", &api).await;
-    }
+#[ignore = "needs real peers"]
+async fn a_real_alertmanager_gives_the_expected_responses() {
+    let real = Alertmanager::start("0.33", CONFIG).await;
+    assert_answers("Alertmanager", &Api::new(real.port())).await;
 }
 
 #[tokio::test]
@@ -266,8 +259,8 @@ async fn shown(api: &Api) -> Vec<(String, String)> {
 }
 
 #[tokio::test]
-async fn queries_show_what_alertmanager_shows() {
-    let (tocsin, real) = both(CONFIG).await;
+async fn queries_filter_alerts_by_state() {
+    let tocsin = TocsinBuilder::new(CONFIG).start().await;
     fill(&tocsin).await;
     let ours = shown(&tocsin).await;
     let names = |answer: &str| -> BTreeSet<String> {
@@ -278,11 +271,18 @@ async fn queries_show_what_alertmanager_shows() {
     let all = ["other", "plain", "silenced", "source", "target", "two"].map(str::to_owned);
     assert_eq!(names(&ours[0].1), BTreeSet::from(all));
     assert!(names(&ours[1].1).is_empty());
-    if let Some((_real, api)) = real {
-        fill(&api).await;
-        for ((query, ours), (_, theirs)) in ours.iter().zip(shown(&api).await) {
-            assert_eq!(*ours, theirs, "{query}");
-        }
+}
+
+#[tokio::test]
+#[ignore = "needs real peers"]
+async fn queries_show_what_alertmanager_shows() {
+    let tocsin = TocsinBuilder::new(CONFIG).start().await;
+    let real = Alertmanager::start("0.33", CONFIG).await;
+    let api = Api::new(real.port());
+    fill(&tocsin).await;
+    fill(&api).await;
+    for ((query, ours), (_, theirs)) in shown(&tocsin).await.into_iter().zip(shown(&api).await) {
+        assert_eq!(ours, theirs, "{query}");
     }
 }
 

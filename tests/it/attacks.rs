@@ -183,10 +183,10 @@ async fn all_at_once_hold_up_nobody() {
 }
 
 /// Prints the table of `docs/attacks.md`:
-/// `cargo test --test it attacks::side_by_side -- --ignored --nocapture`
+/// `cargo test --test it attacks::long_side_by_side -- --ignored --nocapture`
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "it measures"]
-async fn side_by_side() {
+#[ignore = "long"]
+async fn long_side_by_side() {
     let nobody = [None].into_iter();
     println!("| attack | tocsin | Alertmanager 0.33 |\n|---|---|---|");
     for attack in nobody.chain(Attack::ALL.map(Some)) {
@@ -196,7 +196,7 @@ async fn side_by_side() {
         let tocsin = TocsinBuilder::new(&yaml).start().await;
         row.push(measure(attack, tocsin.port(), tocsin.id(), &good).await);
         drop(tocsin);
-        let Some(alertmanager) = Alertmanager::start("0.33", &yaml).await else { return };
+        let alertmanager = Alertmanager::start("0.33", &yaml).await;
         row.push(measure(attack, alertmanager.port(), alertmanager.id(), &good).await);
         println!("| {} | {} |", attack.map_or("none", Attack::name), row.join(" | "));
     }

@@ -29,6 +29,7 @@ fn every_panel_has_its_place() {
 }
 
 #[tokio::test]
+#[ignore = "needs real peers"]
 async fn every_query_finds_something() {
     let (works, refuses, alertmanager) = (Sink::start().await, Sink::start().await, Sink::start().await);
     refuses.set_reply(Reply::Status(400));
@@ -49,7 +50,7 @@ async fn every_query_finds_something() {
          static_configs: [{{targets: ['{}']}}]\n",
         tocsin.address()
     );
-    let Some(prometheus) = Prometheus::start("3.", &yaml, "").await else { return };
+    let prometheus = Prometheus::start("3.", &yaml, "").await;
     let ask = async |query: &str| {
         let query: String = url::form_urlencoded::byte_serialize(query.as_bytes()).collect();
         let answer = prometheus.api().json(&format!("/api/v1/query?query={query}")).await;

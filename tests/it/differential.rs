@@ -71,6 +71,7 @@ async fn fault(script: &Script) -> Option<String> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs real peers"]
 async fn whoever_alertmanager_notifies_is_notified_of_the_same() {
     let permits = Arc::new(Semaphore::new(AT_ONCE));
     let mut playing = JoinSet::new();

@@ -210,19 +210,11 @@ mod dns {
     /// The names that exist, with their records; `None` breaks the server.
     type Zone = Arc<Mutex<Option<HashMap<&'static str, Vec<RData>>>>>;
 
-    /// Answers from the zone, at an address of 127.0.0.0/8 of its own and the port that `resolv.conf` means;
-    /// `None` where that port may not be bound.
-    async fn serve(zone: Zone) -> Option<Ipv4Addr> {
+    /// Answers from the zone, at an address of 127.0.0.0/8 of its own and the port that `resolv.conf` means.
+    async fn serve(zone: Zone) -> Ipv4Addr {
         let id = std::process::id().to_be_bytes();
         let address = Ipv4Addr::new(127, id[2] | 1, id[3], 53);
-        let socket = match UdpSocket::bind((address, 53)).await {
-            Ok(socket) => socket,
-            Err(error) if error.kind() == std::io::ErrorKind::PermissionDenied => {
-                eprintln!("left out: port 53 may be bound by root only");
-                return None;
-            }
-            Err(error) => panic!("{address}:53: {error}"),
-        };
+        let socket = UdpSocket::bind((address, 53)).await.expect("the right to bind port 53");
         tokio::spawn(async move {
             let mut buffer = [0; 4096];
             while let Ok((length, peer)) = socket.recv_from(&mut buffer).await {
@@ -243,7 +235,7 @@ mod dns {
                 socket.send_to(&answer.to_vec().expect("an answer"), peer).await.expect("a datagram");
             }
         });
-        Some(address)
+        address
     }
 
     /// Starts the program with its own `/etc/resolv.conf`, in a mount namespace that ends with the process.
@@ -259,6 +251,7 @@ mod dns {
     }
 
     #[tokio::test]
+    #[ignore = "needs root"]
     async fn records_are_looked_up_again_and_again() {
         let (first, second) = (Sink::start().await, Sink::start().await);
         let loopback = || vec![RData::A(A(Ipv4Addr::LOCALHOST))];
@@ -272,7 +265,7 @@ mod dns {
             ])
         };
         let zone: Zone = Arc::new(Mutex::new(Some(HashMap::new())));
-        let Some(server) = serve(Arc::clone(&zone)).await else { return };
+        let server = serve(Arc::clone(&zone)).await;
         let set = |records| *zone.lock().expect("no poison") = records;
         let config = format!(
             "{}{}",

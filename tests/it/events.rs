@@ -93,14 +93,13 @@ fn remove_life(value: &mut Value) {
     }
 }
 
-#[tokio::test]
-async fn both_write_the_same_events() {
-    let sink = Peer::start(|_| ok("")).await;
+/// The events that tocsin writes, checked to have reached the file and both webhooks.
+async fn events_of_tocsin(sink: &Peer) -> BTreeSet<String> {
     let webhook = format!(
         ", webhook_outputs: [{{url: 'http://{}/events', batch: true}}, {{url: 'http://{0}/each'}}], stdout_outputs: [{{}}]",
         sink.address()
     );
-    let mut ours = TocsinBuilder::new(&alertmanager_yml(&sink, &webhook))
+    let mut ours = TocsinBuilder::new(&alertmanager_yml(sink, &webhook))
         .flag("--enable-feature=event-recorder")
         .start()
         .await;
@@ -128,10 +127,21 @@ async fn both_write_the_same_events() {
     }
     let written = std::fs::read_to_string(old).expect("the events").lines().count() + 1;
     assert_eq!((one_by_one, together), (written, written));
+    all
+}
 
+#[tokio::test]
+async fn every_output_receives_every_event() {
+    events_of_tocsin(&Peer::start(|_| ok("")).await).await;
+}
+
+#[tokio::test]
+#[ignore = "needs real peers"]
+async fn both_write_the_same_events() {
+    let sink = Peer::start(|_| ok("")).await;
+    let all = events_of_tocsin(&sink).await;
     let flags = ["--cluster.listen-address=", "--enable-feature=event-recorder"].map(str::to_owned);
-    let theirs = Alertmanager::start_with("0.33", &alertmanager_yml(&sink, ""), &flags).await;
-    let Some(mut theirs) = theirs else { return };
+    let mut theirs = Alertmanager::start_with("0.33", &alertmanager_yml(&sink, ""), &flags).await;
     live(&Api::new(theirs.port()), theirs.directory()).await;
     theirs.stop().await;
     let theirs = events(theirs.directory());

@@ -141,26 +141,31 @@ fn templates(amtool: &Path, expressions: &[(&str, &str)]) -> Option<Vec<Option<S
     )
 }
 
-#[test]
-fn an_expression_means_the_same_wherever_it_stands() {
+fn assert_routes_and_templates(amtool: &Path) {
     let expressions = EXPRESSIONS.map(|(expression, text, _)| (expression, text));
     let found = EXPRESSIONS.map(|(.., group)| replaced(group));
     let matched = EXPRESSIONS.map(|(.., group)| group.is_some());
-    let real = program("prometheus-alertmanager", "0.33", "amtool");
-    for amtool in [Some(env!("CARGO_BIN_EXE_tocsin").into()), real].into_iter().flatten() {
-        assert_same(&routes(&amtool, &expressions).expect("a valid configuration"), &matched, "route");
-        assert_same(&templates(&amtool, &expressions).expect("a valid template"), &found, "template");
-        for refused in REFUSED {
-            assert_eq!(
-                routes(&amtool, &[(refused, "a")]),
-                None,
-                "{refused} in a route of {}",
-                amtool.display()
-            );
-            let rendered = templates(&amtool, &[(refused, "a")]);
-            assert_eq!(rendered, None, "{refused} in a template of {}", amtool.display());
-        }
+    assert_same(&routes(amtool, &expressions).expect("a valid configuration"), &matched, "route");
+    assert_same(&templates(amtool, &expressions).expect("a valid template"), &found, "template");
+    for refused in REFUSED {
+        assert_eq!(routes(amtool, &[(refused, "a")]), None, "{refused} in a route of {}", amtool.display());
+        let rendered = templates(amtool, &[(refused, "a")]);
+        assert_eq!(rendered, None, "{refused} in a template of {}", amtool.display());
     }
+}
+
+#[test]
+#[ignore = "needs real peers"]
+fn amtool_reads_expressions_the_same() {
+    assert_routes_and_templates(&program("prometheus-alertmanager", "0.33", "amtool"));
+}
+
+#[test]
+fn an_expression_means_the_same_wherever_it_stands() {
+    assert_routes_and_templates(Path::new(env!("CARGO_BIN_EXE_tocsin")));
+    let expressions = EXPRESSIONS.map(|(expression, text, _)| (expression, text));
+    let found = EXPRESSIONS.map(|(.., group)| replaced(group));
+    let matched = EXPRESSIONS.map(|(.., group)| group.is_some());
     let matcher = |(expression, text): (&str, &str)| {
         Matcher::new(MatchType::Regex, "a", expression).expect("an expression").matches_value(text)
     };
@@ -194,8 +199,9 @@ fn relabelled(expression: &str, text: &str) -> Option<String> {
 }
 
 #[test]
+#[ignore = "needs real peers"]
 fn prometheus_relabels_the_same() {
-    let Some(promtool) = program("prometheus", "2.42", "promtool") else { return };
+    let promtool = program("prometheus", "2.42", "promtool");
     let labels: serde_json::Map<String, Value> = EXPRESSIONS
         .iter()
         .enumerate()

@@ -1,7 +1,7 @@
 //! tocsin in one cluster with real Alertmanagers, on loopback: every version that `TOCSIN_PEERS` holds.
 //!
 //! Most of the time of these scenarios is waiting, so those of a file run at the same time, each on every version.
-//! `TOCSIN_TESTS=full` adds those that take minutes. `TOCSIN_SCENARIO` picks some by a part of their name.
+//! `TOCSIN_SCENARIO` picks some by a part of their name.
 
 mod alertmanager;
 mod daemon;
@@ -36,36 +36,26 @@ const SIDE_BY_SIDE: usize = 12;
 /// Something to try with one version of Alertmanager.
 struct Scenario {
     name: &'static str,
-    /// Whether it takes minutes.
-    is_long: bool,
     run: fn(Binary) -> Pin<Box<dyn Future<Output = ()> + Send>>,
 }
 
-/// The scenarios of these names; those behind `long:` take minutes.
+/// The scenarios of these names.
 macro_rules! scenarios {
-    ($($name:ident),* $(; long: $($long:ident),*)? $(,)?) => {
-        vec![
-            $($crate::gossip_interop::Scenario {
-                name: stringify!($name), is_long: false, run: |binary| Box::pin($name(binary)),
-            },)*
-            $($($crate::gossip_interop::Scenario {
-                name: stringify!($long), is_long: true, run: |binary| Box::pin($long(binary)),
-            },)*)?
-        ]
+    ($($name:ident),* $(,)?) => {
+        vec![$($crate::gossip_interop::Scenario { name: stringify!($name), run: |binary| Box::pin($name(binary)) },)*]
     };
 }
 use scenarios;
 
 /// Runs each scenario against every version, many at the same time.
 async fn run(scenarios: Vec<Scenario>) {
-    let is_full = std::env::var("TOCSIN_TESTS").is_ok_and(|tests| tests == "full");
     let picked = std::env::var("TOCSIN_SCENARIO").unwrap_or_default();
     let places = Arc::new(Semaphore::new(SIDE_BY_SIDE));
     let mut running = JoinSet::new();
     let mut names = std::collections::HashMap::new();
     for binary in binaries() {
         for scenario in &scenarios {
-            if scenario.name.contains(&picked) && (is_full || !scenario.is_long) {
+            if scenario.name.contains(&picked) {
                 let (run, binary) = (scenario.run, binary.clone());
                 let name = format!("{} with {}", scenario.name, binary.version);
                 let places = Arc::clone(&places);
@@ -79,6 +69,7 @@ async fn run(scenarios: Vec<Scenario>) {
             }
         }
     }
+    assert!(!running.is_empty(), "no scenario of this test matches TOCSIN_SCENARIO");
     let mut failed = Vec::new();
     while let Some(outcome) = running.join_next_with_id().await {
         match outcome {

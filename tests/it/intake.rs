@@ -107,11 +107,13 @@ async fn answers_are_those_of_alertmanager() {
     assert_answers("tocsin", &tocsin).await;
     assert_eq!(tocsin.metric("tocsin_alerts_invalid_total", &[]).await, Some(5.0));
     tocsin.assert_balance().await;
+}
+
+#[tokio::test]
+#[ignore = "needs real peers"]
+async fn a_real_alertmanager_gives_the_expected_responses() {
     let peer = Alertmanager::start("0.33", "route: { receiver: x }\nreceivers: [{ name: x }]\n").await;
-    if let Some(peer) = peer {
-        let port = peer.address().rsplit(':').next().and_then(|port| port.parse().ok());
-        assert_answers("Alertmanager", &Api::new(port.expect("a port"))).await;
-    }
+    assert_answers("Alertmanager", &Api::new(peer.port())).await;
 }
 
 #[tokio::test]

@@ -175,16 +175,19 @@ async fn operators_alertmanagers_are_followed(role: &str, port_name: &str) {
 }
 
 #[tokio::test]
+#[ignore = "needs root"]
 async fn an_operators_section_with_endpoints() {
     operators_alertmanagers_are_followed("endpoints", "endpoint_port_name").await;
 }
 
 #[tokio::test]
+#[ignore = "needs root"]
 async fn an_operators_section_with_slices() {
     operators_alertmanagers_are_followed("endpointslice", "endpointslice_port_name").await;
 }
 
 #[tokio::test]
+#[ignore = "needs root"]
 async fn a_charts_section() {
     let (server, tocsin) = start_in_cluster(CHART).await;
     let pod = |name: &str, labels: Value, address: Ipv4Addr| {
@@ -296,6 +299,7 @@ async fn example_runs(file: &str, finds: bool) {
 }
 
 #[tokio::test]
+#[ignore = "needs root"]
 async fn the_examples_run_as_they_are() {
     example_runs("kube-prometheus-stack.values.yml", true).await;
     example_runs("prometheus-operator.yml", true).await;

@@ -425,10 +425,11 @@ fn carry(from: &Path, to: &Path) {
 
 /// From a real Alertmanager to us and back: the silences are the same, and nobody is notified twice.
 #[tokio::test]
+#[ignore = "needs real peers"]
 async fn people_come_from_a_real_alertmanager_and_go_back() {
     let sink = Sink::start().await;
     let yaml = alertmanager_yml(&sink, "0s", "1s");
-    let Some(mut alertmanager) = Alertmanager::start("0.33", &yaml).await else { return };
+    let mut alertmanager = Alertmanager::start("0.33", &yaml).await;
     let client = reqwest::Client::builder().no_proxy().build().expect("a client");
     let theirs = Api::asked_by(client, format!("http://{}", alertmanager.address()));
     let silence = json!({

@@ -1,8 +1,9 @@
 //! The tests from outside: the real binary, real Prometheus servers and Alertmanagers, real sockets on loopback.
 //!
 //! Each test has ports and a directory of its own, waits for conditions with a deadline, and ends what it started.
-//! `TOCSIN_TESTS=full` runs the long forms. Real peers are found in the directory `TOCSIN_PEERS`, which
-//! `tests/peers.sh` fills; without it the tests that need them say that they were left out.
+//!
+//! A test that needs real peers, root or a long time is `#[ignore]`d with that reason, and fails if what it needs is missing.
+//! A long one also has a name or module that starts with `long_`: CI runs every other ignored test.
 
 mod alertmanager_metrics;
 mod amtool;

@@ -20,6 +20,7 @@ use crate::harness::full;
 const AT_ONCE: usize = 4;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs real peers"]
 async fn a_pair_pages_once_whoever_dies_and_whenever() {
     let slots = Arc::new(Semaphore::new(AT_ONCE));
     let mut running = JoinSet::new();
@@ -39,7 +40,7 @@ async fn a_pair_pages_once_whoever_dies_and_whenever() {
 
 /// An incident from its begin to its end, with a death on the way.
 async fn play(case: Case) {
-    let Some(mut pair) = Pair::start(case.wiring).await else { return };
+    let mut pair = Pair::start(case.wiring).await;
     let mut notified_at_death = (0, 0);
     if case.moment == Moment::BeforeTheAlert {
         notified_at_death = die(&case, &mut pair).await;

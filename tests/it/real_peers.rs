@@ -48,10 +48,11 @@ fn names(alerts: &[Value]) -> BTreeSet<String> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs real peers"]
 async fn prometheus_fires_and_both_alertmanagers_show_it() {
     let webhook = Sink::start().await;
-    let Some(mut first) = Alertmanager::start("0.33", &alertmanager_yml(&webhook)).await else { return };
-    let Some(second) = Alertmanager::start("0.33", &alertmanager_yml(&webhook)).await else { return };
+    let mut first = Alertmanager::start("0.33", &alertmanager_yml(&webhook)).await;
+    let second = Alertmanager::start("0.33", &alertmanager_yml(&webhook)).await;
     let mut tocsin = TocsinBuilder::new(
         "global:\n  external_labels:\n    site: eu1\n    replica: a\nalerting:\n  alert_relabel_configs:\n    \
          - action: labeldrop\n      regex: replica\n  alertmanagers:\n    - file_sd_configs:\n        - files: [alertmanagers.json]\n",
@@ -59,9 +60,7 @@ async fn prometheus_fires_and_both_alertmanagers_show_it() {
     .start()
     .await;
     tocsin.set_targets(&[first.address(), second.address()]);
-    let Some(prometheus) = Prometheus::start("3.", &prometheus_yml(&tocsin.address()), RULES).await else {
-        return;
-    };
+    let prometheus = Prometheus::start("3.", &prometheus_yml(&tocsin.address()), RULES).await;
 
     for alertmanager in [&first, &second] {
         let alerts = eventually("both alerts at the Alertmanager", || async {
@@ -100,11 +99,10 @@ async fn prometheus_fires_and_both_alertmanagers_show_it() {
 /// Two alerts of one group, paged. The Alertmanager restarts cleanly, and one of them ends meanwhile: the
 /// receiver must hear that one ended while the other fires, never that all is well.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs real peers"]
 async fn an_alert_resolved_during_a_restart_does_not_close_the_incident() {
     let webhook = Sink::start().await;
-    let Some(mut alertmanager) = Alertmanager::start("0.33", &alertmanager_yml(&webhook)).await else {
-        return;
-    };
+    let mut alertmanager = Alertmanager::start("0.33", &alertmanager_yml(&webhook)).await;
     let tocsin = TocsinBuilder::forwarding_to(&[alertmanager.address()]).start().await;
     let alert = |name: &str, ends_at: &str| alert("shop", name, Some(ends_at));
     let later = "2100-01-01T00:00:00Z";
@@ -162,13 +160,12 @@ fn alert(job: &str, name: &str, ends_at: Option<&str>) -> Value {
 /// Groups in every state, all paged. We are stopped and started, and killed and started, also while a rule engine
 /// repeats what fires: no Alertmanager says a word because of it, though each looks at its groups again and again.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs real peers"]
 async fn our_own_restart_makes_no_alertmanager_notify() {
     let webhooks = [Sink::start().await, Sink::start().await];
     let mut alertmanagers = Vec::new();
     for webhook in &webhooks {
-        let Some(alertmanager) = Alertmanager::start("0.33", &alertmanager_yml(webhook)).await else {
-            return;
-        };
+        let alertmanager = Alertmanager::start("0.33", &alertmanager_yml(webhook)).await;
         alertmanagers.push(alertmanager);
     }
     let addresses: Vec<_> = alertmanagers.iter().map(Alertmanager::address).collect();

@@ -1,7 +1,6 @@
-//! `tocsin template render` beside amtool: the same bytes and the same exit code. Where amtool is not at hand, the bytes
-//! are those written here.
+//! `tocsin template render` beside amtool: the same bytes and the same exit code.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
 use tempfile::TempDir;
@@ -46,8 +45,12 @@ fn run(program: &Path, directory: &Path, arguments: &[&str]) -> (Option<i32>, St
     (status.code(), text(stdout), text(stderr))
 }
 
-fn tocsin(directory: &Path, arguments: &[&str]) -> (Option<i32>, String, String) {
-    run(Path::new(env!("CARGO_BIN_EXE_tocsin")), directory, arguments)
+fn tocsin() -> &'static Path {
+    Path::new(env!("CARGO_BIN_EXE_tocsin"))
+}
+
+fn amtool() -> PathBuf {
+    program("prometheus-alertmanager", "0.33", "amtool")
 }
 
 /// What each case prints on [`DATA`], with the files `*.tmpl` loaded.
@@ -72,35 +75,28 @@ const PRINTED: [(&str, &str, &str); 9] = [
     ("text", "no line break at the end", "no line break at the end"),
 ];
 
-#[test]
-fn it_prints_what_amtool_prints() {
+fn assert_prints(program: &Path, first: &[&str]) {
     let directory = files();
-    let amtool = program("prometheus-alertmanager", "0.33", "amtool");
     for (kind, text, printed) in PRINTED {
         let own = ["--template.type", kind, "--template.data=data.json", "--template.text", text];
-        let arguments = [&["--template.glob=*.tmpl", "--template.glob", "none/*"], own.as_slice()].concat();
-        let (code, out, err) = tocsin(directory.path(), &arguments);
+        let arguments = [first, &["--template.glob=*.tmpl", "--template.glob", "none/*"], &own].concat();
+        let (code, out, err) = run(program, directory.path(), &arguments);
         assert_eq!((code, out.as_str(), err.as_str()), (Some(0), printed, ""), "{text}");
-        let Some(amtool) = &amtool else { continue };
-        // Debian's build has the default templates in files.
-        let shipped = amtool.ancestors().nth(2).expect("usr").join(SHIPPED);
-        let shipped = format!("--template.glob={}", shipped.display());
-        let (code, theirs, err) =
-            run(amtool, directory.path(), &[&[shipped.as_str()], arguments.as_slice()].concat());
-        assert_eq!((code, theirs.as_str(), err.as_str()), (Some(0), printed, ""), "amtool: {text}");
     }
 }
 
-const SHIPPED: &str = "share/prometheus/alertmanager/*.tmpl";
-
 #[test]
-fn without_data_it_renders_amtools_example() {
+fn it_prints_what_amtool_prints() {
+    assert_prints(tocsin(), &[]);
+}
+
+fn assert_renders_example(program: &Path) {
     let directory = files();
     let text = "{{ .Status }} {{ .GroupLabels }} {{ .CommonLabels }} {{ .CommonAnnotations }} {{ .ExternalURL }}\
         {{ range .Alerts }}{{ \"\\n\" }}{{ .Status }} {{ .Labels }} {{ .Annotations }} {{ .Fingerprint }} \
         {{ .GeneratorURL }} {{ (.EndsAt.Sub .StartsAt).Round 1000000000 }}{{ end }}";
     let arguments = ["--template.glob=*.tmpl", "--template.text", text];
-    let (code, out, err) = tocsin(directory.path(), &arguments);
+    let (code, out, err) = run(program, directory.path(), &arguments);
     assert_eq!((code, err.as_str()), (Some(0), ""));
     assert_eq!(
         out,
@@ -116,9 +112,11 @@ fn without_data_it_renders_amtools_example() {
          aaa=bbb, ccc=ddd, commonannotationkey1=commonannotationvalue1, \
          commonannotationkey2=commonannotationvalue2 fingerprint2 https://generatorurl.com 10m0s"
     );
-    if let Some(amtool) = program("prometheus-alertmanager", "0.33", "amtool") {
-        assert_eq!(run(&amtool, directory.path(), &arguments), (Some(0), out, String::new()));
-    }
+}
+
+#[test]
+fn without_data_it_renders_amtools_example() {
+    assert_renders_example(tocsin());
 }
 
 /// Arguments, and what standard error then has in it.
@@ -160,13 +158,23 @@ const REFUSED: [(&[&str], &str); 14] = [
 #[test]
 fn what_amtool_refuses_is_refused_with_its_exit_code() {
     let directory = files();
-    let amtool = program("prometheus-alertmanager", "0.33", "amtool");
     for (arguments, message) in REFUSED {
-        let (code, out, err) = tocsin(directory.path(), arguments);
+        let (code, out, err) = run(tocsin(), directory.path(), arguments);
         assert_eq!((code, out.as_str()), (Some(1), ""), "{arguments:?}: {err}");
         assert!(err.contains(message), "{arguments:?}: {err}");
-        let Some(amtool) = &amtool else { continue };
-        let (code, out, theirs) = run(amtool, directory.path(), arguments);
+    }
+}
+
+#[test]
+#[ignore = "needs real peers"]
+fn amtool_prints_and_rejects_the_same() {
+    let (amtool, directory) = (amtool(), files());
+    // Debian's build has the default templates in files.
+    let shipped = amtool.ancestors().nth(2).expect("usr").join("share/prometheus/alertmanager/*.tmpl");
+    assert_prints(&amtool, &[&format!("--template.glob={}", shipped.display())]);
+    assert_renders_example(&amtool);
+    for (arguments, message) in REFUSED {
+        let (code, out, theirs) = run(&amtool, directory.path(), arguments);
         assert_eq!((code, out.as_str()), (Some(1), ""), "amtool: {arguments:?}: {theirs}");
         // What is wrong in a template is reported in the same words.
         assert!(!message.starts_with("template:") || theirs.contains(message), "{theirs}");

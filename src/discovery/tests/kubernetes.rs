@@ -91,11 +91,12 @@ fn keep(found: &mut Found, role: &str, labels: BTreeMap<String, String>) {
     found.insert(key, labels.into_iter().filter(|(_, value)| !value.is_empty()).collect());
 }
 
-/// The newest VictoriaMetrics beside the other real peers (`tests/peers.sh`), if there is one.
-fn victoria_metrics() -> Option<PathBuf> {
-    let entries = std::fs::read_dir(std::env::var_os("TOCSIN_PEERS")?).unwrap();
+/// The newest VictoriaMetrics beside the other real peers (`tests/peers.sh`).
+fn victoria_metrics() -> PathBuf {
+    let peers = std::env::var_os("TOCSIN_PEERS").expect("set TOCSIN_PEERS=$(tests/peers.sh)");
+    let entries = std::fs::read_dir(peers).unwrap();
     let programs = entries.map(|entry| entry.unwrap().path().join("usr/bin/victoria-metrics"));
-    programs.filter(|program| program.exists()).max()
+    programs.filter(|program| program.exists()).max().expect("victoria-metrics in TOCSIN_PEERS")
 }
 
 /// What it shows of its targets.
@@ -123,11 +124,9 @@ async fn shown_by_victoria_metrics(address: SocketAddr) -> Found {
 
 /// Each target that VictoriaMetrics finds, with each of its labels. Its version in Debian lacks some that came later.
 #[tokio::test]
+#[ignore = "needs real peers"]
 async fn victoria_metrics_finds_the_same_targets() {
-    let Some(program) = victoria_metrics() else {
-        eprintln!("left out: no victoria-metrics here (set TOCSIN_PEERS=$(tests/peers.sh))");
-        return;
-    };
+    let program = victoria_metrics();
     let server = ApiServer::start(None).await;
     fill(&server);
     let directory = tempfile::tempdir().unwrap();

@@ -151,22 +151,25 @@ async fn an_unknown_group_is_an_error() {
     assert_eq!(error.to_string(), "group \"no such group\" of the socket is not in /etc/group");
 }
 
-/// Runs this test binary again as systemd would: with a listening socket as descriptor 3.
-fn activate(socket: impl Into<std::os::fd::OwnedFd>) -> std::process::Child {
+/// Runs `test` in a second process as systemd would: with a listening socket as descriptor 3.
+fn activate(test: &str, socket: impl Into<std::os::fd::OwnedFd>) -> std::process::Child {
     let binary = std::env::current_exe().unwrap();
-    let script =
-        "LISTEN_PID=$$ LISTEN_FDS=1 exec \"$0\" --exact net::listen::tests::activated_child --ignored 3<&0";
+    let script = "LISTEN_PID=$$ LISTEN_FDS=1 exec \"$0\" --exact net::listen::tests::$1 3<&0";
     Command::new("sh")
         .args(["-c", script])
         .arg(binary)
+        .arg(test)
         .stdin(Stdio::from(socket.into()))
         .stdout(Stdio::null())
         .spawn()
         .unwrap()
 }
 
-#[tokio::test]
-#[ignore = "the child of the activation tests"]
+fn is_activated_child() -> bool {
+    std::env::var("LISTEN_PID") == Ok(std::process::id().to_string())
+}
+
+/// The second process: writes the address of the socket that it was given to the first connection.
 async fn activated_child() {
     let mut listeners = activated(&ConnectionLimit::new(8)).unwrap();
     assert_eq!(listeners.len(), 1);
@@ -177,9 +180,12 @@ async fn activated_child() {
 
 #[tokio::test]
 async fn systemd_passes_a_tcp_socket() {
+    if is_activated_child() {
+        return activated_child().await;
+    }
     let socket = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let address = socket.local_addr().unwrap();
-    let mut child = activate(socket);
+    let mut child = activate("systemd_passes_a_tcp_socket", socket);
     let mut text = String::new();
     TcpStream::connect(address).await.unwrap().read_to_string(&mut text).await.unwrap();
     assert_eq!(text, address.to_string());
@@ -188,9 +194,13 @@ async fn systemd_passes_a_tcp_socket() {
 
 #[tokio::test]
 async fn systemd_passes_a_unix_socket() {
+    if is_activated_child() {
+        return activated_child().await;
+    }
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("t.sock");
-    let mut child = activate(std::os::unix::net::UnixListener::bind(&path).unwrap());
+    let mut child =
+        activate("systemd_passes_a_unix_socket", std::os::unix::net::UnixListener::bind(&path).unwrap());
     let mut text = String::new();
     UnixStream::connect(&path).await.unwrap().read_to_string(&mut text).await.unwrap();
     assert_eq!(text, format!("unix:{}", path.display()));

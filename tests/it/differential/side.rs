@@ -199,7 +199,7 @@ impl Member {
         if program == Program::Alertmanager {
             let prefix_flag = script.prefix.iter().map(|prefix| format!("--web.route-prefix={prefix}"));
             let flags: Vec<String> = flags.into_iter().chain(prefix_flag).collect();
-            let alertmanager = Alertmanager::start_with("0.33", config, &flags).await?;
+            let alertmanager = Alertmanager::start_with("0.33", config, &flags).await;
             let client = reqwest::Client::builder().no_proxy().build().expect("a client");
             let api = Api::asked_by(client, format!("http://{}{prefix}", alertmanager.address()));
             return Some(Self { process: Process::Alertmanager(Box::new(alertmanager)), api });

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::time::Instant;
 
-use crate::harness::free_addr;
+use crate::harness::{free_addr, peers_directory};
 
 /// A version that was found.
 #[derive(Debug, Clone)]
@@ -29,28 +29,20 @@ impl Binary {
     }
 }
 
-/// Every Alertmanager in the directory `TOCSIN_PEERS`, or the one that is installed; none, and a line that says so,
-/// where there is neither.
+/// Every Alertmanager among the real peers.
 pub(crate) fn binaries() -> Vec<Binary> {
+    let directory = peers_directory();
     let mut found = Vec::new();
-    if let Some(directory) = std::env::var_os("TOCSIN_PEERS") {
-        for entry in fs::read_dir(&directory).into_iter().flatten().flatten() {
-            let name = entry.file_name().to_string_lossy().into_owned();
-            let path = entry.path().join("usr/bin/prometheus-alertmanager");
-            if let Some(version) = name.strip_prefix("prometheus-alertmanager_")
-                && path.is_file()
-            {
-                found.push(Binary { version: version.to_owned(), path });
-            }
+    for entry in fs::read_dir(&directory).expect("the directory TOCSIN_PEERS").flatten() {
+        let name = entry.file_name().to_string_lossy().into_owned();
+        let path = entry.path().join("usr/bin/prometheus-alertmanager");
+        if let Some(version) = name.strip_prefix("prometheus-alertmanager_")
+            && path.is_file()
+        {
+            found.push(Binary { version: version.to_owned(), path });
         }
     }
-    let installed = Path::new("/usr/bin/prometheus-alertmanager");
-    if found.is_empty() && installed.is_file() {
-        found.push(Binary { version: "0.25 (installed)".to_owned(), path: installed.to_owned() });
-    }
-    if found.is_empty() {
-        println!("skipped: no prometheus-alertmanager in $TOCSIN_PEERS or /usr/bin");
-    }
+    assert!(!found.is_empty(), "no Alertmanager in {}", directory.display());
     found.sort_by(|a, b| a.version.cmp(&b.version));
     found
 }

@@ -12,6 +12,7 @@ use super::{FLAGS, GROUP_WAIT, PEER_TIMEOUT, measured, run, scenarios};
 use crate::harness::{Api, Tocsin, TocsinBuilder, ago, free_addr};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs real peers"]
 async fn tocsin_and_alertmanagers_page_once() {
     run(scenarios![
         tocsin_is_first_and_the_alertmanager_stays_silent,

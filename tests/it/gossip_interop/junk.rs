@@ -11,6 +11,7 @@ use super::node::{Node, mesh_silence, options, silence};
 use super::{run, scenarios};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs real peers"]
 async fn gossip_with_alertmanagers_amid_junk() {
     run(scenarios![junk_costs_nobody_anything]).await;
 }

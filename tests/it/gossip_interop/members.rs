@@ -10,9 +10,22 @@ use super::node::{Node, options};
 use super::{measured, run, scenarios};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs real peers"]
 async fn gossip_with_alertmanagers_members() {
-    run(scenarios![we_join_an_alertmanager, an_alertmanager_joins_us_and_settles, leaving_is_heard_at_once_on_both_sides, a_killed_peer_is_noticed_and_comes_back, a_stopped_alertmanager_is_suspected_and_refutes; long: five_quiet_minutes])
+    run(scenarios![
+        we_join_an_alertmanager,
+        an_alertmanager_joins_us_and_settles,
+        leaving_is_heard_at_once_on_both_sides,
+        a_killed_peer_is_noticed_and_comes_back,
+        a_stopped_alertmanager_is_suspected_and_refutes
+    ])
     .await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "long"]
+async fn long_five_quiet_minutes() {
+    run(scenarios![five_quiet_minutes]).await;
 }
 
 async fn sees(alertmanager: &Alertmanager, count: usize) {

@@ -12,9 +12,22 @@ use super::{measured, run, scenarios};
 use crate::harness::free_addr;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs real peers"]
 async fn gossip_with_alertmanagers_over_a_bad_network() {
-    run(scenarios![without_udp_probes_over_tcp_keep_a_node_alive, a_partition_heals, labels_keep_clusters_apart, a_stable_name_comes_back, we_are_stopped_and_come_back; long: a_stable_name_moves])
+    run(scenarios![
+        without_udp_probes_over_tcp_keep_a_node_alive,
+        a_partition_heals,
+        labels_keep_clusters_apart,
+        a_stable_name_comes_back,
+        we_are_stopped_and_come_back
+    ])
     .await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "long"]
+async fn long_a_stable_name_moves() {
+    run(scenarios![a_stable_name_moves]).await;
 }
 
 async fn sees(alertmanager: &Alertmanager, count: usize) {

@@ -12,6 +12,7 @@ use super::sink::Sink;
 use super::{FLAGS, GROUP_WAIT, PEER_TIMEOUT, measured, run, scenarios};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs real peers"]
 async fn gossip_with_alertmanagers_pages_once() {
     run(scenarios![
         ours_first_then_the_alertmanager_stays_silent,

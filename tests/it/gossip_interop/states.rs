@@ -10,6 +10,7 @@ use super::node::{Node, mesh_silence, options, silence};
 use super::{measured, run, scenarios};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs real peers"]
 async fn gossip_with_alertmanagers_states() {
     run(scenarios![
         silences_of_an_alertmanager_reach_us,

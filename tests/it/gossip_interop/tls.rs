@@ -14,6 +14,7 @@ use crate::cluster_tls::{certificate, shown};
 use crate::harness::{Authority, LOOPBACK, Pair};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs real peers"]
 async fn gossip_with_alertmanagers_over_tls() {
     run(scenarios![a_cluster_over_tls, renewed_certificates_are_used_by_both]).await;
 }

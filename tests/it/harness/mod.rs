@@ -31,14 +31,14 @@ pub(crate) use authority::{Authority, Pair, self_signed};
 pub(crate) use in_process::InProcess;
 pub(crate) use mail_server::{Behaviour, MailServer};
 pub(crate) use peer::{Answer, LOOPBACK, Peer, Seen, ok, server_config};
-pub(crate) use peers::{Alertmanager, Prometheus, program};
+pub(crate) use peers::{Alertmanager, Prometheus, peers_directory, program};
 pub(crate) use sink::{Reply, Sink};
 pub(crate) use tocsin::{Tocsin, TocsinBuilder};
 
 /// How long a condition may take to come true. Generous: the tests wait for conditions, not for time.
 pub(crate) const DEADLINE: Duration = Duration::from_secs(60);
 
-/// Whether the long forms of the tests run.
+/// Whether tests run at full size (`TOCSIN_TESTS=full`). It scales a test up and never decides whether one runs.
 pub(crate) fn full() -> bool {
     std::env::var("TOCSIN_TESTS").is_ok_and(|length| length == "full")
 }

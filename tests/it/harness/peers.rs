@@ -9,13 +9,16 @@ use tokio::process::{Child, Command};
 
 use super::{Api, eventually, free_port};
 
-/// The program `name` of the newest version of `package` that begins with `version`; `None`, and a line that
-/// says so, where the peers are not unpacked.
-pub(crate) fn program(package: &str, version: &str, name: &str) -> Option<PathBuf> {
-    let Some(peers) = std::env::var_os("TOCSIN_PEERS") else {
-        eprintln!("left out: no {package} here (set TOCSIN_PEERS=$(tests/peers.sh))");
-        return None;
-    };
+/// The directory that `tests/peers.sh` has filled.
+pub(crate) fn peers_directory() -> PathBuf {
+    std::env::var_os("TOCSIN_PEERS")
+        .expect("this test needs real peers: set TOCSIN_PEERS=$(tests/peers.sh)")
+        .into()
+}
+
+/// The program `name` of the newest version of `package` that starts with `version`.
+pub(crate) fn program(package: &str, version: &str, name: &str) -> PathBuf {
+    let peers = peers_directory();
     let wanted = format!("{package}_{version}");
     let mut found: Vec<PathBuf> = std::fs::read_dir(&peers)
         .expect("the directory TOCSIN_PEERS")
@@ -25,7 +28,7 @@ pub(crate) fn program(package: &str, version: &str, name: &str) -> Option<PathBu
         .filter(|path| path.exists())
         .collect();
     found.sort();
-    Some(found.pop().unwrap_or_else(|| panic!("no {wanted}* in {}", Path::new(&peers).display())))
+    found.pop().unwrap_or_else(|| panic!("no {wanted}* in {}", peers.display()))
 }
 
 /// Debian's builds read their templates and pages from `/usr/share/prometheus`. The package is only unpacked, so its
@@ -70,21 +73,21 @@ pub(crate) struct Alertmanager {
 }
 
 impl Alertmanager {
-    /// Starts the newest of `version` (such as `0.33`) with `alertmanager.yml`; `None` where there is none.
-    pub(crate) async fn start(version: &str, alertmanager_yml: &str) -> Option<Self> {
+    /// Starts the newest of `version` (such as `0.33`) with `alertmanager.yml`.
+    pub(crate) async fn start(version: &str, alertmanager_yml: &str) -> Self {
         Self::start_with(version, alertmanager_yml, &["--cluster.listen-address=".to_owned()]).await
     }
 
     /// Like [`Self::start`], with more flags. Without the one that says otherwise it has a cluster's port.
-    pub(crate) async fn start_with(version: &str, alertmanager_yml: &str, flags: &[String]) -> Option<Self> {
-        let program = program("prometheus-alertmanager", version, "prometheus-alertmanager")?;
+    pub(crate) async fn start_with(version: &str, alertmanager_yml: &str, flags: &[String]) -> Self {
+        let program = program("prometheus-alertmanager", version, "prometheus-alertmanager");
         let directory = tempfile::tempdir().expect("a directory");
         std::fs::write(directory.path().join("alertmanager.yml"), alertmanager_yml)
             .expect("its configuration");
         let mut alertmanager =
             Self { program, directory, port: free_port(), flags: flags.to_vec(), child: None };
         alertmanager.start_again().await;
-        Some(alertmanager)
+        alertmanager
     }
 
     /// Starts it again after [`Self::kill`] or [`Self::stop`], with what it has stored.
@@ -167,14 +170,14 @@ pub(crate) struct Prometheus {
 
 impl Prometheus {
     /// Starts the newest of `version` with `prometheus.yml` and the rule file `rules.yml`.
-    pub(crate) async fn start(version: &str, prometheus_yml: &str, rules_yml: &str) -> Option<Self> {
-        let program = program("prometheus", version, "prometheus")?;
+    pub(crate) async fn start(version: &str, prometheus_yml: &str, rules_yml: &str) -> Self {
+        let program = program("prometheus", version, "prometheus");
         let directory = tempfile::tempdir().expect("a directory");
         std::fs::write(directory.path().join("prometheus.yml"), prometheus_yml).expect("its configuration");
         std::fs::write(directory.path().join("rules.yml"), rules_yml).expect("its rules");
         let mut prometheus = Self { program, directory, api: Api::new(free_port()), child: None };
         prometheus.start_again().await;
-        Some(prometheus)
+        prometheus
     }
 
     /// Starts it again after [`Self::kill`], with what it has stored.

@@ -82,10 +82,11 @@ async fn what_the_alertmanager_rejects_is_paged_from_here() {
 
 /// The page was the Alertmanager's, and it is away when the alert is resolved.
 #[tokio::test]
+#[ignore = "needs real peers"]
 async fn a_resolve_is_notified_from_here_when_the_alertmanager_that_paged_is_away() {
     let hook = Server::start().await;
     let yaml = alertmanager_yml(&hook);
-    let Some(mut alertmanager) = Alertmanager::start("0.33", &yaml).await else { return };
+    let mut alertmanager = Alertmanager::start("0.33", &yaml).await;
     let tocsin = stepping_in(&alertmanager.address(), yaml).await;
     push(&tocsin, &[fires("shop", "Down", 3600.0)]).await;
     assert_eq!(heard(&hook, 1).await, ["Down firing"]);
@@ -107,10 +108,11 @@ async fn a_resolve_is_notified_from_here_when_the_alertmanager_that_paged_is_awa
 
 /// While it is away we page; when it is back it does, and repeats and the resolve come from one side only.
 #[tokio::test]
+#[ignore = "needs real peers"]
 async fn when_the_alertmanager_is_back_only_it_repeats() {
     let hook = Server::start().await;
     let yaml = alertmanager_yml(&hook).replace("repeat_interval: 1h", "repeat_interval: 1s");
-    let Some(mut alertmanager) = Alertmanager::start("0.33", &yaml).await else { return };
+    let mut alertmanager = Alertmanager::start("0.33", &yaml).await;
     let port = format!(":{}", alertmanager.address().rsplit(':').next().expect("a port"));
     let tocsin = stepping_in(&alertmanager.address(), yaml).await;
     // Of each message of the team what it says, and whether it is the Alertmanager's.
@@ -159,10 +161,11 @@ async fn silence_down(tocsin: &Api) {
 /// Somebody silences here what we page while the Alertmanager is away. It knows that when it is back, and from then on
 /// whoever ends the silence there ends it.
 #[tokio::test]
+#[ignore = "needs real peers"]
 async fn a_silence_made_here_meanwhile_holds_at_the_alertmanager() {
     let hook = Server::start().await;
     let yaml = alertmanager_yml(&hook);
-    let Some(mut alertmanager) = Alertmanager::start("0.33", &yaml).await else { return };
+    let mut alertmanager = Alertmanager::start("0.33", &yaml).await;
     let tocsin = stepping_in(&alertmanager.address(), yaml).await;
     alertmanager.stop().await;
     push(&tocsin, &[fires("shop", "Down", 3600.0)]).await;
@@ -208,21 +211,22 @@ async fn only_silence(at: &Api, state: &str) -> String {
 }
 
 /// A real Alertmanager with a silence, its fallback with the copy, and the silence's id.
-async fn with_a_copy(hook: &Server) -> Option<(Alertmanager, Tocsin, String)> {
+async fn with_a_copy(hook: &Server) -> (Alertmanager, Tocsin, String) {
     let yaml = alertmanager_yml(hook);
-    let alertmanager = Alertmanager::start("0.33", &yaml).await?;
+    let alertmanager = Alertmanager::start("0.33", &yaml).await;
     silence_down(&Api::new(alertmanager.port())).await;
     let tocsin = stepping_in(&alertmanager.address(), yaml).await;
     let id = only_silence(&tocsin, "active").await;
-    Some((alertmanager, tocsin, id))
+    (alertmanager, tocsin, id)
 }
 
 /// Somebody ends it here while the Alertmanager is away, or that one forgets it.
 #[tokio::test]
+#[ignore = "needs real peers"]
 async fn a_silence_that_is_over_on_one_side_ends_on_the_other() {
     let story = async |forgets: bool| {
         let hook = Server::start().await;
-        let Some((mut alertmanager, tocsin, id)) = with_a_copy(&hook).await else { return };
+        let (mut alertmanager, tocsin, id) = with_a_copy(&hook).await;
         let theirs = Api::new(alertmanager.port());
         if forgets {
             alertmanager.kill().await;
@@ -246,9 +250,10 @@ async fn a_silence_that_is_over_on_one_side_ends_on_the_other() {
 
 /// The Alertmanager's own is over when it comes back.
 #[tokio::test]
+#[ignore = "needs real peers"]
 async fn a_silence_that_is_prolonged_here_meanwhile_holds_at_the_alertmanager() {
     let hook = Server::start().await;
-    let Some((mut alertmanager, tocsin, _)) = with_a_copy(&hook).await else { return };
+    let (mut alertmanager, tocsin, _) = with_a_copy(&hook).await;
     let theirs = Api::new(alertmanager.port());
     alertmanager.kill().await;
     push(&tocsin, &[fires("shop", "Other", 3600.0)]).await;
@@ -263,10 +268,11 @@ async fn a_silence_that_is_prolonged_here_meanwhile_holds_at_the_alertmanager() 
 
 /// Nobody pushes anything meanwhile. Its answers to questions must not be taken for those of the process that had the alert.
 #[tokio::test]
+#[ignore = "needs real peers"]
 async fn an_alertmanager_that_has_started_anew_unseen_hears_what_fires() {
     let hook = Server::start().await;
     let yaml = patient(&hook).replace("group_wait: 0s", "group_wait: 1h");
-    let Some(mut alertmanager) = Alertmanager::start("0.33", &yaml).await else { return };
+    let mut alertmanager = Alertmanager::start("0.33", &yaml).await;
     let tocsin = stepping_in_after("1h", &alertmanager.address(), yaml).await;
     push(&tocsin, &[fires("shop", "Down", 3600.0)]).await;
     tocsin.wait_for_metric("prometheus_notifications_sent_total", 1.0).await;

@@ -4,7 +4,7 @@
 use super::{
     Reply, Server, a_while, alertmanager_yml, assert_last_word, fires, heard, notifying, push, resolved,
 };
-use crate::harness::{Tocsin, full};
+use crate::harness::Tocsin;
 
 /// "Resolved" is with the receiver, its answer is not here, and the alert fires again.
 async fn resolved_without_an_answer(hook: &Server) -> Tocsin {
@@ -52,9 +52,6 @@ async fn stopped_after_a_resolve_without_an_answer() {
 /// Without a restart: the request hangs until its group gives it up, which is after ten seconds at the least.
 #[tokio::test]
 async fn given_up_after_a_resolve_without_an_answer() {
-    if !full() {
-        return;
-    }
     let hook = Server::start().await;
     let tocsin = resolved_without_an_answer(&hook).await;
     let failed = &["integration=\"webhook\"", "reason="];

@@ -6,22 +6,11 @@ use super::{Server, a_while, alertmanager_yml, fires, heard, notifying, push, re
 const ON_THE_DISK: &str =
     "if [ -e read-only ]; then mount --bind data data && mount -o remount,ro,bind data; fi; exec \"$@\"";
 
-fn may_mount() -> bool {
-    let status = std::process::Command::new("unshare").args(["--mount", "true"]).status();
-    let may = status.is_ok_and(|status| status.success());
-    if !may {
-        eprintln!("left out: this needs the right to mount");
-    }
-    may
-}
-
 #[tokio::test]
+#[ignore = "needs root"]
 async fn a_full_disk_stops_journal_and_history_and_no_notification() {
     const FULL: &str =
         r#"mkdir data; mount -t tmpfs -o size=64k none data && cat /dev/zero >data/fill; exec "$@""#;
-    if !may_mount() {
-        return;
-    }
     let hook = Server::start().await;
     let tocsin = notifying(&alertmanager_yml(&hook))
         .launched_by(&["unshare", "--mount", "sh", "-c", FULL, "sh"])
@@ -35,10 +24,8 @@ async fn a_full_disk_stops_journal_and_history_and_no_notification() {
 }
 
 #[tokio::test]
+#[ignore = "needs root"]
 async fn a_read_only_disk_does_not_prevent_a_start() {
-    if !may_mount() {
-        return;
-    }
     let hook = Server::start().await;
     let mut tocsin = notifying(&alertmanager_yml(&hook))
         .launched_by(&["unshare", "--mount", "sh", "-c", ON_THE_DISK, "sh"])

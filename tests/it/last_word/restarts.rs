@@ -8,7 +8,7 @@ use tokio::time::sleep;
 use super::{
     Server, a_while, alertmanager_yml, all_recorded, fires, heard, listens_again, notifying, push, resolved,
 };
-use crate::harness::{Tocsin, TocsinBuilder, eventually, free_addr, full};
+use crate::harness::{Tocsin, TocsinBuilder, eventually, free_addr};
 
 /// How we go.
 #[derive(Debug, Clone, Copy)]
@@ -59,9 +59,6 @@ async fn a_timeout_while_we_were_killed_is_not_notified() {
 /// The process stands still for longer than the alert is valid. A push waits in its socket meanwhile.
 #[tokio::test]
 async fn a_timeout_while_we_were_suspended_is_not_notified() {
-    if !full() {
-        return;
-    }
     let hook = Server::start().await;
     let tocsin = notifying(&alertmanager_yml(&hook)).start().await;
     push(&tocsin, &[fires("shop", "Down", 4.0)]).await;
@@ -211,10 +208,8 @@ async fn a_member_that_comes_back_does_not_page_for_what_is_over() {
 
 /// The member whose turn is first stands still before it notifies, and the other one does it.
 #[tokio::test]
-async fn a_member_that_was_suspended_listens_before_it_notifies() {
-    if !full() {
-        return;
-    }
+#[ignore = "long"]
+async fn long_a_member_that_was_suspended_listens_before_it_notifies() {
     let (hook, [one, two]) = (Server::start().await, [free_addr(), free_addr()]);
     let yaml = alertmanager_yml(&hook).replace("group_wait: 0s", "group_wait: 5s");
     let away = member(&yaml, one, two).flag("--cluster.peer-name=a").start().await;

@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::{Reply, Server, alertmanager_yml, fires, heard, notifying, push, sent};
-use crate::harness::{TocsinBuilder, eventually, full};
+use crate::harness::{TocsinBuilder, eventually};
 
 /// Groups that wait long, so that only another attempt of the same flush can help.
 const ROUTE: &str =
@@ -55,10 +55,8 @@ async fn every_service_is_tried_again_when_it_was_asked_too_often() {
 
 /// A maintenance page says an hour, and the receiver is back at once.
 #[tokio::test]
-async fn a_receiver_is_tried_again_within_half_a_minute() {
-    if !full() {
-        return;
-    }
+#[ignore = "long"]
+async fn long_a_receiver_is_tried_again_within_half_a_minute() {
     let hook = Server::start().await;
     once_at_each_path(&hook, Reply::Status(503, 3600));
     let yaml = alertmanager_yml(&hook).replace("group_interval: 1s", "group_interval: 5m");
@@ -70,10 +68,8 @@ async fn a_receiver_is_tried_again_within_half_a_minute() {
 }
 
 #[tokio::test]
-async fn an_alertmanager_is_tried_again_within_half_a_minute() {
-    if !full() {
-        return;
-    }
+#[ignore = "long"]
+async fn long_an_alertmanager_is_tried_again_within_half_a_minute() {
     let alertmanager = Server::start().await;
     let tocsin = TocsinBuilder::forwarding_to(&[alertmanager.address()]).start().await;
     alertmanager.answer(|_| Reply::Status(503, 3600));

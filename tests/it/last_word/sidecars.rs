@@ -68,9 +68,10 @@ async fn active(alertmanager: &Alertmanager) -> Vec<String> {
 /// Two hosts send one Alertmanager the same. Ours is away for longer than its alerts are valid, while one alert fires
 /// on, one is resolved, and one that was resolved fires again.
 #[tokio::test]
+#[ignore = "needs real peers"]
 async fn the_other_hosts_word_holds_when_ours_comes_back() {
     let hook = Server::start().await;
-    let Some(alertmanager) = Alertmanager::start("0.33", &alertmanager_yml(&hook)).await else { return };
+    let alertmanager = Alertmanager::start("0.33", &alertmanager_yml(&hook)).await;
     let port = alertmanager.address().rsplit(':').next().and_then(|port| port.parse().ok()).expect("a port");
     let other = Api::new(port);
     for is_clean in [true, false] {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::time::sleep;
 
 use super::{Server, a_while, alertmanager_yml, heard, listens_again, notifying};
-use crate::harness::{Alertmanager, Prometheus, full};
+use crate::harness::{Alertmanager, Prometheus};
 
 /// Until `end`, in seconds since 1970.
 fn rules(end: i64) -> String {
@@ -17,9 +17,10 @@ fn rules(end: i64) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs real peers"]
 async fn tocsins_that_were_away_say_nothing() {
     let control = Server::start().await;
-    let Some(alertmanager) = Alertmanager::start("0.33", &alertmanager_yml(&control)).await else { return };
+    let alertmanager = Alertmanager::start("0.33", &alertmanager_yml(&control)).await;
     let hooks = [Server::start().await, Server::start().await, Server::start().await];
     let mut tocsins = Vec::new();
     for hook in &hooks {
@@ -32,7 +33,7 @@ async fn tocsins_that_were_away_say_nothing() {
          static_configs:\n        - targets: {targets:?}\n    - static_configs:\n        - targets: ['{}']\n",
         alertmanager.address()
     );
-    let Some(prometheus) = Prometheus::start("3.", &yaml, &rules(i64::from(u32::MAX))).await else { return };
+    let prometheus = Prometheus::start("3.", &yaml, &rules(i64::from(u32::MAX))).await;
     for hook in hooks.iter().chain([&control]) {
         assert_eq!(heard(hook, 1).await, ["Down firing"]);
     }
@@ -44,16 +45,12 @@ async fn tocsins_that_were_away_say_nothing() {
     let [stopped, killed, suspended] = &mut tocsins[..] else { unreachable!("three") };
     assert_eq!(stopped.stop().await, Some(0));
     killed.kill().await;
-    if full() {
-        suspended.signal("STOP").await;
-    }
-    sleep(Duration::from_secs(if full() { 15 } else { 9 })).await;
+    suspended.signal("STOP").await;
+    sleep(Duration::from_secs(15)).await;
     stopped.start().await;
     killed.start().await;
-    if full() {
-        suspended.signal("CONT").await;
-        listens_again(suspended).await;
-    }
+    suspended.signal("CONT").await;
+    listens_again(suspended).await;
     // Time for two evaluations.
     for (tocsin, hook) in tocsins.iter().zip(&hooks) {
         a_while(tocsin, hook).await;

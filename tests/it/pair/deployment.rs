@@ -78,9 +78,8 @@ pub(super) struct Pair {
 }
 
 impl Pair {
-    /// Starts all four, without incidents as yet, and waits until the cluster has settled; `None` where there is no
-    /// Prometheus.
-    pub(super) async fn start(wiring: Wiring) -> Option<Self> {
+    /// Starts all four, without incidents as yet, and waits until the cluster has settled.
+    pub(super) async fn start(wiring: Wiring) -> Self {
         let webhook = Sink::start().await;
         let members = [free_addr(), free_addr()];
         let tocsin = |side: usize| {
@@ -108,7 +107,7 @@ impl Pair {
             let rules = &rules;
             async move { Prometheus::start("3.", &yaml, rules).await }
         };
-        let prometheus_servers = [prometheus(0).await?, prometheus(1).await?];
+        let prometheus_servers = [prometheus(0).await, prometheus(1).await];
         for side in [0, 1] {
             if wiring == Wiring::EachToItsOwn {
                 tocsins[side].set_targets(&addresses[1 - side..=1 - side]);
@@ -116,7 +115,7 @@ impl Pair {
             }
             settled(&tocsins[side]).await;
         }
-        Some(Self { wiring, webhook, tocsins, prometheus_servers, dead: Victim::Nobody, rules })
+        Self { wiring, webhook, tocsins, prometheus_servers, dead: Victim::Nobody, rules }
     }
 
     pub(super) async fn kill(&mut self, victim: Victim) {
