@@ -90,7 +90,7 @@ async fn a_full_queue_loses_nothing_while_the_alertmanager_is_down() {
 #[tokio::test]
 async fn what_left_a_full_queue_follows_when_a_hanging_request_ends() {
     let sink = Sink::start().await;
-    sink.set_reply(Reply::Slow(Duration::from_secs(2)));
+    sink.set_reply(Reply::Held);
     let tocsin = TocsinBuilder::forwarding_to(&[sink.address().to_string()])
         .flag("--alertmanager.notification-queue-capacity=100")
         .flag("--alertmanager.notification-batch-size=10")
@@ -112,11 +112,12 @@ async fn what_left_a_full_queue_follows_when_a_hanging_request_ends() {
 #[tokio::test]
 async fn batches_are_as_large_as_they_may_be() {
     let sink = Sink::start().await;
-    sink.set_reply(Reply::Slow(Duration::from_millis(500)));
+    sink.set_reply(Reply::Held);
     let tocsin = start(&[&sink]).await;
     assert_eq!(tocsin.push(&firing(9999, 1)).await, Ok(200));
     sink.wait_for(1).await;
     assert_eq!(tocsin.push(&firing(0, 513)).await, Ok(200));
+    sink.set_reply(Reply::Ok);
     sink.wait_for(514).await;
     let sizes: Vec<_> = sink.received().iter().map(|request| request.alerts.len()).collect();
     assert_eq!(sizes, [1, 256, 256, 1]);

@@ -246,13 +246,8 @@ async fn a_reload_is_invisible_and_a_bad_file_changes_nothing() {
         let text =
             if round == 3 { good.replace("receiver: team,", "receiver: nobody,") } else { good.clone() };
         std::fs::write(&file, format!("{text}# {round}\n")).unwrap();
-        tocsin.signal("HUP").await;
-        tokio::time::sleep(Duration::from_millis(100)).await;
+        assert_eq!(tocsin.reload().await.0, if round == 3 { 500 } else { 200 });
     }
-    eventually("the last file is in effect", || async {
-        (tocsin.metric("alertmanager_config_last_reload_successful", &[]).await? == 1.0).then_some(())
-    })
-    .await;
     assert!(tocsin.log().contains("undefined receiver"), "{}", tocsin.log());
     tocsin.push(&firing("Other")).await.unwrap();
     tocsin.push(&ended("Down")).await.unwrap();

@@ -179,9 +179,14 @@ async fn a_file_that_is_written_in_two_pieces_is_never_taken_half() {
     let tocsin = TocsinBuilder::new(&whole("")).flag("--cluster.listen-address=").start().await;
     let file = tocsin.directory().join("prometheus.yml");
     std::fs::write(&file, &first).expect("the first half");
-    tokio::time::sleep(Duration::from_millis(1500)).await;
-    assert_eq!(tocsin.push(&firing(0..1)).await, Ok(200));
-    std::fs::write(&file, whole("  group_interval: 7m\n")).expect("the whole file");
+    tokio::time::sleep(Duration::from_millis(1000)).await;
+    // The second write does not wait for the push: after 2s, tocsin would take the half as final.
+    let complete = async {
+        tokio::time::sleep(Duration::from_millis(500)).await;
+        std::fs::write(&file, whole("  group_interval: 7m\n")).expect("the whole file");
+    };
+    let alerts = firing(0..1);
+    assert_eq!(tokio::join!(tocsin.push(&alerts), complete).0, Ok(200));
     tocsin.wait_for_log(&["Completed loading of configuration file"]).await;
     assert_eq!(tocsin.push(&firing(1..2)).await, Ok(200));
     eventually("both are notified", || async { (team.received().len() == 2).then_some(()) }).await;

@@ -78,6 +78,7 @@ fn is_ours(ours: &Tocsin, by: &str) -> bool {
 
 /// Waits past everybody's turn: who has sent the one page that there is.
 async fn one_page(sink: &Sink, name: &str, fired: Instant) -> (Instant, String) {
+    eventually("a page", || async { sink.pages(name).pop() }).await;
     tokio::time::sleep_until(fired + GROUP_WAIT + PEER_TIMEOUT * 2 + Duration::from_secs(1)).await;
     let pages = sink.pages(name);
     assert_eq!(pages.len(), 1, "{pages:?}");

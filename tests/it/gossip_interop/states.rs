@@ -8,6 +8,7 @@ use tokio::time::Instant;
 use super::alertmanager::{Alertmanager, Binary, eventually};
 use super::node::{Node, mesh_silence, options, silence};
 use super::{measured, run, scenarios};
+use crate::harness::DEADLINE;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs real peers"]
@@ -35,7 +36,7 @@ async fn silences_of_an_alertmanager_reach_us(binary: Binary) {
     assert_eq!((found.created_by.as_str(), found.comment.as_str()), ("test", "small"));
     let large = theirs.silence(&"x".repeat(2000)).await;
     eventually("a large silence", || ours.silence(&large)).await;
-    let changes = tokio::time::timeout(Duration::from_secs(1), ours.silences.changes()).await;
+    let changes = tokio::time::timeout(DEADLINE, ours.silences.changes()).await;
     assert_eq!(changes.expect("changes").len(), 3);
     theirs.expire(&late).await;
     let before = found.updated_at;

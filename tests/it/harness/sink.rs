@@ -25,6 +25,8 @@ pub(crate) enum Reply {
     Status(u16),
     /// Takes the alerts, and answers after so long.
     Slow(Duration),
+    /// Accepts the alerts, and responds once the test has set another reply.
+    Held,
     /// Never answers.
     Never,
     /// Takes anything, and keeps no trace of it.
@@ -209,8 +211,8 @@ async fn answer(
     let alerts = body.as_array().cloned().unwrap_or_default();
     let (status, text) = match &reply {
         // Beside a fallback an Alertmanager is asked for its silences.
-        Reply::Ok | Reply::Slow(_) if path.ends_with("/api/v2/silences") => (200, "[]"),
-        Reply::Ok | Reply::Slow(_) => (200, ""),
+        Reply::Ok | Reply::Slow(_) | Reply::Held if path.ends_with("/api/v2/silences") => (200, "[]"),
+        Reply::Ok | Reply::Slow(_) | Reply::Held => (200, ""),
         Reply::Status(status) => (*status, "as wanted"),
         Reply::Never => (500, ""),
         Reply::Refuse(name) if alerts.iter().any(|alert| alert["labels"]["alertname"] == name.as_str()) => {
@@ -228,6 +230,11 @@ async fn answer(
     });
     match reply {
         Reply::Slow(pause) => tokio::time::sleep(pause).await,
+        Reply::Held => {
+            while matches!(state.lock().expect("no poison").reply, Reply::Held) {
+                tokio::time::sleep(Duration::from_millis(10)).await;
+            }
+        }
         Reply::Never => std::future::pending().await,
         Reply::Ok | Reply::Status(_) | Reply::Refuse(_) | Reply::Forget => {}
     }

@@ -76,13 +76,7 @@ async fn killed_after_a_page_without_an_answer() {
     tocsin.kill().await;
     hook.answer(|_| Reply::Ok);
     tocsin.start().await;
-    a_while(&tocsin, &hook).await;
-    assert_eq!(
-        hook.messages("/team").pop().as_deref(),
-        Some("Down resolved"),
-        "{:?}",
-        hook.messages("/team")
-    );
+    assert_last_word(&tocsin, &hook, "Down resolved").await;
     tocsin.assert_balance().await;
 }
 
