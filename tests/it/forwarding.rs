@@ -52,18 +52,16 @@ async fn one_alertmanager_does_not_wait_for_another() {
         silent.address().to_string(),
         healthy.address().to_string(),
     ];
-    let tocsin = TocsinBuilder::forwarding_to(&addresses).start().await;
+    // With this timeout, anything that waits for the silent Alertmanager misses the test's deadline.
+    let yaml = format!(
+        "alerting: {{alertmanagers: [{{timeout: 1h, static_configs: [{{targets: {addresses:?}}}]}}]}}"
+    );
+    let tocsin = TocsinBuilder::new(&yaml).start().await;
 
-    let mut longest = Duration::ZERO;
     for batch in 0..20 {
-        let began = Instant::now();
-        assert_eq!(tocsin.push_over_socket(&firing(batch * 200, 200)).await, 200);
-        longest = longest.max(began.elapsed());
+        assert_eq!(tocsin.push(&firing(batch * 200, 200)).await, Ok(200));
     }
-    let pushed = Instant::now();
     healthy.wait_for(4000).await;
-    println!("longest push {longest:?}; the last alert was there {:?} after the last push", pushed.elapsed());
-    assert!(longest < Duration::from_secs(5), "a push waited {longest:?}");
     assert_eq!(healthy.accepted_labels("n").into_iter().collect::<BTreeSet<_>>().len(), 4000);
     tocsin.assert_balance().await;
 }
