@@ -11,7 +11,6 @@ use tocsin::model::statepb::{encode_silence, push_entry};
 use tocsin::model::{MatchType, Silence, SilenceMatcher, Timestamp};
 use tokio::process::Command;
 use tokio::sync::watch;
-use tokio::time::Instant;
 
 use crate::harness::{Alertmanager, Api, Peer, Reply, Sink, Tocsin, TocsinBuilder, ago, eventually, ok};
 
@@ -172,18 +171,20 @@ async fn a_clean_restart_repeats_nothing_and_forgets_nothing() {
 #[tokio::test]
 async fn a_group_keeps_its_timer_when_we_are_killed() {
     let sink = Sink::start().await;
-    let mut tocsin = notifying(&alertmanager_yml(&sink, "8s", "1m")).await;
-    let pushed = Instant::now();
-    // Not older than the group waits, or it would be notified at once.
-    let alert = json!([{ "labels": { "alertname": "Down" } }]);
-    tocsin.push(&alert).await.unwrap();
-    tokio::time::sleep_until(pushed + Duration::from_secs(4)).await;
+    let mut tocsin = notifying(&alertmanager_yml(&sink, "1h", "1m")).await;
+    let due = async |tocsin: &Tocsin| {
+        eventually("the time of the pending notification", || async {
+            let groups = tocsin.json("/api/v1/groups").await;
+            groups["groups"][0]["notifications"][0]["next"].as_str().map(str::to_owned)
+        })
+        .await
+    };
+    assert_eq!(tocsin.push(&firing("Down")).await, Ok(200));
+    let before = due(&tocsin).await;
     tocsin.kill().await;
     tocsin.start().await;
-    let started = Instant::now();
-    wait_notified(&sink, 1).await;
-    assert!(pushed.elapsed() >= Duration::from_secs(8), "{:?}", pushed.elapsed());
-    assert!(started.elapsed() < Duration::from_secs(8), "it began to wait anew");
+    assert_eq!(due(&tocsin).await, before);
+    assert_eq!(received(&sink), []);
 }
 
 #[tokio::test]
