@@ -10,7 +10,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
 use crate::attacks::bomb;
-use crate::harness::{Api, Sink, Tocsin, TocsinBuilder, ago, eventually, firing, scaled};
+use crate::harness::{Api, DEADLINE, Sink, Tocsin, TocsinBuilder, ago, eventually, firing, scaled};
 
 mod products;
 
@@ -43,17 +43,16 @@ async fn the_text_of_an_alert_cannot_grow_in_a_payload() {
             .await;
     assert!(bodies.contains(&json!({ "text": bomb() })), "it is sent as it came");
     assert!(bodies.contains(&json!({ "text": [1, { "a": "b" }] })));
-    assert_prompt(&tocsin, "Next").await;
+    assert_serves(&tocsin, "Next").await;
 }
 
 const FORWARDING_NOWHERE: &str = "alerting: {}\n";
 
-/// What a well-behaved sender may wait at most while others misbehave. It is far below every deadline that would free the
-/// place of one who misbehaves, and far above what a busy machine needs.
-const PROMPT: Duration = Duration::from_secs(5);
+/// With this flag, a request that waits for another one's body to time out misses the test's deadline.
+const NO_READ_TIMEOUT: &str = "--web.read-timeout=1h";
 
-/// Pushes over TCP and over the socket, and asks for health: all answered, all at once.
-async fn assert_prompt(tocsin: &Tocsin, name: &str) {
+/// Pushes over TCP and over the socket, and asks for health: all succeed.
+async fn assert_serves(tocsin: &Tocsin, name: &str) {
     let alert = alert(name, "");
     let all = async {
         assert_eq!(tocsin.push(&alert).await, Ok(200), "{name}: {}", tocsin.log());
@@ -63,7 +62,7 @@ async fn assert_prompt(tocsin: &Tocsin, name: &str) {
             assert_eq!(answer.status(), 200, "{name}: {path}");
         }
     };
-    tokio::time::timeout(PROMPT, all).await.unwrap_or_else(|_late| panic!("{name}: late"));
+    tokio::time::timeout(DEADLINE, all).await.unwrap_or_else(|_late| panic!("{name}: late"));
 }
 
 /// Connections that have sent this much, and are kept open.
@@ -94,19 +93,23 @@ async fn closed(connections: &mut [TcpStream]) -> usize {
 
 #[tokio::test]
 async fn connections_that_keep_silent_make_room() {
-    let tocsin = bounded(FORWARDING_NOWHERE).flag("--web.max-connections=40").start().await;
+    let tocsin =
+        bounded(FORWARDING_NOWHERE).flag("--web.max-connections=40").flag(NO_READ_TIMEOUT).start().await;
     let slow_body = b"POST /api/v2/alerts HTTP/1.1\r\nhost: x\r\ncontent-type: application/json\r\ncontent-length: 9\r\n\r\n[";
+    let displaced =
+        async || tocsin.metric("tocsin_http_connections_displaced_total", &[]).await.unwrap_or_default();
     for (name, begin) in [
         ("Silent", &b""[..]),
         ("Head", b"GET / HTTP/1.1\r\n"),
         ("Http2", b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"),
         ("Body", slow_body),
     ] {
+        let before = displaced().await;
         let mut silent = connections(&tocsin, 60, begin).await;
-        assert_prompt(&tocsin, name).await;
+        assert_serves(&tocsin, name).await;
         assert!(closed(&mut silent).await >= 20, "{name}: those that were there the longest have gone");
+        assert!(displaced().await >= before + 20.0, "{name}: they were displaced, and did not time out");
     }
-    assert!(tocsin.metric("tocsin_http_connections_displaced_total", &[]).await >= Some(20.0));
     let warnings = tocsin.log().lines().filter(|line| line.contains("limit=40")).count();
     assert_eq!(warnings, 1, "{}", tocsin.log());
 }
@@ -126,13 +129,13 @@ async fn more_kept_connections_than_may_be_open_all_push() {
 
 #[tokio::test]
 async fn large_bodies_that_do_not_come_hold_up_nobody() {
-    let tocsin = bounded(FORWARDING_NOWHERE).start().await;
+    let tocsin = bounded(FORWARDING_NOWHERE).flag(NO_READ_TIMEOUT).start().await;
     let head = format!(
         "POST /api/v2/alerts HTTP/1.1\r\nhost: x\r\ncontent-type: application/json\r\ncontent-length: {}\r\n\r\n[",
         32 << 20
     );
     let _announced = connections(&tocsin, 8, head.as_bytes()).await;
-    assert_prompt(&tocsin, "Announced").await;
+    assert_serves(&tocsin, "Announced").await;
     // Nearly all of it comes, and then nothing.
     let mut half_sent = connections(&tocsin, 8, head.as_bytes()).await;
     let spaces = vec![b' '; 1 << 20];
@@ -144,7 +147,7 @@ async fn large_bodies_that_do_not_come_hold_up_nobody() {
             }
         }
     }
-    assert_prompt(&tocsin, "HalfSent").await;
+    assert_serves(&tocsin, "HalfSent").await;
 }
 
 #[tokio::test]
@@ -161,7 +164,7 @@ async fn who_does_not_read_his_answers_holds_up_nobody() {
         (answer.status() == 503).then_some(())
     })
     .await;
-    assert_prompt(&tocsin, "Unread").await;
+    assert_serves(&tocsin, "Unread").await;
     eventually("he has made room", || async {
         tocsin.get("/api/v2/status").await.filter(|status| status.contains("uptime"))
     })
@@ -210,10 +213,10 @@ async fn expensive_filters_are_refused_and_cost_only_who_asks() {
     };
     tokio::select! {
         biased;
-        () = assert_prompt(&tocsin, "Filtered") => {}
+        () = assert_serves(&tocsin, "Filtered") => {}
         () = attack => {}
     }
-    assert_prompt(&tocsin, "After").await;
+    assert_serves(&tocsin, "After").await;
 }
 
 #[tokio::test]

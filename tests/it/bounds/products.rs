@@ -3,7 +3,7 @@
 use reqwest::Method;
 use serde_json::{Value, json};
 
-use super::{assert_prompt, bounded, notifying};
+use super::{assert_serves, bounded, notifying};
 use crate::harness::{Sink, eventually};
 
 #[tokio::test]
@@ -26,7 +26,10 @@ async fn thousands_of_annotations_that_change_hold_up_nobody() {
         json!({ "labels": { "alertname": "Wide" }, "annotations": annotations })
     };
     let alerts: Value = ('a'..='z').map(alert).collect();
-    assert_eq!(tokio::time::timeout(super::PROMPT * 2, tocsin.push(&alerts)).await, Ok(Ok(200)));
+    assert_eq!(tocsin.push(&alerts).await, Ok(200));
+    // Comparing every annotation with every other one would take 400 million steps.
+    let cpu_seconds = tocsin.metric("process_cpu_seconds_total", &[]).await.expect("its CPU time");
+    assert!(cpu_seconds < 10.0, "{cpu_seconds}s of CPU time");
 }
 
 #[tokio::test]
@@ -48,5 +51,5 @@ async fn a_notification_that_is_too_large_has_the_short_alerts() {
     tocsin.wait_for_log(&["too large for all of its alerts", "left_out=14"]).await;
     let page = tocsin.get("/api/v1/groups?group=n&limit=1000").await.expect("the page's list");
     assert!(page.len() < 1 << 20, "{}", page.len());
-    assert_prompt(&tocsin, "After").await;
+    assert_serves(&tocsin, "After").await;
 }
