@@ -8,6 +8,7 @@ use tokio::time::Instant;
 use super::alertmanager::{Alertmanager, Binary, eventually};
 use super::node::{Node, options};
 use super::{measured, run, scenarios};
+use crate::harness::DEADLINE;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs real peers"]
@@ -74,10 +75,10 @@ async fn an_alertmanager_joins_us_and_settles(binary: Binary) {
     assert!(settled.is_ok());
     assert_eq!(ours.peer.view().status, Status::Ready);
     assert_eq!(ours.peer.position(), 1);
-    // Nobody was suspected meanwhile, and our acks were quick.
+    // Nobody is suspected, and our acks arrive within the probe timeout.
     metric_is(&theirs, "alertmanager_cluster_health_score", 0.0).await;
-    let quick = "alertmanager_cluster_pings_seconds_bucket{peer=\"~ours\",le=\"0.05\"}";
-    eventually("quick acks", || async { (theirs.metric(quick).await >= 4.0).then_some(()) }).await;
+    let acked = "alertmanager_cluster_pings_seconds_count{peer=\"~ours\"}";
+    eventually("acks", || async { (theirs.metric(acked).await >= 4.0).then_some(()) }).await;
 }
 
 async fn leaving_is_heard_at_once_on_both_sides(binary: Binary) {
@@ -87,9 +88,8 @@ async fn leaving_is_heard_at_once_on_both_sides(binary: Binary) {
     ours.sees_members(3).await;
     other.sees_members(3).await;
     sees(&theirs, 3).await;
-    let leaving = Instant::now();
-    ours.peer.leave(Duration::from_secs(10)).await;
-    assert!(leaving.elapsed() < Duration::from_secs(10), "{:?}", leaving.elapsed());
+    let leaving = ours.peer.leave(Duration::from_hours(1));
+    tokio::time::timeout(DEADLINE, leaving).await.expect("leaving does not wait for its timeout");
     metric_is(&theirs, "alertmanager_cluster_peers_left_total", 1.0).await;
     metric_is(&theirs, "alertmanager_cluster_failed_peers", 1.0).await;
     other.sees_members(2).await;

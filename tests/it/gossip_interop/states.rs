@@ -23,16 +23,17 @@ async fn gossip_with_alertmanagers_states() {
 }
 
 async fn silences_of_an_alertmanager_reach_us(binary: Binary) {
-    let theirs = Alertmanager::start(&binary, &[], &[], None).await;
+    // Without periodic full syncs, a later silence can only arrive by gossip.
+    let theirs = Alertmanager::start(&binary, &["--cluster.pushpull-interval=1000h"], &[], None).await;
     let early = theirs.silence("before we came").await;
-    let ours = Node::start(options("ours", &[theirs.gossip])).await;
+    let mut ours = options("ours", &[theirs.gossip]);
+    ours.cluster.membership.push_pull_interval = Duration::from_hours(1000);
+    let ours = Node::start(ours).await;
     eventually("the full state", || ours.silence(&early)).await;
     let made = Instant::now();
     let late = theirs.silence("small").await;
     let found = eventually("a small silence", || ours.silence(&late)).await;
     measured("a silence of an Alertmanager is here", &binary, made.elapsed());
-    // By itself, not with the full exchange of every minute.
-    assert!(made.elapsed() < Duration::from_secs(30));
     assert_eq!((found.created_by.as_str(), found.comment.as_str()), ("test", "small"));
     let large = theirs.silence(&"x".repeat(2000)).await;
     eventually("a large silence", || ours.silence(&large)).await;
