@@ -14,6 +14,8 @@ use crate::harness::{Sink, Tocsin, TocsinBuilder};
 const PERIOD: Duration = Duration::from_secs(2);
 const HALF: Duration = Duration::from_secs(1);
 const STEPS: usize = 9;
+/// How many runs may be discarded because the machine stalled. A run that is compared is never repeated.
+const MAX_STALLS: usize = 5;
 
 fn alertmanager_yml(sink: &Sink, route: &str, rules: &str) -> String {
     let receivers: Vec<String> = ["team", "chat", "last"]
@@ -61,7 +63,8 @@ fn phase() -> Duration {
 async fn live(both: [&Tocsin; 2], random: &mut fastrand::Rng) -> bool {
     let mut firing: BTreeMap<(&str, usize), String> = BTreeMap::new();
     for step in 0..=STEPS {
-        tokio::time::sleep(PERIOD - phase()).await;
+        let begins = tokio::time::Instant::now() + (PERIOD - phase());
+        tokio::time::sleep_until(begins).await;
         let mut alerts = Vec::new();
         for name in ["Disk", "Net", "Down", "Lab"] {
             for instance in 0..2 {
@@ -95,7 +98,7 @@ async fn live(both: [&Tocsin; 2], random: &mut fastrand::Rng) -> bool {
                 assert!(set.expect("an answer").status().is_success());
             }
         }
-        if phase() >= HALF {
+        if begins.elapsed() >= HALF {
             return false;
         }
     }
@@ -137,7 +140,7 @@ async fn a_replay_decides_as_the_real_ones_did() {
     let seed = fastrand::u64(..);
     println!("seed {seed}");
     let mut random = fastrand::Rng::with_seed(seed);
-    loop {
+    for _ in 0..MAX_STALLS {
         let sinks = [Sink::start().await, Sink::start().await];
         let old = alertmanager_yml(&sinks[0], &format!("group_wait: 1s\n  routes: [{LAST}]"), "");
         let routes = format!(
@@ -149,7 +152,7 @@ async fn a_replay_decides_as_the_real_ones_did() {
         let before = TocsinBuilder::new(&old).file("new.yml", &new).start().await;
         let after = TocsinBuilder::new(&new).start().await;
         if !live([&before, &after], &mut random).await {
-            println!("The machine was too slow: once more");
+            println!("The machine stalled during a step; the run is discarded");
             continue;
         }
         // Whoever waits is notified.
@@ -161,6 +164,7 @@ async fn a_replay_decides_as_the_real_ones_did() {
         check(&before, &sinks).await;
         return;
     }
+    panic!("the machine stalled in each of {MAX_STALLS} runs");
 }
 
 async fn check(tocsin: &Tocsin, sinks: &[Sink; 2]) {
