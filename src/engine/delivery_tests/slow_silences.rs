@@ -2,8 +2,6 @@
 
 use std::time::Duration;
 
-use tokio::time::Instant;
-
 use super::sim::{START, Sim, plan, root, secs, sent, silence_matcher};
 use crate::engine::Shares;
 use crate::model::Silence;
@@ -89,16 +87,8 @@ fn letters(count: usize) -> String {
     (0..count).map(|_| next()).collect()
 }
 
-/// The processor time of this thread, within a few milliseconds.
-fn processor_time() -> Duration {
-    let text = std::fs::read_to_string("/proc/thread-self/schedstat").unwrap();
-    Duration::from_nanos(text.split(' ').next().unwrap().parse().unwrap())
-}
-
-/// `cargo test --lib slow_silences -- --ignored --nocapture`
 #[test]
-#[ignore = "it measures"]
-fn no_step_takes_long() {
+fn the_worst_patterns_keep_every_step_short() {
     let mut sim = sim();
     let worst = [
         (".*a[abc]{990}".repeat(20) + "d.*", 50),
@@ -116,19 +106,14 @@ fn no_step_takes_long() {
         silence.matcher_sets = vec![vec![silence_matcher(&format!("v=~{pattern}"))]].into();
         assert!(sim.engine.delivery.silences.merge(silence, START + secs(7200), START));
     }
-    let began = Instant::now();
-    sim.compare_slowly(Shares::timed(move || began.elapsed()));
     for (name, (_, length)) in ["a", "b", "c", "d", "e"].into_iter().zip(&worst) {
         sim.fire(&[("name", name), ("team", "db"), ("v", &letters(*length))]);
     }
-    let (mut longest, mut steps) = (Duration::ZERO, 0);
     while let Some(due) = sim.next_due().filter(|due| *due < START + secs(60)) {
-        let known = processor_time();
+        let before = sim.engine.delivery.silences.matches.steps;
         sim.advance(due.since(sim.now));
-        longest = longest.max(processor_time() - known);
-        steps += 1;
+        let spent = sim.engine.delivery.silences.matches.steps - before;
+        assert!(spent <= LONGEST_STEP, "{spent}");
     }
-    println!("{steps} steps, the longest took {longest:?}");
     assert_eq!(sim.sent.len(), 5);
-    assert!(longest < Duration::from_millis(50), "{longest:?}");
 }
