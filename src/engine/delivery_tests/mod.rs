@@ -14,6 +14,7 @@ mod rule_engines;
 mod shadow;
 mod silences;
 mod sim;
+mod simulation;
 mod slow_silences;
 mod stages;
 mod storms;

@@ -1,4 +1,4 @@
-//! Who notifies people in a life: a tocsin, or an Alertmanager.
+//! What sends notifications in a simulation: a tocsin or an Alertmanager.
 
 use std::time::Duration;
 
@@ -38,7 +38,7 @@ pub(super) trait Notifier {
     fn push(&mut self, alerts: Vec<Alert>);
     fn leaves(&mut self, how: Absence);
     fn returns(&mut self, how: Absence, now: Timestamp);
-    /// Its clock, and that of the rule engines. The plain world is spared that.
+    /// Its clock, and that of the rule engines. The baseline ignores this.
     fn clock_goes_back(&mut self, _by: Duration) {}
 
     // Where it notifies people: its configuration, how they answer, and what they got since the last call.

@@ -1,11 +1,10 @@
-//! The last word is true: once everybody is well and some time has passed, the last thing that each receiver was
-//! notified of, and that the Alertmanager was sent, is what the rule engines say.
+//! Simulates random failures and checks that the last message is true: once everything has recovered, what each
+//! receiver and the Alertmanager last received matches the rule engines.
 //!
-//! Each random life is lived twice: with tocsins, and in a plain world of rule engines and Alertmanagers only. On the
-//! way people are not misled more often than there.
+//! Each scenario runs twice: with tocsin, and in a baseline that has only rule engines and Alertmanagers.
 
 mod alertmanager;
-mod judge;
+mod checker;
 mod notifier;
 mod rule_engine;
 mod sidecar;
@@ -18,7 +17,7 @@ use std::sync::Arc;
 use proptest::prelude::*;
 use proptest::test_runner::{TestCaseError, TestRunner};
 
-use self::judge::{Fault, judge, last_words, story};
+use self::checker::{Fault, check_final_state, check_messages, timeline};
 use self::notifier::Absence;
 use self::world::World;
 use super::property::lives;
@@ -28,19 +27,19 @@ use crate::engine::{PlanDefinition, RouteDefinition};
 const ALERTS: usize = 6;
 const NAMES: [&str; ALERTS] = ["a", "b", "c", "d", "e", "f"];
 
-/// Who there is.
+/// The simulated deployment.
 #[derive(Debug, Clone, Copy)]
 struct Setting {
     rule_engines: usize,
-    /// Tocsins, or Alertmanagers: one, or a cluster.
+    /// The number of tocsins or, in the baseline, Alertmanagers. More than one form a cluster.
     notifiers: u32,
-    /// The tocsins forward to an Alertmanager. The plain world has nothing between it and the rule engines.
+    /// The tocsins forward to an Alertmanager. In the baseline, the rule engines send to it directly.
     before_alertmanager: bool,
-    /// The Alertmanager is listed beside the tocsin.
+    /// The rule engines also send to the Alertmanager directly.
     beside: bool,
-    /// The tocsin notifies people itself while the Alertmanager does not answer.
+    /// `--delivery.local=fallback`.
     fallback: bool,
-    /// The tocsins are members of the Alertmanager's cluster.
+    /// The tocsins are peers in the Alertmanager's cluster.
     member: bool,
 }
 
@@ -54,12 +53,11 @@ const ALONE: Setting = Setting {
 };
 const SIDECAR: Setting = Setting { before_alertmanager: true, beside: true, ..ALONE };
 
-/// One thing that happens.
 #[derive(Debug, Clone)]
 enum Step {
     Fires(usize),
     Resolves(usize),
-    /// A rule engine is silent for a while, and has forgotten what was resolved.
+    /// A rule engine restarts and forgets its resolved alerts.
     RuleEngine {
         which: usize,
         seconds: u64,
@@ -69,7 +67,7 @@ enum Step {
         how: Absence,
         seconds: u64,
     },
-    /// The machine that all of them run on sleeps.
+    /// The machine that runs the rule engines and notifiers is suspended.
     Everybody {
         seconds: u64,
     },
@@ -77,26 +75,26 @@ enum Step {
         which: usize,
         answer: Answer,
     },
-    /// The clocks are set back. One that is set ahead is [`Absence::Frozen`].
+    /// The clocks are set back. A clock that jumps ahead is [`Absence::Frozen`].
     ClockBack {
         seconds: u64,
     },
-    /// The Alertmanager behind is away.
+    /// The upstream Alertmanager is down.
     Alertmanager {
         how: Absence,
         seconds: u64,
     },
-    /// How it answers.
+    /// Sets how the upstream Alertmanager responds.
     Takes(Answer),
     Reload(u8),
 }
 
-/// What happens, each after a pause in seconds.
-type Life = Vec<(u64, Step)>;
+/// Steps, each with the pause before it in seconds.
+type Scenario = Vec<(u64, Step)>;
 
-fn life() -> impl Strategy<Value = Life> {
+fn scenario() -> impl Strategy<Value = Scenario> {
     let absence = || prop_oneof![Just(Absence::Stop), Just(Absence::Kill), Just(Absence::Frozen)];
-    // Ten seconds or less are no gap.
+    // Ten seconds or less is not a clock gap.
     let length = || prop_oneof![12_u64..60, 60_u64..900, 900_u64..2400];
     let answer = || {
         prop_oneof![
@@ -115,7 +113,7 @@ fn life() -> impl Strategy<Value = Life> {
             .prop_map(|(which, how, seconds)| Step::Notifier { which, how, seconds }),
         1 => length().prop_map(|seconds| Step::Everybody { seconds }),
         1 => (2_u64..400).prop_map(|seconds| Step::ClockBack { seconds }),
-        // What it loses when it is killed is lost with us and without.
+        // Never killed: what a kill loses is lost with or without tocsin.
         1 => (prop_oneof![Just(Absence::Stop), Just(Absence::Frozen)], length())
             .prop_map(|(how, seconds)| Step::Alertmanager { how, seconds }),
         1 => answer().prop_map(Step::Takes),
@@ -125,7 +123,7 @@ fn life() -> impl Strategy<Value = Life> {
     prop::collection::vec((prop_oneof![0_u64..60, 60_u64..900], step), 1..25)
 }
 
-/// The configurations that a reload changes between.
+/// The configurations that a reload switches between.
 fn definition(variant: u8) -> PlanDefinition {
     let group_by: &[&str] = if variant == 1 { &["name"] } else { &["host"] };
     let root = RouteDefinition { repeat_interval: Some(secs(100 * 3600)), ..root(group_by) };
@@ -140,60 +138,60 @@ fn definition(variant: u8) -> PlanDefinition {
     definition
 }
 
-/// Lives a life to its end, and says which last words were not true.
-fn live(life: &Life, setting: Setting, tocsin: bool) -> (World, Vec<String>) {
+/// Runs a scenario, lets everything recover, and returns what is wrong with the final state.
+fn run(scenario: &Scenario, setting: Setting, tocsin: bool) -> (World, Vec<String>) {
     let mut world = World::new(setting, tocsin);
-    for (pause, step) in life {
+    for (pause, step) in scenario {
         world.advance(secs(*pause));
         world.step(step);
     }
-    // Everybody is well, and some time passes.
     world.heal();
     world.advance(secs(35 * 60));
-    let mut untrue = last_words(&world);
+    let mut errors = check_final_state(&world);
     (0..ALERTS).for_each(|place| world.step(&Step::Resolves(place)));
     world.advance(secs(25 * 60));
-    untrue.extend(last_words(&world));
-    (world, untrue)
+    errors.extend(check_final_state(&world));
+    (world, errors)
 }
 
-/// What went wrong in all lives.
+/// The faults of all runs.
 #[derive(Default)]
 struct Total(BTreeMap<Fault, Count>);
 
 #[derive(Default)]
 struct Count {
     ours: usize,
-    plain: usize,
-    /// The sum of the squares of what the two differ by in each life.
+    baseline: usize,
+    /// The sum of the squared differences between tocsin and the baseline in each run.
     variance: usize,
-    /// A life in which ours was worse.
+    /// The timelines of a run in which tocsin was worse.
     worse: Option<String>,
 }
 
 impl Total {
-    fn add(&mut self, ours: &World, plain: &World) {
-        let faults = [ours, plain].map(judge);
+    fn add(&mut self, ours: &World, baseline: &World) {
+        let faults = [ours, baseline].map(check_messages);
         for fault in faults.iter().flatten().collect::<BTreeSet<_>>() {
-            let [in_ours, in_plain] =
+            let [in_ours, in_baseline] =
                 faults.each_ref().map(|all| all.iter().filter(|one| *one == fault).count());
             let count = self.0.entry(*fault).or_default();
-            (count.ours, count.plain) = (count.ours + in_ours, count.plain + in_plain);
-            count.variance += in_ours.abs_diff(in_plain).pow(2);
-            if in_ours > in_plain {
-                count.worse.get_or_insert_with(|| stories(ours, plain));
+            (count.ours, count.baseline) = (count.ours + in_ours, count.baseline + in_baseline);
+            count.variance += in_ours.abs_diff(in_baseline).pow(2);
+            if in_ours > in_baseline {
+                count.worse.get_or_insert_with(|| timelines(ours, baseline));
             }
         }
     }
 
-    /// Single lives differ by luck, since groups are due at other moments: up to three standard deviations count as that.
+    /// Single runs differ by chance, because groups flush at different times. Allows three standard deviations.
     fn check(&self, setting: Setting) {
-        let counts = self.0.iter().map(|(fault, count)| format!("{fault:?} {}/{}", count.ours, count.plain));
-        println!("{setting:?}\nours/plain: {}", counts.collect::<Vec<_>>().join(", "));
-        for (fault, Count { ours, plain, variance, worse }) in &self.0 {
-            let is_luck = ours.saturating_sub(*plain).pow(2) <= 9 * variance;
+        let counts =
+            self.0.iter().map(|(fault, count)| format!("{fault:?} {}/{}", count.ours, count.baseline));
+        println!("{setting:?}\nours/baseline: {}", counts.collect::<Vec<_>>().join(", "));
+        for (fault, Count { ours, baseline, variance, worse }) in &self.0 {
+            let is_chance = ours.saturating_sub(*baseline).pow(2) <= 9 * variance;
             assert!(
-                is_luck || matches!(fault, Fault::Price(_)),
+                is_chance || matches!(fault, Fault::TradeOff(_)),
                 "{fault:?}, for example\n{}",
                 worse.as_deref().unwrap_or_default()
             );
@@ -201,24 +199,24 @@ impl Total {
     }
 }
 
-fn stories(ours: &World, plain: &World) -> String {
-    format!("--- tocsin\n{}--- plain\n{}", story(ours), story(plain))
+fn timelines(ours: &World, baseline: &World) -> String {
+    format!("--- tocsin\n{}--- baseline\n{}", timeline(ours), timeline(baseline))
 }
 
-fn the_last_word_is_true(setting: Setting) {
+fn check(setting: Setting) {
     let total = RefCell::new(Total::default());
-    let result = TestRunner::new(few_lives()).run(&life(), |life| {
-        let (ours, untrue) = live(&life, setting, true);
-        let (plain, plain_untrue) = live(&life, setting, false);
-        // What an Alertmanager behind us gets wrong by itself is not for us to mend, be it another of two alerts.
-        let is_ours = |word: &&String| {
+    let result = TestRunner::new(few_lives()).run(&scenario(), |scenario| {
+        let (ours, errors) = run(&scenario, setting, true);
+        let (baseline, baseline_errors) = run(&scenario, setting, false);
+        // An upstream Alertmanager makes mistakes of its own, and not always about the same alert in both runs.
+        let is_ours = |error: &&String| {
             !setting.before_alertmanager
-                || (untrue.len() > plain_untrue.len() && !plain_untrue.contains(word))
+                || (errors.len() > baseline_errors.len() && !baseline_errors.contains(error))
         };
-        if let Some(word) = untrue.iter().find(is_ours) {
-            return Err(TestCaseError::fail(format!("{word}\n{}", stories(&ours, &plain))));
+        if let Some(error) = errors.iter().find(is_ours) {
+            return Err(TestCaseError::fail(format!("{error}\n{}", timelines(&ours, &baseline))));
         }
-        total.borrow_mut().add(&ours, &plain);
+        total.borrow_mut().add(&ours, &baseline);
         Ok(())
     });
     if let Err(error) = result {
@@ -235,68 +233,68 @@ fn few_lives() -> ProptestConfig {
 
 #[test]
 fn alone() {
-    the_last_word_is_true(ALONE);
+    check(ALONE);
 }
 
 #[test]
 fn alone_behind_a_pair_of_rule_engines() {
-    the_last_word_is_true(Setting { rule_engines: 2, ..ALONE });
+    check(Setting { rule_engines: 2, ..ALONE });
 }
 
 #[test]
 fn in_a_cluster() {
-    the_last_word_is_true(Setting { rule_engines: 2, notifiers: 2, ..ALONE });
+    check(Setting { rule_engines: 2, notifiers: 2, ..ALONE });
 }
 
 #[test]
 fn beside_an_alertmanager() {
-    the_last_word_is_true(SIDECAR);
+    check(SIDECAR);
 }
 
 #[test]
 fn a_pair_before_an_alertmanager() {
-    the_last_word_is_true(Setting { rule_engines: 2, notifiers: 2, beside: false, ..SIDECAR });
+    check(Setting { rule_engines: 2, notifiers: 2, beside: false, ..SIDECAR });
 }
 
 #[test]
 fn as_a_fallback() {
-    the_last_word_is_true(Setting { fallback: true, ..SIDECAR });
+    check(Setting { fallback: true, ..SIDECAR });
 }
 
 #[test]
 fn as_fallbacks_in_the_alertmanagers_cluster() {
     let setting = Setting { rule_engines: 2, notifiers: 2, fallback: true, member: true, ..SIDECAR };
-    the_last_word_is_true(setting);
+    check(setting);
 }
 
 #[test]
 fn as_fallbacks_in_a_cluster() {
-    the_last_word_is_true(Setting { rule_engines: 2, notifiers: 2, fallback: true, ..SIDECAR });
+    check(Setting { rule_engines: 2, notifiers: 2, fallback: true, ..SIDECAR });
 }
 
-/// One in thousands is like these.
+/// Regressions that only one in thousands of random scenarios finds.
 #[test]
-fn rare_lives() {
+fn rare_scenarios() {
     use Step::{Alertmanager, Everybody, Fires, Notifier, Receiver, Reload, Resolves, Takes};
     let stop = |seconds| Notifier { which: 0, how: Absence::Stop, seconds };
     let outage = |seconds| Alertmanager { how: Absence::Stop, seconds };
     let (fallback, pair) =
         (Setting { fallback: true, ..SIDECAR }, |one| Setting { rule_engines: 2, notifiers: 2, ..one });
-    let is_true = |setting, life: Life| assert_eq!(live(&life, setting, true).1, [""; 0]);
-    // A request was ready when the process stood still, and the Alertmanager answers again when it goes on.
+    let is_true = |setting, scenario: Scenario| assert_eq!(run(&scenario, setting, true).1, [""; 0]);
+    // A request is ready when tocsin is suspended, and the Alertmanager is back when tocsin resumes.
     let (hangs, frozen) = (
         Alertmanager { how: Absence::Frozen, seconds: 1149 },
         Notifier { which: 1, how: Absence::Frozen, seconds: 894 },
     );
     is_true(pair(fallback), vec![(786, Fires(0)), (881, hangs), (703, frozen), (1452, Fires(0))]);
-    // What is over does not fire again because the clock is set back.
-    let life =
+    // Setting the clock back does not make a resolved alert fire again.
+    let scenario =
         vec![(1286, Fires(5)), (40, Fires(4)), (1653, Resolves(5)), (740, Step::ClockBack { seconds: 1259 })];
-    assert_eq!(judge(&live(&life, pair(ALONE), true).0), []);
-    // A member that is back does not repeat what its peer has paged in place of the Alertmanager.
-    let life = vec![(295, Fires(3)), (36, stop(462)), (65, outage(735)), (823, Fires(3))];
-    assert_eq!(judge(&live(&life, pair(fallback), true).0), []);
-    // A peer has paged in place of the Alertmanager while we were away.
+    assert_eq!(check_messages(&run(&scenario, pair(ALONE), true).0), []);
+    // A restarted tocsin does not repeat its peer's fallback notification.
+    let scenario = vec![(295, Fires(3)), (36, stop(462)), (65, outage(735)), (823, Fires(3))];
+    assert_eq!(check_messages(&run(&scenario, pair(fallback), true).0), []);
+    // A peer sends a fallback notification while this tocsin is down.
     is_true(
         pair(fallback),
         vec![
@@ -307,7 +305,7 @@ fn rare_lives() {
             (238, Resolves(1)),
         ],
     );
-    // The peer that closes an old group has never heard of one of its alerts.
+    // The peer that closes an old group has never received one of its alerts.
     let lost = Receiver { which: 0, answer: Answer::Lost };
     is_true(
         pair(ALONE),
@@ -322,7 +320,7 @@ fn rare_lives() {
             (314, Resolves(3)),
         ],
     );
-    // We say of what we only remember that it fires, after the Alertmanager has said that it is resolved.
+    // tocsin notifies a restored alert as firing after the Alertmanager has notified it as resolved.
     is_true(
         fallback,
         vec![

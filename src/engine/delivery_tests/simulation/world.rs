@@ -1,4 +1,4 @@
-//! The world of a life: what fires, who says so, who hears it, and what people get.
+//! One simulated run: the firing alerts, rule engines, notifiers and receivers.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -47,7 +47,7 @@ pub(super) struct World {
 }
 
 impl World {
-    /// The world with tocsins, or the plain one without.
+    /// The world with tocsin, or the baseline without.
     pub(super) fn new(setting: Setting, tocsin: bool) -> Self {
         let alertmanager = |position| Alertmanager::new(START, definition(0), position);
         let behind = setting
@@ -378,7 +378,7 @@ impl World {
     /// Whether the Alertmanager behind has all that there is to know of an alert's end: the resolve, or, where nobody
     /// has heard one, when it times out.
     pub(super) fn has_taken_end(&self, name: &str) -> bool {
-        // In the plain world it counts as a fault: we are compared with that.
+        // In the baseline it counts as a fault.
         let times_out = !self.notifiers.is_empty() && self.left_firing.get(name) == Some(&true);
         self.behind().is_some_and(|behind| times_out || behind.taken.get(name) == Some(&false))
     }

@@ -1,4 +1,4 @@
-//! Whether what people got was true.
+//! Compares the notifications of a run with what really fired.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,55 +8,55 @@ use super::world::World;
 use super::{ALERTS, NAMES};
 use crate::model::Timestamp;
 
-/// How people are misled.
+/// A misleading notification.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Fault {
-    /// Resolved, of what fires.
+    /// A firing alert was notified as resolved.
     FalseResolve,
-    /// Firing, of what is over.
+    /// A resolved alert was notified as firing.
     FalsePage,
-    /// Nothing that they did not know.
+    /// A notification contained nothing new.
     Repeat,
-    /// One of these, for a reason that `docs/differences.md` lists under "Prices".
-    Price(Price),
+    /// A false page or false resolve with a documented cause.
+    TradeOff(TradeOff),
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Price {
+pub(super) enum TradeOff {
     RememberedAsFiring,
     UnansweredOverAStop,
     FiringUntilItsEnd,
     TimeOutAfterTheFallback,
 }
 
-/// How old a true word may be: rule engines look once a minute.
+/// How many seconds a notification may lag behind: rule engines evaluate once a minute.
 const LAG: u64 = 61;
 
-/// By receiver, group and alert: whether they think that it fires.
-type Minds = BTreeMap<(String, String, String), bool>;
+/// Whether a receiver believes that an alert fires, by receiver, group and alert.
+type Beliefs = BTreeMap<(String, String, String), bool>;
 
-fn minds(messages: &[Message], mut hears: impl FnMut(&Message, &Minds)) -> Minds {
-    let mut minds = Minds::new();
+fn beliefs(messages: &[Message], mut visit: impl FnMut(&Message, &Beliefs)) -> Beliefs {
+    let mut beliefs = Beliefs::new();
     for message in messages {
-        hears(message, &minds);
+        visit(message, &beliefs);
         let of = |name: &str| (message.to.clone(), message.group.clone(), name.to_owned());
         if message.to.ends_with("/1") {
-            // It does not hear of what is resolved: whatever is not in a message is over.
-            minds.retain(|(to, group, _), _| (to, group) != (&message.to, &message.group));
+            // With `send_resolved: false`, an alert that a message omits has resolved.
+            beliefs.retain(|(to, group, _), _| (to, group) != (&message.to, &message.group));
         }
-        minds.extend(message.alerts.iter().map(|(name, fires)| (of(name), *fires)));
+        beliefs.extend(message.alerts.iter().map(|(name, fires)| (of(name), *fires)));
     }
-    minds
+    beliefs
 }
 
-/// What is wrong with a word of a message that changes what people think. They have heard the others `before` it.
-fn misleads(world: &World, before: &[Message], message: &Message, word: &(String, bool)) -> Option<Fault> {
-    let (place, fires) = (NAMES.iter().position(|name| *name == word.0).unwrap(), word.1);
+/// Classifies an alert state in `message` that is new to the receiver. `before` holds all earlier messages.
+fn classify(world: &World, before: &[Message], message: &Message, state: &(String, bool)) -> Option<Fault> {
+    let (place, fires) = (NAMES.iter().position(|name| *name == state.0).unwrap(), state.1);
     let ends = world.history.iter().skip(1).map(|(at, _)| *at).chain([Timestamp::MAX]);
     let was_so = world.history.iter().zip(ends).any(|((from, states), to)| {
         states[place] == fires && *from <= message.at && to > message.as_of - secs(LAG)
     });
-    // What no rule engine has said for so long has timed out, whoever notifies.
+    // An alert that was not resent within its validity has timed out, with or without tocsin.
     let is_valid = world.said[place].iter().any(|at| *at < message.as_of && *at + secs(240) > message.as_of);
     if was_so || !(fires || is_valid) {
         return None;
@@ -65,34 +65,34 @@ fn misleads(world: &World, before: &[Message], message: &Message, word: &(String
     let mut absences = world.absences.iter().filter(|(_, to)| *to <= message.at);
     let before = before
         .iter()
-        .filter(|other| other.to == message.to && other.alerts.iter().any(|(name, _)| *name == word.0));
+        .filter(|other| other.to == message.to && other.alerts.iter().any(|(name, _)| *name == state.0));
     let is_sent_again = |(from, to): &(Timestamp, Timestamp)| {
         message.as_of <= *to + secs(LAG)
             && before
                 .clone()
-                .any(|other| !other.is_answered && other.at <= *from && other.alerts.contains(word))
+                .any(|other| !other.is_answered && other.at <= *from && other.alerts.contains(state))
     };
     let is_remembered = |(_, to): &(Timestamp, Timestamp)| fired < *to && message.as_of <= *to + secs(900);
-    // A peer has said since that it is resolved, and the log has that.
+    // A peer has notified the resolve since, so the notification log has it.
     let is_logged = world.shown().is_none()
         && !world.was_cluster_away()
-        && before.clone().any(|other| other.is_answered && other.at > fired && !other.alerts.contains(word));
+        && before.clone().any(|other| other.is_answered && other.at > fired && !other.alerts.contains(state));
     Some(if !(fires && is_logged) && absences.clone().any(is_sent_again) {
-        Fault::Price(Price::UnansweredOverAStop)
+        Fault::TradeOff(TradeOff::UnansweredOverAStop)
     } else if fires && !is_logged && absences.any(is_remembered) {
-        Fault::Price(Price::RememberedAsFiring)
+        Fault::TradeOff(TradeOff::RememberedAsFiring)
     } else if fires && is_valid && world.out_of_reach.iter().any(|at| (fired..=message.at).contains(at)) {
-        Fault::Price(Price::FiringUntilItsEnd)
+        Fault::TradeOff(TradeOff::FiringUntilItsEnd)
     } else if fires {
         Fault::FalsePage
-    } else if !message.is_fallback && is_known_by_the_fallback(before, word) {
-        Fault::Price(Price::TimeOutAfterTheFallback)
+    } else if !message.is_fallback && is_known_by_the_fallback(before, state) {
+        Fault::TradeOff(TradeOff::TimeOutAfterTheFallback)
     } else {
         Fault::FalseResolve
     })
 }
 
-/// Whether only the fallback has said that the alert fires since people last heard this word.
+/// Returns true if only the fallback has notified the alert as firing since its last resolve.
 fn is_known_by_the_fallback<'a>(
     before: impl DoubleEndedIterator<Item = &'a Message>,
     resolved: &(String, bool),
@@ -100,22 +100,21 @@ fn is_known_by_the_fallback<'a>(
     before.rev().take_while(|other| !other.alerts.contains(resolved)).all(|other| other.is_fallback)
 }
 
-/// How people were misled in a life.
-pub(super) fn judge(world: &World) -> Vec<Fault> {
+/// Returns the faults in the notifications of a run.
+pub(super) fn check_messages(world: &World) -> Vec<Fault> {
     let (mut faults, mut heard) = (Vec::new(), 0);
     let mut unconfirmed = BTreeSet::new();
-    // An Alertmanager that is back does not know what the fallback has notified, nor the fallback what an Alertmanager
-    // notified just before it fell silent. Neither repeats itself.
+    // The Alertmanager and the fallback do not know each other's notifications, so a repeat counts per sender.
     let (mut last_from, mut said) = (BTreeMap::new(), BTreeMap::new());
-    minds(&world.messages, |message, minds| {
+    beliefs(&world.messages, |message, beliefs| {
         let mut changed = false;
-        for word @ (name, fires) in &message.alerts {
-            let known = minds.get(&(message.to.clone(), message.group.clone(), name.clone()));
+        for state @ (name, fires) in &message.alerts {
+            let known = beliefs.get(&(message.to.clone(), message.group.clone(), name.clone()));
             if known.copied().unwrap_or(false) == *fires {
                 continue;
             }
             changed = true;
-            faults.extend(misleads(world, &world.messages[..heard], message, word));
+            faults.extend(classify(world, &world.messages[..heard], message, state));
         }
         heard += 1;
         let incident = (message.to.clone(), message.group.clone());
@@ -136,23 +135,23 @@ pub(super) fn judge(world: &World) -> Vec<Fault> {
     faults
 }
 
-/// The last words that are not true. Of what fires everybody knows to whom it is routed now; nobody believes that it
-/// fires once it is over, in whatever group it was.
-pub(super) fn last_words(world: &World) -> Vec<String> {
-    let of_all = minds(&world.messages, |_, _| {});
-    // Without an answer nobody can be sure that a resolve has arrived.
+/// Returns what is wrong at rest. Every integration that a firing alert is routed to must know of it, and none may
+/// believe that a resolved alert fires, in any group.
+pub(super) fn check_final_state(world: &World) -> Vec<String> {
+    let of_all = beliefs(&world.messages, |_, _| {});
+    // Without a response, the sender cannot know that a resolve has arrived.
     let mut answered = world.messages.clone();
     for message in answered.iter_mut().filter(|message| !message.is_answered) {
         message.alerts.retain(|(_, fires)| *fires);
     }
-    let for_sure = minds(&answered, |_, _| {});
-    let mut untrue =
+    let for_sure = beliefs(&answered, |_, _| {});
+    let mut errors =
         Vec::from_iter(world.has_taken_timeout().then(|| "the Alertmanager was sent a time-out".to_owned()));
     if let Some(shown) = world.shown() {
         let fires = (0..ALERTS).filter(|place| world.fires()[*place]).map(|place| NAMES[place].to_owned());
         let fires: Vec<String> = fires.collect();
         if shown != fires {
-            untrue.push(format!("the Alertmanager takes {shown:?} for firing, and {fires:?} do"));
+            errors.push(format!("the Alertmanager takes {shown:?} for firing, and {fires:?} do"));
         }
     }
     for (place, name) in NAMES.into_iter().enumerate() {
@@ -160,10 +159,10 @@ pub(super) fn last_words(world: &World) -> Vec<String> {
             let unaware = world.routed(place).into_iter().filter(|(to, group)| {
                 of_all.get(&(to.clone(), group.clone(), name.to_owned())) != Some(&true)
             });
-            untrue
+            errors
                 .extend(unaware.map(|(to, group)| format!("{name} fires, and {to} does not know: {group}")));
         } else {
-            // What a reload has taken out of a group is said there once all of it is over.
+            // Alerts that a reload moved out of a group are resolved there only once all of them have resolved.
             let routed = world.routed(place);
             let goes_on = |to: &String, group: &String| {
                 !routed.contains(&(to.clone(), group.clone()))
@@ -172,8 +171,8 @@ pub(super) fn last_words(world: &World) -> Vec<String> {
                         known == Some(&true) && world.fires()[other]
                     })
             };
-            // An Alertmanager may know of an end and never say it: it has started anew since, or its log closes the incident
-            // with the first of two.
+            // An Alertmanager may receive a resolve and never notify it: it restarts first, or its log has closed the
+            // incident with an earlier resolve.
             let is_lost = |to: &str, group: &str| {
                 let says = |message: &&Message| {
                     message.to == to
@@ -183,8 +182,8 @@ pub(super) fn last_words(world: &World) -> Vec<String> {
                 world.has_taken_end(name)
                     && world.messages.iter().rfind(says).is_some_and(|message| !message.is_fallback)
             };
-            // Members of a cluster that were all away at once do not know what the others have notified. The next message of the
-            // group then leaves the alert out, and nobody can tell that it was never said to be resolved.
+            // Peers that were all down at once miss each other's notifications. The group's next message then omits the
+            // alert, and no log shows that its resolve is missing.
             let is_left_out = |to: &str, group: &str| {
                 let last = world.messages.iter().rfind(|message| message.to == to && message.group == group);
                 world.was_cluster_away()
@@ -198,18 +197,18 @@ pub(super) fn last_words(world: &World) -> Vec<String> {
                     && !is_lost(to, group)
                     && !is_left_out(to, group)
             });
-            untrue.extend(
+            errors.extend(
                 believers.map(|((to, group, _), _)| {
                     format!("{name} is resolved, and {to} does not know: {group}")
                 }),
             );
         }
     }
-    untrue
+    errors
 }
 
-/// What happened, and what people heard.
-pub(super) fn story(world: &World) -> String {
+/// The steps and notifications of a run, for failure messages.
+pub(super) fn timeline(world: &World) -> String {
     let line = |message: &Message| {
         let alerts: Vec<String> = message
             .alerts

@@ -1,4 +1,4 @@
-//! The rule engines of a life repeat what fires, and for fifteen minutes what is resolved.
+//! A simulated rule engine. It resends firing alerts, and resolved ones for 15 minutes.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
