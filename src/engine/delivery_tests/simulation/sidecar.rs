@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use prometheus::Registry;
 use tokio::runtime::{Builder, Runtime};
-use tokio::sync::{mpsc, watch};
+use tokio::sync::{Notify, mpsc};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, sleep_until};
 
@@ -115,9 +115,23 @@ impl Behind {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Pulse {
-    Runs,
+enum State {
+    Running,
     Frozen,
+    Dead,
+}
+
+/// The state of a process. Not a `watch` channel, which wakes its waiters in random order.
+struct Pulse {
+    state: Mutex<State>,
+    changed: Notify,
+}
+
+impl Pulse {
+    fn set(&self, state: State) {
+        *self.state.lock().unwrap() = state;
+        self.changed.notify_waiters();
+    }
 }
 
 /// A process of tocsin, from its start to its end.
@@ -127,7 +141,7 @@ struct Process {
     sim: Arc<Mutex<Sim>>,
     behind: Arc<Mutex<Behind>>,
     origin: Instant,
-    pulse: watch::Receiver<Pulse>,
+    pulse: Arc<Pulse>,
 }
 
 impl Process {
@@ -137,9 +151,8 @@ impl Process {
 
     /// Waits while the process stands still; for ever, once it is dead.
     async fn runs(&self) {
-        let mut pulse = self.pulse.clone();
-        if pulse.wait_for(|pulse| *pulse == Pulse::Runs).await.is_err() || pulse.has_changed().is_err() {
-            std::future::pending::<()>().await;
+        while *self.pulse.state.lock().unwrap() != State::Running {
+            self.pulse.changed.notified().await;
         }
     }
 
@@ -283,7 +296,7 @@ pub(super) struct Sidecar {
     behind: Arc<Mutex<Behind>>,
     time: Arc<Time>,
     number: usize,
-    process: Option<(Manager, JoinHandle<()>, watch::Sender<Pulse>)>,
+    process: Option<(Manager, JoinHandle<()>, Arc<Pulse>)>,
 }
 
 impl Sidecar {
@@ -317,13 +330,13 @@ impl Sidecar {
 
     fn start(&mut self) {
         let _in_virtual_time = self.time.runtime.enter();
-        let (pulse, receiver) = watch::channel(Pulse::Runs);
+        let pulse = Arc::new(Pulse { state: Mutex::new(State::Running), changed: Notify::new() });
         let process = Process {
             number: self.number,
             sim: Arc::clone(&self.sim),
             behind: Arc::clone(&self.behind),
             origin: self.time.origin,
-            pulse: receiver,
+            pulse: Arc::clone(&pulse),
         };
         let (clock, asking) = (process.clone(), process.clone());
         let options = Options {
@@ -356,6 +369,7 @@ impl Sidecar {
         let running = manager.clone();
         let task = tokio::spawn(async move {
             tokio::select! {
+                biased;
                 () = running.run(receiver) => {}
                 () = asking.asks() => {}
             }
@@ -386,8 +400,9 @@ impl Notifier for Sidecar {
     fn leaves(&mut self, how: Absence) {
         self.sim().leaves(how);
         if how == Absence::Frozen {
-            self.process.iter().for_each(|(_, _, pulse)| _ = pulse.send_replace(Pulse::Frozen));
-        } else if let Some((_, task, _)) = self.process.take() {
+            self.process.iter().for_each(|(_, _, pulse)| pulse.set(State::Frozen));
+        } else if let Some((_, task, pulse)) = self.process.take() {
+            pulse.set(State::Dead);
             task.abort();
             self.behind.lock().unwrap().connected.remove(&self.number);
         }
@@ -396,7 +411,7 @@ impl Notifier for Sidecar {
     fn returns(&mut self, how: Absence, now: Timestamp) {
         self.sim().returns(how, now);
         match &self.process {
-            Some((_, _, pulse)) => _ = pulse.send_replace(Pulse::Runs),
+            Some((_, _, pulse)) => pulse.set(State::Running),
             None => self.start(),
         }
     }
