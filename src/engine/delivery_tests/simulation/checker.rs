@@ -8,7 +8,7 @@ use super::world::World;
 use super::{ALERTS, NAMES};
 use crate::model::Timestamp;
 
-/// A misleading notification.
+/// A misleading notification, or a wrong state at rest.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Fault {
     /// A firing alert was notified as resolved.
@@ -19,6 +19,32 @@ pub(super) enum Fault {
     Repeat,
     /// A false page or false resolve with a documented cause.
     TradeOff(TradeOff),
+    /// A receiver or the Alertmanager has a wrong state at rest.
+    WrongFinalState,
+    /// A wrong state at rest with a known cause.
+    Exempted(Exemption),
+}
+
+/// Why a receiver may still believe, at rest, that a resolved alert fires.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Exemption {
+    OldGroupStillFiring,
+    ResolveLostByAlertmanager,
+    OmittedAfterClusterOutage,
+}
+
+/// What is wrong at rest.
+#[derive(Default)]
+pub(super) struct FinalState {
+    pub(super) errors: Vec<String>,
+    exempted: Vec<Exemption>,
+}
+
+impl FinalState {
+    pub(super) fn faults(&self) -> impl Iterator<Item = Fault> {
+        let errors = self.errors.iter().map(|_| Fault::WrongFinalState);
+        errors.chain(self.exempted.iter().copied().map(Fault::Exempted))
+    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -135,9 +161,9 @@ pub(super) fn check_messages(world: &World) -> Vec<Fault> {
     faults
 }
 
-/// Returns what is wrong at rest. Every integration that a firing alert is routed to must know of it, and none may
+/// Adds what is wrong at rest to `state`. Every integration that a firing alert is routed to must know of it, and none may
 /// believe that a resolved alert fires, in any group.
-pub(super) fn check_final_state(world: &World) -> Vec<String> {
+pub(super) fn check_final_state(world: &World, state: &mut FinalState) {
     let of_all = beliefs(&world.messages, |_, _| {});
     // Without a response, the sender cannot know that a resolve has arrived.
     let mut answered = world.messages.clone();
@@ -189,22 +215,22 @@ pub(super) fn check_final_state(world: &World) -> Vec<String> {
                 world.was_cluster_away()
                     && last.is_some_and(|last| last.alerts.iter().all(|(other, _)| other != name))
             };
-            let believers = of_all.iter().filter(|((to, group, of), fires)| {
-                of == name
-                    && **fires
-                    && !to.ends_with("/1")
-                    && !goes_on(to, group)
-                    && !is_lost(to, group)
-                    && !is_left_out(to, group)
-            });
-            errors.extend(
-                believers.map(|((to, group, _), _)| {
-                    format!("{name} is resolved, and {to} does not know: {group}")
-                }),
-            );
+            let believers =
+                of_all.iter().filter(|((to, _, of), fires)| of == name && **fires && !to.ends_with("/1"));
+            for ((to, group, _), _) in believers {
+                if goes_on(to, group) {
+                    state.exempted.push(Exemption::OldGroupStillFiring);
+                } else if is_lost(to, group) {
+                    state.exempted.push(Exemption::ResolveLostByAlertmanager);
+                } else if is_left_out(to, group) {
+                    state.exempted.push(Exemption::OmittedAfterClusterOutage);
+                } else {
+                    errors.push(format!("{name} is resolved, and {to} does not know: {group}"));
+                }
+            }
         }
     }
-    errors
+    state.errors.extend(errors);
 }
 
 /// The steps and notifications of a run, for failure messages.

@@ -15,9 +15,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use proptest::prelude::*;
-use proptest::test_runner::{TestCaseError, TestRunner};
+use proptest::test_runner::{RngSeed, TestCaseError, TestRunner};
 
-use self::checker::{Fault, check_final_state, check_messages, timeline};
+use self::checker::{Fault, FinalState, check_final_state, check_messages, timeline};
 use self::notifier::Absence;
 use self::world::World;
 use super::property::lives;
@@ -138,20 +138,21 @@ fn definition(variant: u8) -> PlanDefinition {
     definition
 }
 
-/// Runs a scenario, lets everything recover, and returns what is wrong with the final state.
-fn run(scenario: &Scenario, setting: Setting, tocsin: bool) -> (World, Vec<String>) {
+/// Runs a scenario, lets everything recover, and checks the final state.
+fn run(scenario: &Scenario, setting: Setting, tocsin: bool) -> (World, FinalState) {
     let mut world = World::new(setting, tocsin);
     for (pause, step) in scenario {
         world.advance(secs(*pause));
         world.step(step);
     }
+    let mut state = FinalState::default();
     world.heal();
     world.advance(secs(35 * 60));
-    let mut errors = check_final_state(&world);
+    check_final_state(&world, &mut state);
     (0..ALERTS).for_each(|place| world.step(&Step::Resolves(place)));
     world.advance(secs(25 * 60));
-    errors.extend(check_final_state(&world));
-    (world, errors)
+    check_final_state(&world, &mut state);
+    (world, state)
 }
 
 /// The faults of all runs.
@@ -169,29 +170,37 @@ struct Count {
 }
 
 impl Total {
-    fn add(&mut self, ours: &World, baseline: &World) {
-        let faults = [ours, baseline].map(check_messages);
+    fn add(&mut self, ours: &(World, FinalState), baseline: &(World, FinalState)) {
+        let faults = [ours, baseline]
+            .map(|(world, state)| Vec::from_iter(check_messages(world).into_iter().chain(state.faults())));
         for fault in faults.iter().flatten().collect::<BTreeSet<_>>() {
             let [in_ours, in_baseline] =
                 faults.each_ref().map(|all| all.iter().filter(|one| *one == fault).count());
             let count = self.0.entry(*fault).or_default();
-            (count.ours, count.baseline) = (count.ours + in_ours, count.baseline + in_baseline);
+            count.ours += in_ours;
+            count.baseline += in_baseline;
             count.variance += in_ours.abs_diff(in_baseline).pow(2);
             if in_ours > in_baseline {
-                count.worse.get_or_insert_with(|| timelines(ours, baseline));
+                count.worse.get_or_insert_with(|| timelines(&ours.0, &baseline.0));
             }
         }
     }
 
+    /// One line for each kind of fault that occurred.
+    fn table(&self) -> String {
+        let mut lines = vec!["tocsin baseline fault".to_owned()];
+        for (fault, Count { ours, baseline, .. }) in &self.0 {
+            lines.push(format!("{ours:>6} {baseline:>8} {fault:?}"));
+        }
+        lines.join("\n")
+    }
+
     /// Single runs differ by chance, because groups flush at different times. Allows three standard deviations.
-    fn check(&self, setting: Setting) {
-        let counts =
-            self.0.iter().map(|(fault, count)| format!("{fault:?} {}/{}", count.ours, count.baseline));
-        println!("{setting:?}\nours/baseline: {}", counts.collect::<Vec<_>>().join(", "));
+    fn assert_no_worse_than_baseline(&self) {
         for (fault, Count { ours, baseline, variance, worse }) in &self.0 {
             let is_chance = ours.saturating_sub(*baseline).pow(2) <= 9 * variance;
             assert!(
-                is_chance || matches!(fault, Fault::TradeOff(_)),
+                is_chance || matches!(fault, Fault::TradeOff(_) | Fault::Exempted(_)),
                 "{fault:?}, for example\n{}",
                 worse.as_deref().unwrap_or_default()
             );
@@ -203,18 +212,20 @@ fn timelines(ours: &World, baseline: &World) -> String {
     format!("--- tocsin\n{}--- baseline\n{}", timeline(ours), timeline(baseline))
 }
 
-fn check(setting: Setting) {
+/// Runs random scenarios and counts their faults. Panics if tocsin causes a wrong final state.
+fn simulate(setting: Setting, config: ProptestConfig) -> Total {
     let total = RefCell::new(Total::default());
-    let result = TestRunner::new(few_lives()).run(&scenario(), |scenario| {
-        let (ours, errors) = run(&scenario, setting, true);
-        let (baseline, baseline_errors) = run(&scenario, setting, false);
+    let result = TestRunner::new(config).run(&scenario(), |scenario| {
+        let ours = run(&scenario, setting, true);
+        let baseline = run(&scenario, setting, false);
+        let (errors, baseline_errors) = (&ours.1.errors, &baseline.1.errors);
         // An upstream Alertmanager makes mistakes of its own, and not always about the same alert in both runs.
         let is_ours = |error: &&String| {
             !setting.before_alertmanager
                 || (errors.len() > baseline_errors.len() && !baseline_errors.contains(error))
         };
         if let Some(error) = errors.iter().find(is_ours) {
-            return Err(TestCaseError::fail(format!("{error}\n{}", timelines(&ours, &baseline))));
+            return Err(TestCaseError::fail(format!("{error}\n{}", timelines(&ours.0, &baseline.0))));
         }
         total.borrow_mut().add(&ours, &baseline);
         Ok(())
@@ -222,54 +233,47 @@ fn check(setting: Setting) {
     if let Err(error) = result {
         panic!("{error}");
     }
-    total.borrow().check(setting);
+    total.into_inner()
 }
 
-/// Each takes a while: only a sample, unless `PROPTEST_CASES` says how many.
-fn few_lives() -> ProptestConfig {
-    let cases = if std::env::var_os("PROPTEST_CASES").is_some() { lives().cases } else { 12 };
-    ProptestConfig { cases, ..lives() }
+/// The same scenarios every time, whatever the environment says.
+fn fixed_seed(cases: u32) -> ProptestConfig {
+    ProptestConfig { cases, rng_seed: RngSeed::Fixed(1), ..lives() }
 }
 
-#[test]
-fn alone() {
-    check(ALONE);
+/// Defines two tests for each setting. The default one compares the exact fault counts with a snapshot. The long one
+/// compares them with the baseline, over as many runs as `PROPTEST_CASES` says.
+macro_rules! simulations {
+    ($($name:ident: $setting:expr,)*) => {
+        $(#[test]
+        fn $name() {
+            insta::assert_snapshot!(stringify!($name), simulate($setting, fixed_seed(24)).table(), "fault counts");
+        })*
+
+        mod long_runs {
+            use super::*;
+
+            $(#[test]
+            #[ignore = "long"]
+            fn $name() {
+                let total = simulate($setting, lives());
+                println!("{}\n{}", stringify!($name), total.table());
+                total.assert_no_worse_than_baseline();
+            })*
+        }
+    };
 }
 
-#[test]
-fn alone_behind_a_pair_of_rule_engines() {
-    check(Setting { rule_engines: 2, ..ALONE });
-}
-
-#[test]
-fn in_a_cluster() {
-    check(Setting { rule_engines: 2, notifiers: 2, ..ALONE });
-}
-
-#[test]
-fn beside_an_alertmanager() {
-    check(SIDECAR);
-}
-
-#[test]
-fn a_pair_before_an_alertmanager() {
-    check(Setting { rule_engines: 2, notifiers: 2, beside: false, ..SIDECAR });
-}
-
-#[test]
-fn as_a_fallback() {
-    check(Setting { fallback: true, ..SIDECAR });
-}
-
-#[test]
-fn as_fallbacks_in_the_alertmanagers_cluster() {
-    let setting = Setting { rule_engines: 2, notifiers: 2, fallback: true, member: true, ..SIDECAR };
-    check(setting);
-}
-
-#[test]
-fn as_fallbacks_in_a_cluster() {
-    check(Setting { rule_engines: 2, notifiers: 2, fallback: true, ..SIDECAR });
+simulations! {
+    alone: ALONE,
+    alone_behind_a_pair_of_rule_engines: Setting { rule_engines: 2, ..ALONE },
+    in_a_cluster: Setting { rule_engines: 2, notifiers: 2, ..ALONE },
+    beside_an_alertmanager: SIDECAR,
+    a_pair_before_an_alertmanager: Setting { rule_engines: 2, notifiers: 2, beside: false, ..SIDECAR },
+    as_a_fallback: Setting { fallback: true, ..SIDECAR },
+    as_fallbacks_in_a_cluster: Setting { rule_engines: 2, notifiers: 2, fallback: true, ..SIDECAR },
+    as_fallbacks_in_the_alertmanagers_cluster:
+        Setting { rule_engines: 2, notifiers: 2, fallback: true, member: true, ..SIDECAR },
 }
 
 /// Regressions that only one in thousands of random scenarios finds.
@@ -280,7 +284,7 @@ fn rare_scenarios() {
     let outage = |seconds| Alertmanager { how: Absence::Stop, seconds };
     let (fallback, pair) =
         (Setting { fallback: true, ..SIDECAR }, |one| Setting { rule_engines: 2, notifiers: 2, ..one });
-    let is_true = |setting, scenario: Scenario| assert_eq!(run(&scenario, setting, true).1, [""; 0]);
+    let is_true = |setting, scenario: Scenario| assert_eq!(run(&scenario, setting, true).1.errors, [""; 0]);
     // A request is ready when tocsin is suspended, and the Alertmanager is back when tocsin resumes.
     let (hangs, frozen) = (
         Alertmanager { how: Absence::Frozen, seconds: 1149 },
