@@ -9,6 +9,7 @@ mod memory;
 mod peers;
 mod property;
 mod reload;
+mod restored;
 mod routes;
 mod rule_engines;
 mod shadow;

@@ -6,6 +6,7 @@ mod refusals;
 mod restarts;
 mod sending;
 mod sets;
+mod uptime;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
