@@ -6,6 +6,7 @@
 mod alertmanager;
 mod checker;
 mod notifier;
+mod process;
 mod rule_engine;
 mod sidecar;
 mod world;
@@ -39,18 +40,10 @@ struct Setting {
     beside: bool,
     /// `--delivery.local=fallback`.
     fallback: bool,
-    /// The tocsins are peers in the Alertmanager's cluster.
-    member: bool,
 }
 
-const ALONE: Setting = Setting {
-    rule_engines: 1,
-    notifiers: 1,
-    before_alertmanager: false,
-    beside: false,
-    fallback: false,
-    member: false,
-};
+const ALONE: Setting =
+    Setting { rule_engines: 1, notifiers: 1, before_alertmanager: false, beside: false, fallback: false };
 const SIDECAR: Setting = Setting { before_alertmanager: true, beside: true, ..ALONE };
 
 #[derive(Debug, Clone)]
@@ -272,8 +265,7 @@ simulations! {
     a_pair_before_an_alertmanager: Setting { rule_engines: 2, notifiers: 2, beside: false, ..SIDECAR },
     as_a_fallback: Setting { fallback: true, ..SIDECAR },
     as_fallbacks_in_a_cluster: Setting { rule_engines: 2, notifiers: 2, fallback: true, ..SIDECAR },
-    as_fallbacks_in_the_alertmanagers_cluster:
-        Setting { rule_engines: 2, notifiers: 2, fallback: true, member: true, ..SIDECAR },
+
 }
 
 /// Regressions that only one in thousands of random scenarios finds.

@@ -51,8 +51,6 @@ pub(super) trait Notifier {
     // In a cluster: it has heard what its peers know; its notification log; what a peer says of its own; what the peers
     // are to hear.
     fn settles(&mut self) {}
-    /// Whether the Alertmanager is a member of its cluster now.
-    fn meets(&mut self, _is_there: bool) {}
     fn log(&self) -> Vec<(LogKey, LogEntry)> {
         Vec::new()
     }
@@ -117,12 +115,6 @@ impl Notifier for Sim {
     fn settles(&mut self) {
         let cluster = Cluster { settled: true, ..self.cluster };
         self.handle(Event::Delivery(DeliveryEvent::ClusterChanged(cluster)));
-    }
-
-    fn meets(&mut self, is_there: bool) {
-        let position = self.cluster.position - u32::from(self.cluster.has_notifiers) + u32::from(is_there);
-        self.cluster = Cluster { position, has_notifiers: is_there, ..self.cluster };
-        Notifier::settles(self);
     }
 
     fn log(&self) -> Vec<(LogKey, LogEntry)> {

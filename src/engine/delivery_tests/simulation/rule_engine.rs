@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::super::sim::{labels, secs};
 use super::{ALERTS, NAMES};
 use crate::model::{Alert, Timestamp};
 
-/// A Prometheus server: two groups of rules, each evaluated once a minute.
+/// A Prometheus server: two groups of rules.
 #[derive(Default)]
 pub(super) struct RuleEngine {
     pub(super) away_until: Option<Timestamp>,
@@ -24,13 +25,19 @@ impl RuleEngine {
     }
 
     /// What it says of the alerts of one group of rules.
-    pub(super) fn evaluate(&mut self, group: usize, fires: &[bool; ALERTS], now: Timestamp) -> Vec<Alert> {
+    pub(super) fn evaluate(
+        &mut self,
+        group: usize,
+        fires: &[bool; ALERTS],
+        validity: Duration,
+        now: Timestamp,
+    ) -> Vec<Alert> {
         let mut said = Vec::new();
         for place in (0..ALERTS).filter(|place| place % 2 == group) {
             if fires[place] {
                 self.resolved.remove(&place);
                 let since = *self.active.entry(place).or_insert(now);
-                said.push(alert(place, since, now + secs(240), now));
+                said.push(alert(place, since, now + validity, now));
             } else if let Some(since) = self.active.remove(&place) {
                 self.resolved.insert(place, (since, now));
             }

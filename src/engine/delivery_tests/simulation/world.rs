@@ -7,8 +7,9 @@ use std::time::Duration;
 use super::super::sim::{Answer, START, Sim, secs};
 use super::alertmanager::Alertmanager;
 use super::notifier::{Absence, Message, Notifier, name};
+use super::process::Time;
 use super::rule_engine::{RuleEngine, alert};
-use super::sidecar::{Behind, Sidecar, Time};
+use super::sidecar::{Behind, Sidecar};
 use super::{ALERTS, Setting, Step, definition};
 use crate::engine::{Cluster, Plan, group_key};
 use crate::model::{LogEntry, LogKey, NotifiedBy, Timestamp};
@@ -54,7 +55,7 @@ impl World {
             .before_alertmanager
             .then(|| (Arc::new(Mutex::new(Behind::new(alertmanager(0)))), Arc::new(Time::new())));
         let notifier = |position: u32| -> Option<Box<dyn Notifier>> {
-            let cluster = Cluster { position, settled: setting.notifiers == 1, ..Cluster::default() };
+            let cluster = Cluster { position, settled: setting.notifiers == 1 };
             match &behind {
                 Some((behind, time)) => {
                     tocsin.then(|| Box::new(Sidecar::new(time, behind, cluster, setting.fallback)) as _)
@@ -70,7 +71,7 @@ impl World {
         };
         let seat = |notifier| Seat { notifier, away: None, woke_at: None };
         let notifiers = (0..setting.notifiers).filter_map(notifier).map(seat).collect();
-        let mut world = Self {
+        Self {
             now: START,
             fires: [false; ALERTS],
             history: vec![(START, [false; ALERTS])],
@@ -85,23 +86,6 @@ impl World {
             out_of_reach: Vec::new(),
             messages: Vec::new(),
             diary: Vec::new(),
-        };
-        world.meet_alertmanager();
-        world
-    }
-
-    /// Those that are members of the Alertmanager's cluster see whether it is there, and share their logs with it.
-    fn meet_alertmanager(&mut self) {
-        let Some((behind, _)) = self.behind.clone().filter(|_| self.setting.member) else { return };
-        let mut behind = behind.lock().unwrap();
-        let is_there = behind.away.is_none();
-        for seat in self.notifiers.iter_mut().filter(|seat| seat.away.is_none()) {
-            if is_there {
-                let log = seat.notifier.log().into_iter().filter(|(_, entry)| is_known(entry));
-                hear(&mut behind.alertmanager, log);
-                hear(&mut *seat.notifier, behind.alertmanager.log());
-            }
-            seat.notifier.meets(is_there);
         }
     }
 
@@ -146,7 +130,7 @@ impl World {
             if rule_engine.away_until.is_some_and(|until| until > self.now) {
                 continue;
             }
-            let said = rule_engine.evaluate(group, &self.fires, self.now);
+            let said = rule_engine.evaluate(group, &self.fires, secs(240), self.now);
             if said.is_empty() {
                 continue;
             }
@@ -193,11 +177,6 @@ impl World {
                 if behind.away.is_none() {
                     behind.alertmanager.advance(at);
                     self.messages.extend(behind.alertmanager.messages());
-                    let said = behind.alertmanager.gossip();
-                    let hearers = self.notifiers.iter_mut().filter(|seat| seat.away.is_none());
-                    hearers
-                        .filter(|_| self.setting.member)
-                        .for_each(|seat| hear(&mut *seat.notifier, said.iter().cloned()));
                 }
             }
             for place in 0..self.notifiers.len() {
@@ -223,10 +202,6 @@ impl World {
                     hear(&mut *peer.notifier, said.iter().cloned());
                 }
             }
-            let behind = self.behind().filter(|behind| self.setting.member && behind.away.is_none());
-            if let Some(mut behind) = behind {
-                hear(&mut behind.alertmanager, said.into_iter().filter(|(_, entry)| is_known(entry)));
-            }
         }
     }
 
@@ -234,7 +209,6 @@ impl World {
         let is_back = self.behind().is_some_and(|mut behind| behind.returns(self.now));
         if is_back && self.setting.fallback {
             self.heal_receivers();
-            self.meet_alertmanager();
         }
         for place in 0..self.notifiers.len() {
             let seat = &mut self.notifiers[place];
@@ -250,7 +224,6 @@ impl World {
                 }
             }
             self.notifiers[place].notifier.apply(definition(self.variant));
-            self.meet_alertmanager();
             self.notifiers[place].notifier.settles();
         }
     }
@@ -295,7 +268,6 @@ impl World {
                 if let Some(mut behind) = self.behind() {
                     behind.leaves(*how, self.now + secs(*seconds));
                 }
-                self.meet_alertmanager();
             }
             Step::Takes(answer) => {
                 if let Some(mut behind) = self.behind() {
@@ -398,15 +370,9 @@ impl World {
     }
 }
 
-/// Whether an Alertmanager understands an entry: it says what was notified, not what must have been.
-fn is_known(entry: &LogEntry) -> bool {
-    entry.by != NotifiedBy::Alertmanager
-}
-
-/// What a member of the cluster says of its log, as another one takes it.
-fn hear(notifier: &mut dyn Notifier, said: impl IntoIterator<Item = (LogKey, LogEntry)>) {
-    for (key, entry) in said {
-        let by = if is_known(&entry) { NotifiedBy::Peer } else { entry.by };
-        notifier.hears(key, LogEntry { by, ..entry });
+/// Hands entries of a peer's notification log to a notifier.
+pub(super) fn hear(notifier: &mut dyn Notifier, entries: impl IntoIterator<Item = (LogKey, LogEntry)>) {
+    for (key, entry) in entries {
+        notifier.hears(key, LogEntry { by: NotifiedBy::Peer, ..entry });
     }
 }

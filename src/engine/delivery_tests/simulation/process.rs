@@ -1,0 +1,223 @@
+//! A tocsin process in virtual time: the engine with its journal, and the real forwarder.
+
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Duration;
+
+use prometheus::Registry;
+use tokio::runtime::{Builder, Runtime};
+use tokio::sync::{Notify, mpsc};
+use tokio::task::JoinHandle;
+use tokio::time::{Instant, sleep_until};
+
+use super::super::sim::{START, Sim, secs};
+use super::notifier::{Absence, Notifier};
+use crate::config::ConfigHash;
+use crate::discovery::{TargetGroup, TargetSets};
+use crate::engine::{Event, probe_interval};
+use crate::forward::{BoxFuture, Manager, Metrics, Options, Post, Prepared, SetConfig, Store};
+use crate::model::{Accepted, Alert, AlertId, Destination, ForwardOutcome, LabelSet, Owed, Timestamp};
+
+/// The virtual time in which the forwarders run.
+pub(super) struct Time {
+    runtime: Runtime,
+    origin: Instant,
+}
+
+impl Time {
+    pub(super) fn new() -> Self {
+        let runtime = Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
+        let origin = runtime.block_on(async { Instant::now() });
+        Self { runtime, origin }
+    }
+
+    /// Runs all tasks until then.
+    pub(super) fn pass(&self, until: Timestamp) {
+        let until = self.origin + until.since(START);
+        self.runtime.block_on(async { sleep_until(until).await });
+    }
+}
+
+/// Whether a process is running. Not a `watch` channel, which wakes its waiters in random order.
+struct Pulse {
+    is_running: Mutex<bool>,
+    changed: Notify,
+}
+
+impl Pulse {
+    fn set(&self, is_running: bool) {
+        *self.is_running.lock().unwrap() = is_running;
+        self.changed.notify_waiters();
+    }
+}
+
+/// One process, from its startup to its exit, as its forwarder sees it.
+#[derive(Clone)]
+pub(super) struct Process {
+    sim: Arc<Mutex<Sim>>,
+    origin: Instant,
+    pulse: Arc<Pulse>,
+}
+
+impl Process {
+    pub(super) fn now(&self) -> Timestamp {
+        START + self.origin.elapsed()
+    }
+
+    /// Waits while the process is suspended, and forever once it has exited.
+    pub(super) async fn runs(&self) {
+        while !*self.pulse.is_running.lock().unwrap() {
+            self.pulse.changed.notified().await;
+        }
+    }
+
+    /// Calls the engine, once it has done what is due.
+    fn call<T: 'static>(&self, call: impl FnOnce(&mut Sim) -> T + Send + 'static) -> BoxFuture<T> {
+        let this = self.clone();
+        Box::pin(async move {
+            this.runs().await;
+            let mut sim = this.sim.lock().unwrap();
+            advance(&mut sim, this.now());
+            call(&mut sim)
+        })
+    }
+
+    fn handle(&self, event: Event) -> BoxFuture<()> {
+        self.call(|sim| drop(sim.handle(event)))
+    }
+}
+
+fn advance(sim: &mut Sim, to: Timestamp) {
+    if to > sim.now {
+        sim.advance(to.since(sim.now));
+    }
+}
+
+impl Store for Process {
+    fn destinations(&self, active: Vec<Destination>) -> BoxFuture<()> {
+        self.handle(Event::Destinations(active))
+    }
+
+    fn owed(&self, to: Destination, since: Timestamp, restarted: bool, limit: usize) -> BoxFuture<Owed> {
+        self.call(move |sim| sim.engine.owed(sim.now, &to, since, restarted, limit))
+    }
+
+    fn batch(&self, to: Destination, ids: Vec<AlertId>, since: Timestamp) -> BoxFuture<Vec<Accepted>> {
+        self.call(move |sim| sim.engine.batch(sim.now, &to, &ids, since))
+    }
+
+    fn report(
+        &self,
+        destination: Destination,
+        outcomes: Vec<ForwardOutcome>,
+        notifies: bool,
+    ) -> BoxFuture<()> {
+        self.handle(Event::Outcomes { destination, outcomes, notifies })
+    }
+
+    fn attempted(&self, destination: Destination, accepted: bool) -> BoxFuture<()> {
+        self.handle(Event::Attempted { destination, accepted })
+    }
+
+    fn reject(&self, destination: Destination, id: AlertId, reason: String) -> BoxFuture<()> {
+        self.handle(Event::Rejected { destination, id, reason })
+    }
+}
+
+/// An entry of `alertmanagers`, with its client and the addresses that it discovers.
+pub(super) type Entry = (SetConfig, Arc<dyn Post>, Vec<String>);
+
+pub(super) fn set_config(number: u8) -> SetConfig {
+    let hash = ConfigHash::from_bytes([number; 16]);
+    SetConfig {
+        hash,
+        position: "prometheus.yml:3:7".to_owned(),
+        discovery: hash,
+        scheme: "http".to_owned(),
+        path_prefix: String::new(),
+        timeout: secs(10),
+        relabel_configs: Vec::new(),
+        alert_relabel_configs: Vec::new(),
+    }
+}
+
+/// A tocsin across restarts.
+pub(super) struct Daemon {
+    sim: Arc<Mutex<Sim>>,
+    time: Arc<Time>,
+    forwarder: Option<(Manager, JoinHandle<()>, Arc<Pulse>)>,
+}
+
+impl Daemon {
+    pub(super) fn new(time: &Arc<Time>, sim: Sim) -> Self {
+        Self { sim: Arc::new(Mutex::new(sim)), time: Arc::clone(time), forwarder: None }
+    }
+
+    pub(super) fn sim(&self) -> MutexGuard<'_, Sim> {
+        self.sim.lock().unwrap()
+    }
+
+    /// Starts the forwarder, unless it was only suspended.
+    pub(super) fn start(
+        &mut self,
+        fallback_after: Option<Duration>,
+        entries: impl FnOnce(&Process) -> Vec<Entry>,
+    ) {
+        if self.forwarder.is_some() {
+            return;
+        }
+        let _in_virtual_time = self.time.runtime.enter();
+        let pulse = Arc::new(Pulse { is_running: Mutex::new(true), changed: Notify::new() });
+        let process =
+            Process { sim: Arc::clone(&self.sim), origin: self.time.origin, pulse: Arc::clone(&pulse) };
+        let (mut sets, mut targets) = (Vec::new(), TargetSets::new());
+        for (config, client, addresses) in entries(&process) {
+            let group = TargetGroup::new("0".to_owned(), &addresses, LabelSet::default());
+            targets.insert(config.hash.to_string(), vec![group]);
+            sets.push((config, client));
+        }
+        let clock = process.clone();
+        let options = Options {
+            queue_capacity: 10_000,
+            max_batch_size: 256,
+            drain_on_shutdown: true,
+            drain_timeout: secs(20),
+            id: Arc::from("tocsin"),
+            listeners: Vec::new(),
+            clock: Arc::new(move || clock.now()),
+            seed: 1,
+        };
+        let manager = Manager::new(options, Arc::new(process), Metrics::new(&Registry::new()).unwrap());
+        manager.apply_config(Prepared { sets });
+        manager.set_probe_interval(fallback_after.map(probe_interval));
+        let (sender, receiver) = mpsc::channel(1);
+        sender.try_send(targets).unwrap();
+        let running = manager.clone();
+        let task = tokio::spawn(async move { running.run(receiver).await });
+        self.forwarder = Some((manager, task, pulse));
+    }
+
+    pub(super) fn advance(&self, to: Timestamp) {
+        advance(&mut self.sim(), to);
+    }
+
+    pub(super) fn push(&self, alerts: Vec<Alert>) {
+        let accepted = self.sim().handle(Event::Alerts { alerts, path: None }).accepted;
+        if let Some((manager, ..)) = &self.forwarder {
+            manager.send(accepted.iter().map(|state| state.id).collect());
+        }
+    }
+
+    pub(super) fn leaves(&mut self, how: Absence) {
+        self.sim().leaves(how);
+        self.forwarder.iter().for_each(|(.., pulse)| pulse.set(false));
+        if let Some((_, task, _)) = self.forwarder.take_if(|_| how != Absence::Frozen) {
+            task.abort();
+        }
+    }
+
+    /// Recovers or resumes the engine. [`Self::start`] follows.
+    pub(super) fn returns(&self, how: Absence, now: Timestamp) {
+        self.sim().returns(how, now);
+        self.forwarder.iter().for_each(|(.., pulse)| pulse.set(true));
+    }
+}
