@@ -5,6 +5,7 @@
 
 mod alertmanager;
 mod checker;
+mod fallback;
 mod notifier;
 mod process;
 mod rule_engine;

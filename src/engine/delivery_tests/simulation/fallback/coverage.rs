@@ -1,0 +1,112 @@
+//! Works out which alerts are stranded at one sidecar, from its pushes and the responses that it got.
+
+use std::time::Duration;
+
+use super::{ALERTS, Deployment, FALLBACK_AFTER, Push, TRIGGER};
+use crate::model::Timestamp;
+
+/// How long a restored alert keeps firing if no rule engine resends it.
+const RESTORED_FOR: Duration = Duration::from_mins(15);
+
+#[derive(Default)]
+struct Pushes {
+    latest: Option<Push>,
+    /// The pushes after the last one that any Alertmanager accepted, each with the uptime at its arrival.
+    unaccepted: Vec<(Push, Duration)>,
+    /// What each Alertmanager accepted last.
+    accepted: [Option<Push>; 2],
+    firing_until: Timestamp,
+    is_pushed_since_startup: bool,
+}
+
+pub(super) struct Coverage {
+    deployment: Deployment,
+    running_since: Option<Timestamp>,
+    stopped_at: Timestamp,
+    /// The sum of all earlier uptimes.
+    past_uptime: Duration,
+    /// For each Alertmanager, the uptime at which it last accepted a request.
+    accepted_at: [Duration; 2],
+    alerts: [Pushes; ALERTS],
+}
+
+impl Coverage {
+    pub(super) fn new(deployment: Deployment) -> Self {
+        Self {
+            deployment,
+            running_since: None,
+            stopped_at: Timestamp::ZERO,
+            past_uptime: Duration::ZERO,
+            accepted_at: Default::default(),
+            alerts: Default::default(),
+        }
+    }
+
+    /// Time counts only while tocsin runs, and adds up across restarts.
+    fn uptime(&self, now: Timestamp) -> Duration {
+        self.past_uptime + self.running_since.map_or(Duration::ZERO, |since| now.since(since))
+    }
+
+    pub(super) fn start(&mut self, now: Timestamp) {
+        self.running_since = Some(now);
+        for pushes in self.alerts.iter_mut().filter(|pushes| pushes.firing_until > self.stopped_at) {
+            pushes.firing_until = now + RESTORED_FOR;
+        }
+    }
+
+    pub(super) fn stop(&mut self, now: Timestamp) {
+        self.past_uptime = self.uptime(now);
+        self.running_since = None;
+        self.stopped_at = now;
+        self.alerts.iter_mut().for_each(|pushes| pushes.is_pushed_since_startup = false);
+    }
+
+    pub(super) fn push(&mut self, push: Push, now: Timestamp) {
+        let uptime = self.uptime(now);
+        let pushes = &mut self.alerts[push.alert];
+        // An alert that has timed out is never sent, so its pushes are not waiting to be accepted.
+        if pushes.latest.is_some_and(|latest| latest.is_firing) && pushes.firing_until <= now {
+            pushes.unaccepted.clear();
+        }
+        if pushes.latest.replace(push) != Some(push) {
+            pushes.unaccepted.push((push, uptime));
+        }
+        pushes.firing_until = push.ends_at;
+        pushes.is_pushed_since_startup = true;
+    }
+
+    pub(super) fn accept(&mut self, alertmanager: usize, accepted: &[Push], now: Timestamp) {
+        self.accepted_at[alertmanager] = self.uptime(now);
+        for push in accepted {
+            let pushes = &mut self.alerts[push.alert];
+            pushes.accepted[alertmanager] = Some(*push);
+            if let Some(index) = pushes.unaccepted.iter().position(|(unaccepted, _)| unaccepted == push) {
+                pushes.unaccepted.drain(..=index);
+            }
+        }
+    }
+
+    pub(super) fn is_pushed_since_startup(&self, alert: usize) -> bool {
+        self.alerts[alert].is_pushed_since_startup
+    }
+
+    pub(super) fn is_stranded(&self, alert: usize, now: Timestamp) -> bool {
+        let pushes = &self.alerts[alert];
+        if self.running_since.is_none() || pushes.firing_until <= now {
+            return false;
+        }
+        let uptime = self.uptime(now);
+        let is_recent = |at: Duration| uptime < at + FALLBACK_AFTER;
+        let addressed = (0..self.deployment.alertmanager_count())
+            .filter(|alertmanager| !self.deployment.dropped(*alertmanager).contains(&alert));
+        // Resolves do not count: tocsin may hold them back for an Alertmanager that has restarted.
+        let oldest = pushes.unaccepted.iter().find(|(push, _)| push.is_firing);
+        let is_young = oldest.is_some_and(|(_, at)| is_recent(*at));
+        let covers = |alertmanager: usize| {
+            is_recent(self.accepted_at[alertmanager])
+                && (is_young || pushes.accepted[alertmanager] == pushes.latest)
+        };
+        let is_forced = self.deployment.has_trigger && self.alerts[TRIGGER].firing_until > now;
+        addressed.clone().next().is_some() && (is_forced || !addressed.into_iter().any(covers))
+    }
+}

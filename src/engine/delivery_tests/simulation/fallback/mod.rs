@@ -1,0 +1,270 @@
+//! Simulates outages with `--delivery.local=fallback`, and checks what a pager would show while they last.
+//!
+//! The real engine and forwarder run against a simulated network. The checker sees only the [`Fact`]s of
+//! a run, never the engine's state. Timers are short, so that a run of a few minutes holds several outages.
+
+mod checker;
+mod coverage;
+mod network;
+mod world;
+
+use std::cell::RefCell;
+use std::time::Duration;
+
+use proptest::prelude::*;
+use proptest::test_runner::{TestCaseError, TestRunner};
+
+use self::checker::{Exercised, check};
+use self::network::Condition;
+use self::world::World;
+use super::super::sim::{Answer, START};
+use super::notifier::{Absence, Message};
+use super::{ALERTS, NAMES, fixed_seed};
+use crate::model::{Alert, Timestamp};
+
+const FALLBACK_AFTER: Duration = Duration::from_secs(20);
+const GROUP_WAIT: Duration = Duration::from_secs(6);
+const GROUP_INTERVAL: Duration = Duration::from_secs(12);
+const PEER_TIMEOUT: Duration = Duration::from_secs(3);
+/// The alert that matches `--delivery.fallback-on`, in deployments that set it.
+const TRIGGER: usize = 5;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Sidecars {
+    One,
+    /// Each has its own rule engine and fallback name. Their alerts share the Alertmanager's groups.
+    TwoSites,
+    /// Two peers that receive the same alerts.
+    Cluster,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Alertmanagers {
+    One,
+    /// Two in one entry of `alertmanagers`.
+    Pair,
+    /// Two entries whose relabelling drops different alerts.
+    TwoEntries,
+}
+
+#[derive(Debug, Clone, Copy)]
+struct Deployment {
+    sidecars: Sidecars,
+    alertmanagers: Alertmanagers,
+    has_trigger: bool,
+}
+
+impl Deployment {
+    fn sidecar_count(self) -> usize {
+        if self.sidecars == Sidecars::One { 1 } else { 2 }
+    }
+
+    fn alertmanager_count(self) -> usize {
+        if self.alertmanagers == Alertmanagers::One { 1 } else { 2 }
+    }
+
+    /// The site of a sidecar. Sidecars of one site share their incidents.
+    fn site(self, sidecar: usize) -> usize {
+        if self.sidecars == Sidecars::TwoSites { sidecar } else { 0 }
+    }
+
+    /// The alerts that relabelling keeps from an Alertmanager.
+    fn dropped(self, alertmanager: usize) -> &'static [usize] {
+        match (self.alertmanagers, alertmanager) {
+            (Alertmanagers::TwoEntries, 0) => &[1, 4],
+            (Alertmanagers::TwoEntries, _) => &[0, 4],
+            _ => &[],
+        }
+    }
+}
+
+/// Sidecars and Alertmanagers are numbered modulo their count. `None` means all of them.
+#[derive(Debug, Clone)]
+enum Step {
+    Fire(usize),
+    Resolve(usize),
+    /// A group of rules is not evaluated for a while, and forgets its resolved alerts.
+    RuleEngineDown {
+        group: usize,
+        seconds: u64,
+    },
+    SidecarDown {
+        sidecar: usize,
+        how: Absence,
+        seconds: u64,
+    },
+    AlertmanagerDown {
+        alertmanager: Option<usize>,
+        seconds: u64,
+    },
+    /// The Alertmanagers stay alive behind a broken link.
+    Link {
+        sidecar: Option<usize>,
+        alertmanager: Option<usize>,
+        condition: Condition,
+        seconds: u64,
+    },
+    /// The Alertmanagers respond with `status` to every request that contains the alert.
+    Reject {
+        alert: usize,
+        status: u16,
+        seconds: u64,
+    },
+    Receivers {
+        answer: Answer,
+        seconds: u64,
+    },
+    Silence {
+        alert: usize,
+        seconds: u64,
+    },
+    Reload(u8),
+}
+
+/// Steps, each with the pause before it in seconds.
+type Scenario = Vec<(u64, Step)>;
+
+/// The state of an alert in one push. Resends of a resolve are equal, resends of a firing alert are not.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct Push {
+    alert: usize,
+    is_firing: bool,
+    ends_at: Timestamp,
+}
+
+impl Push {
+    fn of(alert: &Alert) -> Self {
+        let index = index_of(alert.labels.get("name").unwrap());
+        Self { alert: index, is_firing: !alert.annotations.is_empty(), ends_at: alert.ends_at }
+    }
+}
+
+fn index_of(name: &str) -> usize {
+    NAMES.iter().position(|known| *known == name).unwrap()
+}
+
+/// Something that can be observed from outside tocsin.
+#[derive(Debug, Clone)]
+enum Fact {
+    Started(usize),
+    Stopped(usize),
+    Pushed {
+        sidecar: usize,
+        pushes: Vec<Push>,
+    },
+    /// A sidecar received a 200 from an Alertmanager.
+    Accepted {
+        sidecar: usize,
+        alertmanager: usize,
+        pushes: Vec<Push>,
+    },
+    ReceiversWork(bool),
+    Silenced {
+        alert: usize,
+        until: Timestamp,
+    },
+    /// A receiver got a notification from a sidecar, or else from an Alertmanager.
+    Notified {
+        sidecar: Option<usize>,
+        message: Message,
+    },
+}
+
+fn deployment() -> impl Strategy<Value = Deployment> {
+    use Alertmanagers::{One, Pair, TwoEntries};
+    let sidecars = prop::sample::select(vec![Sidecars::One, Sidecars::TwoSites, Sidecars::Cluster]);
+    let alertmanagers = prop::sample::select(vec![One, One, One, Pair, TwoEntries]);
+    (sidecars, alertmanagers, prop::bool::weighted(0.2)).prop_map(|(sidecars, alertmanagers, has_trigger)| {
+        Deployment { sidecars, alertmanagers, has_trigger }
+    })
+}
+
+fn scenario() -> impl Strategy<Value = Scenario> {
+    use Condition::{Cut, LosesResponses, Slow, Unavailable};
+    let some = || prop::option::weighted(0.4, 0..2_usize);
+    let outage = || 1_u64..100;
+    let absence = prop::sample::select(vec![Absence::Stop, Absence::Kill, Absence::Frozen]);
+    let condition = prop::sample::select(vec![Cut, Cut, Unavailable, LosesResponses, Slow]);
+    let answer = prop::sample::select(vec![Answer::Retry, Answer::Refuse, Answer::Lost, Answer::Never]);
+    let step = prop_oneof![
+        8 => (0..ALERTS).prop_map(Step::Fire),
+        4 => (0..ALERTS).prop_map(Step::Resolve),
+        1 => (0..2_usize, 1_u64..60).prop_map(|(group, seconds)| Step::RuleEngineDown { group, seconds }),
+        3 => (0..2_usize, absence, prop_oneof![1_u64..5, 5_u64..60])
+            .prop_map(|(sidecar, how, seconds)| Step::SidecarDown { sidecar, how, seconds }),
+        2 => (some(), outage())
+            .prop_map(|(alertmanager, seconds)| Step::AlertmanagerDown { alertmanager, seconds }),
+        3 => (some(), some(), condition, outage()).prop_map(|(sidecar, alertmanager, condition, seconds)| {
+            Step::Link { sidecar, alertmanager, condition, seconds }
+        }),
+        2 => (0..ALERTS, prop::sample::select(vec![400_u16, 500, 503]), outage())
+            .prop_map(|(alert, status, seconds)| Step::Reject { alert, status, seconds }),
+        1 => (answer, 1_u64..40).prop_map(|(answer, seconds)| Step::Receivers { answer, seconds }),
+        1 => (0..ALERTS, 1_u64..60).prop_map(|(alert, seconds)| Step::Silence { alert, seconds }),
+        2 => (0..4_u8).prop_map(Step::Reload),
+    ];
+    prop::collection::vec((0_u64..10, step), 1..32)
+}
+
+/// Runs a scenario. The error has the violation and a timeline.
+fn run(deployment: Deployment, scenario: &Scenario) -> Result<Exercised, String> {
+    let mut world = World::new(deployment);
+    let mut lines = Vec::new();
+    for (pause, step) in scenario {
+        world.advance(*pause);
+        world.step(step);
+        lines.push((world.now, step));
+    }
+    let facts = world.finish();
+    check(deployment, &facts).map_err(|violation| {
+        let steps = lines.iter().map(|(at, step)| (*at, format!("{step:?}")));
+        let mut lines: Vec<_> = steps.chain(facts.iter().map(|(at, fact)| (*at, describe(fact)))).collect();
+        lines.sort_by_key(|(at, _)| *at);
+        let lines = lines.iter().map(|(at, line)| format!("{:>8.3} {line}", at.since(START).as_secs_f64()));
+        format!("{violation}\n{}\n", lines.collect::<Vec<_>>().join("\n"))
+    })
+}
+
+fn describe(fact: &Fact) -> String {
+    let signed = |name: &str, is_firing| format!("{}{name}", if is_firing { '+' } else { '-' });
+    let list = |pushes: &[Push]| -> String {
+        pushes.iter().map(|push| signed(NAMES[push.alert], push.is_firing)).collect()
+    };
+    match fact {
+        Fact::Pushed { sidecar, pushes } => format!("    pushed to {sidecar}: {}", list(pushes)),
+        Fact::Accepted { sidecar, alertmanager, pushes } => {
+            format!("    accepted from {sidecar} by {alertmanager}: {}", list(pushes))
+        }
+        Fact::Notified { sidecar, message } => {
+            let alerts: String = message.alerts.iter().map(|(name, fires)| signed(name, *fires)).collect();
+            format!("        notified by {sidecar:?}: {} {} {alerts}", message.to, message.group)
+        }
+        other => format!("    {other:?}"),
+    }
+}
+
+fn simulate(runs: u32) {
+    let total = RefCell::new(Exercised::default());
+    let config = ProptestConfig { max_shrink_iters: 1000, ..fixed_seed(runs) };
+    let result = TestRunner::new(config).run(&(deployment(), scenario()), |(deployment, scenario)| {
+        total.borrow_mut().add(&run(deployment, &scenario).map_err(TestCaseError::fail)?);
+        Ok(())
+    });
+    if let Err(error) = result {
+        panic!("{error}");
+    }
+    let total = total.into_inner();
+    println!("{runs} runs: {total:?}");
+    assert!(total.stranded > 0 && total.timed_out > 0, "the scenarios test nothing: {total:?}");
+}
+
+#[test]
+fn stranded_alerts_have_an_open_incident() {
+    simulate(48);
+}
+
+#[test]
+#[ignore = "long"]
+fn long_stranded_alerts_have_an_open_incident() {
+    simulate(10_000);
+}
