@@ -23,8 +23,8 @@ pub(super) const WORKS: [&str; 2] = ["page", "groups"];
 /// How long the file is, which is written again and again, and how much of a request goes there: tocsin compresses a long one.
 const FILE: usize = 4 << 20;
 const WRITTEN: usize = 20 << 10;
-/// How long an alert is.
-const ALERT: usize = 900;
+/// The average length of an alert.
+const ALERT: usize = 790;
 
 #[derive(Clone)]
 struct Floor {
@@ -36,7 +36,7 @@ struct Floor {
 
 /// Serves at `address` until it is killed.
 pub(super) fn serve(address: &str) {
-    let configuration = std::fs::read_to_string("configuration.yml").expect("a configuration");
+    let configuration = std::fs::read_to_string("config-0.yml").expect("a configuration");
     let webhook = configuration.split('\'').nth(1).and_then(|url| url.parse().ok()).expect("a webhook");
     let client = reqwest::Client::builder().no_proxy().build().expect("a client");
     let floor = Floor { disk: disk(), client, webhook, turns: Arc::new(Semaphore::new(64)) };

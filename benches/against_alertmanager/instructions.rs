@@ -1,87 +1,207 @@
-//! Counts the instructions that a fixed piece of work takes. Other than time they depend little on the machine, and not
-//! on what else it does: slower code shows on the day it comes.
+//! The instruction gate: counts the instructions of fixed workloads, and fails if one exceeds its limit.
 //!
-//!     packaging/build.sh
-//!     TOCSIN_BINARY=$PWD/target/packages/tocsin cargo bench --bench against_alertmanager -- instructions [LIMIT…]
+//!     TOCSIN_BINARY=$PWD/target/packages/tocsin cargo test --bench against_alertmanager -- instructions
 //!
-//! Prints thousands of instructions for each part of the work, and fails if one is above its limit; the limits stand in
-//! the order of the parts. Needs Valgrind. The history is off: how much it writes at once depends on time.
+//! [`LIMITS`] apply to the binary that `.ci/run` builds. If `TOCSIN_BEFORE` names another binary, they are derived from
+//! that one's counts instead. `docs/measured.md` describes the method.
 
-use std::process::Command;
+use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 use std::time::Duration;
 
-use super::support::{PLAIN, Server, Sink, alert, program};
-use super::{FIRING, now};
+use tokio::time::Instant;
 
-/// Alerts that stay in one group, and alerts that each have a group of their own and are notified.
-const ALERTS: usize = 5120;
-const GROUPS: usize = 512;
+use super::callgrind::{self, Instructions};
+use super::mix::Mix;
+use super::support::{BATCH, Server, Sink};
+use super::upstream::MockAlertmanager;
+use super::{ONE_ROUTE, configuration};
 
-pub(super) fn count(limits: &[String]) {
+/// Each count's name, its limit in thousands of instructions, and the limit's headroom over the last count. Lower a limit
+/// when its count drops.
+const LIMITS: [(&str, f64, f64); 8] = [
+    ("new alert", 35.1, 1.05),
+    ("resend", 21.3, 1.05),
+    ("alert in a list", 33.9, 1.05),
+    ("notification", 403.0, 1.05),
+    ("history: new alert", 0.0, 1.05),
+    // Each transaction rewrites a growing block, so the last costs 22% more than the first. Any of them may be the lowest.
+    ("history: notification", 0.0, 1.25),
+    ("fallback mode: new alert", 0.0, 1.05),
+    ("fallback mode: resend", 0.0, 1.05),
+];
+/// What the limits were measured with. They also apply to other compilers, because users run what the compiler makes.
+const ARCHITECTURE: &str = "x86_64";
+const COMPILER: &str = "rustc 1.95.0";
+/// No workload is this cheap, so a lower count means that the measurement is broken.
+const MIN_PLAUSIBLE: f64 = 1.0;
+
+const ALERTS: usize = 10 * BATCH;
+const LISTS: usize = 2;
+const NOTIFICATIONS: usize = 110;
+/// How many transactions of the history writer are counted, one by one.
+const TRANSACTIONS: usize = 5;
+const TIMEOUT: Duration = Duration::from_mins(5);
+
+/// Thousands of instructions, in the order of [`LIMITS`].
+type Counts = [f64; LIMITS.len()];
+
+pub(super) fn gate() {
+    let program = std::env::var("TOCSIN_BINARY").expect("TOCSIN_BINARY must name the binary to measure");
+    let baseline = std::env::var("TOCSIN_BEFORE").ok().map(|before| measure(&before));
+    let counts = measure(&program);
+
+    println!("{:<28}{:>10}{:>10}{:>12}", "thousands of instructions", "count", "limit", "new limit");
+    let mut exceeded = Vec::new();
+    for (index, (name, limit, headroom)) in LIMITS.into_iter().enumerate() {
+        let count = counts[index];
+        let limit = baseline.map_or(limit, |baseline| baseline[index] * headroom);
+        println!("{name:<28}{count:>10.2}{limit:>10.2}{:>12.2}", count * headroom);
+        if count > limit {
+            exceeded.push(name);
+        }
+    }
+    assert!(
+        baseline.is_some() || std::env::consts::ARCH == ARCHITECTURE,
+        "The limits are for {ARCHITECTURE} only. Set TOCSIN_BEFORE to a baseline binary to compare with."
+    );
+    assert!(
+        exceeded.is_empty(),
+        "Over the instruction limit: {exceeded:?}. If the cost is intended, or comes from a compiler other than \
+         {COMPILER}, update LIMITS in {} in a commit of its own.",
+        file!()
+    );
+}
+
+fn measure(program: &str) -> Counts {
+    let counts = [standalone(program), fallback(program)].concat();
+    assert!(
+        counts.iter().all(|count| *count >= MIN_PLAUSIBLE),
+        "Nothing was measured for a workload: {counts:?}"
+    );
+    counts.try_into().expect("a count for each limit")
+}
+
+/// tocsin in place of Alertmanager.
+fn standalone(program: &str) -> Vec<f64> {
     let notified = Arc::new(AtomicUsize::new(0));
     let counter = Arc::clone(&notified);
     let sink = Sink::start(move |_request| {
         counter.fetch_add(1, Ordering::Relaxed);
     });
-    let configuration = format!(
-        "route: {{receiver: sink, group_by: [namespace], group_wait: 10h, routes: [{{matchers: ['fstype=\"own\"'], \
-         group_by: [instance], group_wait: 0s}}]}}\nreceivers: [{{name: sink, webhook_configs: \
-         [{{url: 'http://127.0.0.1:{}/'}}]}}]\n",
-        sink.port
+    let route = format!(
+        "{ONE_ROUTE}, group_wait: 10h, routes: [{{matchers: [urgency=high], group_by: [instance], group_wait: 0s}}]"
     );
-    let mut valgrind = Command::new("valgrind");
-    valgrind.args(["--tool=callgrind", "--callgrind-out-file=counted"]).arg(program());
-    let server = Server::start(valgrind, &configuration, &["--history.enabled=false"]);
-    instructions(&server);
-    let mut limits = limits.iter().filter_map(|limit| limit.parse::<f64>().ok());
-    let mut too_many = Vec::new();
-    let mut part = |name: &str, times: usize| {
-        let thousands = instructions(&server) as f64 / times as f64 / 1e3;
-        println!("{name:<30} {thousands:>8.1}");
-        too_many.extend(limits.next().filter(|limit| thousands > *limit).map(|_limit| name.to_owned()));
-    };
-    let begin = now();
-    let mut connection = server.connect();
-    connection.post_alerts(ALERTS, |number| alert(number, PLAIN, &begin, FIRING));
-    part("a new alert", ALERTS);
-    connection.post_alerts(ALERTS, |number| alert(number, PLAIN, &begin, "2099-08-21T10:12:12.345Z"));
-    part("a repeat", ALERTS);
-    for _time in 0..4 {
-        server.get("/api/v2/alerts");
-    }
-    part("an alert in a list", ALERTS * 4);
-    // One after the other: how many are on their way at a time would make a difference.
-    for number in 0..GROUPS {
-        let alert = alert(number, r#""device":"sda","fstype":"own","#, &begin, FIRING);
-        connection.post("/api/v2/alerts", &format!("[{alert}]"));
-        while notified.load(Ordering::Relaxed) <= number {
-            thread::sleep(Duration::from_millis(1));
+    let server = callgrind::start(program, &[&configuration(&sink, &route, "")], &[]);
+    let mix = Mix::firing();
+    let push =
+        |mix: &Mix, first: usize| server.connect().post_alerts(BATCH, |number| mix.alert(first + number));
+    // One at a time, because the cost depends on how many are in flight.
+    let notify = |numbers: Range<usize>| {
+        let mut connection = server.connect();
+        for number in numbers {
+            let before = notified.load(Ordering::Relaxed);
+            connection.post_alerts(1, |_| mix.labelled(number, &[("urgency", "high")]));
+            wait_for(&server, "a notification", || notified.load(Ordering::Relaxed) > before);
         }
-    }
-    part("a notification of one alert", GROUPS);
-    // Then the journal starts anew with all alerts, which is no work of theirs.
-    let log = std::fs::read_to_string(server.directory.join("log")).unwrap_or_default();
-    if log.contains("kept in memory only") {
-        println!("the disk was too slow: the limits do not count");
-        return;
-    }
-    assert!(too_many.is_empty(), "more instructions than the limit: {}", too_many.join(", "));
+    };
+    notify(0..1);
+    callgrind::wait_until_idle(&server);
+
+    // The history comes first: the writer rewrites its open block each time, and after a burst that block's size depends
+    // on timing.
+    let history_notification = transaction(&server, |round| notify(1 + round..2 + round));
+    let failures = warm_up(&server, &mix, push);
+    let history_new = transaction(&server, |round| push(&mix, BATCH + ALERTS + round * BATCH));
+
+    let [new, resend] = intake(&server, &mix, push);
+    let urgent = 1 + TRANSACTIONS;
+    let stored = urgent + (1 + TRANSACTIONS) * BATCH + ALERTS;
+    let list = callgrind::count(&server, || (0..LISTS).for_each(|_| server.get("/api/v2/alerts")));
+    let notification = callgrind::count(&server, || notify(urgent..urgent + NOTIFICATIONS));
+
+    check(&server, stored + NOTIFICATIONS, failures);
+    vec![
+        new,
+        resend,
+        thousands_each(list, LISTS * stored),
+        thousands_each(notification, NOTIFICATIONS),
+        history_new / BATCH as f64,
+        history_notification,
+    ]
 }
 
-/// How many instructions the process has executed since this was last asked.
-fn instructions(server: &Server) -> u64 {
-    server.settle();
-    let dump = Command::new("callgrind_control").arg("--dump").arg(server.child.id().to_string()).output();
-    assert!(dump.as_ref().is_ok_and(|output| output.status.success()), "{dump:?}");
-    let dumps = std::fs::read_dir(&server.directory).expect("its directory").flatten();
-    let newest = dumps
-        .filter(|file| file.file_name().to_string_lossy().starts_with("counted."))
-        .max_by_key(|file| file.metadata().and_then(|file| file.modified()).ok())
-        .expect("a dump");
-    let text = std::fs::read_to_string(newest.path()).expect("a dump");
-    let total = text.lines().find_map(|line| line.strip_prefix("totals: ")?.trim().parse().ok());
-    total.expect("a total")
+/// tocsin forwarding to a healthy Alertmanager, ready to notify if that fails.
+fn fallback(program: &str) -> Vec<f64> {
+    let alertmanager = MockAlertmanager::start();
+    let local = configuration(&Sink::start(|_request| {}), &format!("{ONE_ROUTE}, group_wait: 10h"), "");
+    let server = callgrind::start(
+        program,
+        &[&local, &alertmanager.prometheus_config()],
+        &["--delivery.local=fallback"],
+    );
+    let mix = Mix::firing();
+    // Waiting for each batch keeps the size of the forwarded requests constant.
+    let push = |mix: &Mix, first: usize| {
+        let expected = alertmanager.alerts() + BATCH;
+        server.connect().post_alerts(BATCH, |number| mix.alert(first + number));
+        wait_for(&server, "forwarded alerts", || alertmanager.alerts() >= expected);
+    };
+    let failures = warm_up(&server, &mix, push);
+    let counts = intake(&server, &mix, push);
+    check(&server, BATCH + ALERTS, failures);
+    counts.to_vec()
+}
+
+/// Pushes the first batch. Valgrind translates code on first use, which can take longer than the journal's commit timeout.
+/// Returns the journal's failures so far.
+fn warm_up(server: &Server, mix: &Mix, push: impl Fn(&Mix, usize)) -> f64 {
+    push(mix, 0);
+    wait_for(server, "a durable journal", || server.metric("tocsin_journal_durable") == 1.0);
+    let failures = server.metric(JOURNAL_FAILURES);
+    callgrind::wait_until_idle(server);
+    failures
+}
+
+const JOURNAL_FAILURES: &str = r#"tocsin_journal_total{event="failure"}"#;
+
+/// A new alert and a resend. `push` sends the batch that begins with the given alert.
+fn intake(server: &Server, mix: &Mix, push: impl Fn(&Mix, usize)) -> [f64; 2] {
+    [mix, &mix.resent(1)].map(|mix| {
+        let push_all = || (BATCH..BATCH + ALERTS).step_by(BATCH).for_each(|first| push(mix, first));
+        thousands_each(callgrind::count(server, push_all), ALERTS)
+    })
+}
+
+/// Thousands of instructions of the history writer for work that fits into one transaction. A stall can split it into two,
+/// which only adds instructions, so the lowest count is used.
+fn transaction(server: &Server, work: impl Fn(usize)) -> f64 {
+    let counts = (0..TRANSACTIONS).map(|round| callgrind::count(server, || work(round)).history_writer);
+    counts.min().unwrap_or_default() as f64 / 1e3
+}
+
+fn thousands_each(instructions: Instructions, operations: usize) -> f64 {
+    instructions.other_threads as f64 / operations as f64 / 1e3
+}
+
+/// Fails unless the counts cover all of the work: every alert stored, journaled and recorded in the history.
+fn check(server: &Server, alerts: usize, journal_failures: f64) {
+    for (metric, expected) in [
+        ("tocsin_alerts", alerts as f64),
+        (JOURNAL_FAILURES, journal_failures),
+        ("tocsin_journal_durable", 1.0),
+        ("tocsin_history_dropped_total", 0.0),
+    ] {
+        assert_eq!(server.metric(metric), expected, "The counts are invalid: {metric}\n{}", server.log());
+    }
+}
+
+fn wait_for(server: &Server, what: &str, is_done: impl Fn() -> bool) {
+    let deadline = Instant::now() + TIMEOUT;
+    while !is_done() {
+        assert!(Instant::now() < deadline, "Timed out waiting for {what}:\n{}", server.log());
+        thread::sleep(Duration::from_millis(5));
+    }
 }

@@ -8,37 +8,42 @@
 //! the server's process; the journal is in the build directory, and every answer waits for it.
 //!
 //! With `--test` a hundredth of the work is done once, to see that it runs. With `--gate` it is a fifth, and a failure if
-//! tocsin takes more than its share of what Alertmanager takes: that holds on any machine. `instructions` counts
+//! tocsin exceeds a limit or its share of Alertmanager's figure; run that on an idle machine. `instructions` counts
 //! instructions instead of time (`instructions.rs`).
 
+mod callgrind;
 mod floor;
 mod instructions;
+mod mix;
 mod notifying;
 mod reading;
 mod receiving;
 #[path = "../support/mod.rs"]
 mod support;
+mod upstream;
 
 use std::path::PathBuf;
 use std::process::Command;
 
 use support::{Server, Sink, real_alertmanager};
 
-/// An end that is far away.
-const FIRING: &str = "2099-08-21T10:11:12.345Z";
+/// A root route that puts the alerts into a few large groups.
+const ONE_ROUTE: &str = "group_by: [namespace]";
 
 /// Does the work with a program and says what it cost; nothing if the program cannot do it.
 type Work = fn(&Program, Size) -> Vec<Figure>;
 
-const WORKS: [(&str, Work); 12] = [
+const WORKS: [(&str, Work); 14] = [
     ("rest", receiving::rest),
     ("intake", receiving::intake),
     ("million", receiving::million),
     ("forwarding", receiving::forwarding),
+    ("fallback", receiving::fallback),
     ("routes", receiving::routes),
     ("page", notifying::page),
     ("groups", notifying::groups),
     ("silences", notifying::silences),
+    ("slow-silences", notifying::slow_silences),
     ("inhibition", notifying::inhibition),
     ("list", reading::list),
     ("gzip", reading::gzip),
@@ -47,13 +52,13 @@ const WORKS: [(&str, Work); 12] = [
 
 fn main() {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
-    if let Some(limits) = arguments.strip_prefix(&["instructions".to_owned()]) {
-        return instructions::count(limits);
+    let has = |name: &str| arguments.iter().any(|argument| argument == name);
+    if has("instructions") {
+        return instructions::gate();
     }
     if let Some(address) = arguments.last().and_then(|last| last.strip_prefix("--web.listen-address=")) {
         return floor::serve(address);
     }
-    let has = |name: &str| arguments.iter().any(|argument| argument == name);
     let size = if has("--test") {
         Size(100)
     } else if has("--gate") {
@@ -116,6 +121,9 @@ fn print(work: &str, programs: &[(&str, Program)], figures: &[Vec<Figure>]) {
 }
 
 fn gate(ours: &[Figure], theirs: &[Figure]) {
+    for figure in ours {
+        assert!(figure.value <= figure.limit, "{}: more than {}", figure.name, figure.limit);
+    }
     for (ours, theirs) in ours.iter().zip(theirs) {
         let Some(share) = ours.share else { continue };
         assert!(ours.value <= share * theirs.value, "{}: more than {share} of Alertmanager's", ours.name);
@@ -129,11 +137,17 @@ struct Figure {
     value: f64,
     /// The part of Alertmanager's figure that it may be, even in a build that is hardly optimised.
     share: Option<f64>,
+    /// The highest value that `--gate` accepts.
+    limit: f64,
 }
 
 impl Figure {
     fn new(name: &'static str, value: f64) -> Self {
-        Self { name, value, share: None }
+        Self { name, value, share: None, limit: f64::INFINITY }
+    }
+
+    fn limited_to(self, limit: f64) -> Self {
+        Self { limit, ..self }
     }
 
     fn at_most(self, share: f64) -> Self {
@@ -205,9 +219,4 @@ fn configuration(sink: &Sink, route: &str, more: &str) -> String {
          webhook_configs: [{{url: 'http://127.0.0.1:{}/', max_alerts: 1}}]\n",
         sink.port
     )
-}
-
-/// The time of day, as Prometheus writes it.
-fn now() -> String {
-    format!("{:.3}", jiff::Timestamp::now())
 }

@@ -8,8 +8,9 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::support::{PLAIN, Sink, alert};
-use super::{FIRING, Figure, Program, Size, configuration, now};
+use super::mix::{self, CLUSTER, Mix};
+use super::support::Sink;
+use super::{Figure, Program, Size, configuration};
 
 /// How long a measurement waits for what may never come.
 const PATIENCE: Duration = Duration::from_secs(200);
@@ -18,7 +19,7 @@ const PATIENCE: Duration = Duration::from_secs(200);
 pub(super) fn page(program: &Program, size: Size) -> Vec<Figure> {
     const CONNECTIONS: usize = 8;
     let count = size.of(10_000);
-    let begin = now();
+    let mix = Mix::firing();
     let (webhook, sink) = Webhook::start();
     let server = program.start(&configuration(&sink, "group_by: [instance], group_wait: 0s", ""));
     let before = server.cpu_seconds();
@@ -27,11 +28,11 @@ pub(super) fn page(program: &Program, size: Size) -> Vec<Figure> {
         let senders: Vec<_> = (0..CONNECTIONS)
             .map(|sender| {
                 let mut connection = server.connect();
-                let begin = &begin;
+                let mix = &mix;
                 scope.spawn(move || {
                     let mut posted = Vec::new();
                     for number in (sender..count).step_by(CONNECTIONS) {
-                        let body = format!("[{}]", alert(number, PLAIN, begin, FIRING));
+                        let body = format!("[{}]", mix.alert(number));
                         let due = first + Duration::from_millis(number as u64);
                         thread::sleep(due.saturating_duration_since(Instant::now()));
                         posted.push((number, Instant::now()));
@@ -66,9 +67,9 @@ pub(super) fn groups(program: &Program, size: Size) -> Vec<Figure> {
     let count = size.of(50_000);
     let (webhook, sink) = Webhook::start();
     let server = program.start(&configuration(&sink, "group_by: [instance], group_wait: 1s", ""));
-    let (idle_kib, begin, mut notified) = (server.resident_kib(), now(), 0);
+    let (idle_kib, mix, mut notified) = (server.resident_kib(), Mix::firing(), 0);
     let cpu = server.cost(|| {
-        server.connect().post_alerts(count, |number| alert(number, PLAIN, &begin, FIRING));
+        server.connect().post_alerts(count, |number| mix.alert(number));
         notified = webhook.wait(count);
     });
     let bytes = server.resident_kib().saturating_sub(idle_kib) * 1024;
@@ -85,25 +86,25 @@ pub(super) fn silences(program: &Program, size: Size) -> Vec<Figure> {
     let (count, alerts) = (size.of(10_000), size.of(50_000));
     let wait = size.seconds(if program.is_tocsin() { 3 } else { 10 });
     let (webhook, sink) = Webhook::start();
-    let route = format!("group_by: [device], group_wait: {wait}s, group_interval: 1h");
+    let route = format!("group_by: [zone], group_wait: {wait}s, group_interval: 1h");
     let server = program.start(&configuration(&sink, &route, ""));
     let mut connection = server.connect();
     for number in 0..count {
         let (operator, value) = match number % 10 {
             0 => ("true", format!("node-{number:06}.*")),
-            _ => ("false", format!("node-{number:06}.eu-west-1.example.net:9100")),
+            _ => ("false", mix::instance(format_args!("{number:06}"))),
         };
-        let silence = format!(
-            r#"{{"matchers":[{{"name":"job","value":"node-exporter","isRegex":false,"isEqual":true}},
-            {{"name":"instance","value":"{value}","isRegex":{operator},"isEqual":true}}],"startsAt":"2026-08-21T10:11:12Z",
-            "endsAt":"{FIRING}","createdBy":"bench","comment":"bench"}}"#
+        let matchers = format!(
+            r#"{{"name":"cluster","value":"{CLUSTER}","isRegex":false,"isEqual":true}},
+            {{"name":"instance","value":"{value}","isRegex":{operator},"isEqual":true}}"#
         );
-        connection.post("/api/v2/silences", &silence);
+        connection.post("/api/v2/silences", &silence(&matchers));
     }
     // A hundred groups; the first hundred alerts of each are silenced.
-    let label = |number: usize| format!(r#""device":"rack-{}","fstype":"ext4","#, number % 100);
-    let (begin, empty) = (now(), server.cpu_seconds());
-    connection.post_alerts(alerts, |number| alert(number, &label(number), &begin, FIRING));
+    let mix = Mix::firing();
+    let empty = server.cpu_seconds();
+    connection
+        .post_alerts(alerts, |number| mix.labelled(number, &[("zone", &format!("zone-{}", number % 100))]));
     let flush = server.cost(|| {
         webhook.wait(100);
     });
@@ -111,6 +112,57 @@ pub(super) fn silences(program: &Program, size: Size) -> Vec<Figure> {
         Figure::new("the first flush, CPU-s", flush),
         Figure::new("with receiving the alerts, CPU-s", server.cpu_seconds() - empty),
     ]
+}
+
+/// The longest push while five alerts are matched against the most expensive regular expressions that silences may have.
+pub(super) fn slow_silences(program: &Program, size: Size) -> Vec<Figure> {
+    if !program.is_tocsin() {
+        return Vec::new();
+    }
+    // Each pattern, with the length of the label value that is slowest to match.
+    let worst = [
+        (".*a[abc]{990}".repeat(20) + "d.*", 50),
+        (".*a[abc]{990}d.*".to_owned(), 990),
+        (".*a[abc]{990}d.*".to_owned(), 60_000),
+        ("((a?){100}){10}x".to_owned(), 450),
+        ("[abc]?".repeat(1000) + "x", 450),
+    ];
+    let (webhook, sink) = Webhook::start();
+    let route =
+        "group_wait: 10h, routes: [{matchers: ['value!=\"\"'], group_by: [instance], group_wait: 0s}]";
+    let server = program.start(&configuration(&sink, route, ""));
+    let mut connection = server.connect();
+    for (pattern, _) in &worst {
+        let matcher = format!(r#"{{"name":"value","value":"{pattern}","isRegex":true,"isEqual":true}}"#);
+        connection.post("/api/v2/silences", &silence(&matcher));
+    }
+    let mix = Mix::firing();
+    let mut random = fastrand::Rng::with_seed(1);
+    let mut longest = Duration::ZERO;
+    let mut push = |alert: String| {
+        let began = Instant::now();
+        connection.post("/api/v2/alerts", &format!("[{alert}]"));
+        longest = longest.max(began.elapsed());
+    };
+    for (number, (_, length)) in worst.iter().enumerate() {
+        let value: String = (0..size.of(*length)).map(|_| random.char('a'..='c')).collect();
+        push(mix.labelled(number, &[("value", &value)]));
+    }
+    let deadline = Instant::now() + PATIENCE;
+    while webhook.received().len() < worst.len() {
+        assert!(Instant::now() < deadline, "the alerts were not notified:\n{}", server.log());
+        push(mix.alert(worst.len()));
+        thread::sleep(Duration::from_millis(5));
+    }
+    // 50ms for a step of the engine, and as much for the journal's sync.
+    vec![Figure::new("the longest push, ms", longest.as_secs_f64() * 1e3).limited_to(100.0)]
+}
+
+fn silence(matchers: &str) -> String {
+    format!(
+        r#"{{"matchers":[{matchers}],"startsAt":"2026-08-21T10:11:12Z","endsAt":"2099-08-21T10:11:12Z",
+        "createdBy":"bench","comment":"bench"}}"#
+    )
 }
 
 /// A group of sources and targets, of which half are inhibited, that flushes again and again.
@@ -123,24 +175,19 @@ pub(super) fn inhibition(program: &Program, size: Size) -> Vec<Figure> {
     for rule in 0..rules {
         writeln!(
             more,
-            "  - {{source_matchers: ['device=\"source-{rule}\"'], target_matchers: ['device=\"target-{rule}\"'], equal: [fstype]}}"
+            "  - {{source_matchers: ['unit=\"source-{rule}\"'], target_matchers: ['unit=\"target-{rule}\"'], equal: [zone]}}"
         )
         .expect("a text takes it");
     }
     let route = format!("group_by: [cluster], group_wait: {interval}s, group_interval: {interval}s");
     let server = program.start(&configuration(&sink, &route, &more));
-    let label = |number: usize| {
+    let mix = Mix::firing();
+    server.connect().post_alerts(sources + targets, |number| {
         let (rule, turn) = (number % rules, number / rules);
-        match number.checked_sub(sources) {
-            None => format!(r#""device":"source-{rule}","fstype":"rack-{turn}","#),
-            Some(_) => format!(
-                r#""device":"target-{rule}","fstype":"rack-{}","#,
-                turn % (sources / rules).max(1) * 2
-            ),
-        }
-    };
-    let begin = now();
-    server.connect().post_alerts(sources + targets, |number| alert(number, &label(number), &begin, FIRING));
+        let (role, zone) =
+            if number < sources { ("source", turn) } else { ("target", turn % (sources / rules).max(1) * 2) };
+        mix.labelled(number, &[("unit", &format!("{role}-{rule}")), ("zone", &format!("zone-{zone}"))])
+    });
     webhook.wait(1);
     thread::sleep(Duration::from_millis(interval * 1500));
     let before = server.cpu_seconds();
@@ -159,9 +206,7 @@ impl Webhook {
         let received = webhook.clone();
         let sink = Sink::start(move |request| {
             let now = Instant::now();
-            let text = String::from_utf8_lossy(request);
-            let number = text.split_once("node-").and_then(|(_, rest)| rest.get(..6)?.parse().ok());
-            if let Some(number) = number {
+            if let Some(number) = mix::number_in(&String::from_utf8_lossy(request)) {
                 received.received().entry(number).or_insert(now);
             }
         });

@@ -1,7 +1,8 @@
 //! Lists of 50,000 alerts in 200 groups.
 
-use super::support::{Server, alert};
-use super::{FIRING, Figure, Program, Size, now};
+use super::mix::Mix;
+use super::support::Server;
+use super::{Figure, Program, Size};
 
 /// By API v2.
 pub(super) fn list(program: &Program, size: Size) -> Vec<Figure> {
@@ -38,7 +39,7 @@ pub(super) fn refresh(program: &Program, size: Size) -> Vec<Figure> {
         return Vec::new();
     }
     let rule =
-        "inhibit_rules: [{source_matchers: ['device=\"all\"'], target_matchers: ['fstype=\"ext4\"']}]\n";
+        "inhibit_rules: [{source_matchers: [zone=all], target_matchers: [prometheus=monitoring/k8s]}]\n";
     let server = filled(program, size, rule);
     let ask = || server.get("/api/v1/groups");
     let first = server.cost(ask);
@@ -52,9 +53,10 @@ pub(super) fn refresh(program: &Program, size: Size) -> Vec<Figure> {
 
 /// The CPU-ms of a question after an alert has come, and after nothing.
 fn changed_and_not(server: &Server, times: usize, ask: impl Fn()) -> [f64; 2] {
+    let mix = Mix::firing();
     let changed = server.cost(|| {
         for number in 0..times {
-            server.connect().post_alerts(1, |_| in_group(900_000 + number, &now()));
+            server.connect().post_alerts(1, |_| in_group(&mix, 900_000 + number));
             ask();
         }
     });
@@ -63,12 +65,13 @@ fn changed_and_not(server: &Server, times: usize, ask: impl Fn()) -> [f64; 2] {
 }
 
 fn filled(program: &Program, size: Size, more: &str) -> Server {
-    let (server, begin) = (program.start_quiet("group_by: [device]", more), now());
-    server.connect().post_alerts(size.of(50_000), |number| in_group(number, &begin));
+    let server = program.start_quiet("group_by: [zone]", more);
+    let mix = Mix::firing();
+    server.connect().post_alerts(size.of(50_000), |number| in_group(&mix, number));
     server.settle();
     server
 }
 
-fn in_group(number: usize, begin: &str) -> String {
-    alert(number, &format!(r#""device":"rack-{}","fstype":"ext4","#, number % 200), begin, FIRING)
+fn in_group(mix: &Mix, number: usize) -> String {
+    mix.labelled(number, &[("zone", &format!("zone-{}", number % 200))])
 }

@@ -1,9 +1,12 @@
 //! Starting, and taking alerts like a real Prometheus's: 256 in a request, on one connection.
 
-use super::support::{PLAIN, Server, Sink, alert};
-use super::{FIRING, Figure, Program, Size, now};
+use std::path::Path;
+use std::process::Command;
 
-const ONE_ROUTE: &str = "group_by: [namespace]";
+use super::mix::Mix;
+use super::support::{DISK, Server, Sink};
+use super::upstream::MockAlertmanager;
+use super::{Figure, ONE_ROUTE, Program, Size, configuration};
 
 /// A start with an empty directory.
 pub(super) fn rest(program: &Program, _size: Size) -> Vec<Figure> {
@@ -25,8 +28,8 @@ pub(super) fn million(program: &Program, size: Size) -> Vec<Figure> {
     let mut server = program.start_quiet(ONE_ROUTE, "");
     let mut figures = receive(&server, size.of(1_000_000), 2);
     if program.is_tocsin() {
-        let begin = now();
-        server.connect().post_alerts(size.of(990_000), |number| alert(number, PLAIN, &begin, FIRING));
+        let mix = Mix::firing();
+        server.connect().post_alerts(size.of(990_000), |number| mix.alert(number));
         server.restart();
         figures.push(Figure::new("ready after a kill, s", server.ready_after.as_secs_f64()));
     }
@@ -44,18 +47,27 @@ pub(super) fn forwarding(program: &Program, size: Size) -> Vec<Figure> {
     receive(&server, size.of(100_000), 3)
 }
 
+/// As [`intake`], in fallback mode with a healthy Alertmanager.
+pub(super) fn fallback(program: &Program, size: Size) -> Vec<Figure> {
+    let Program::Tocsin(binary, flags) = program else { return Vec::new() };
+    let local = configuration(&Sink::start(|_request| {}), &format!("{ONE_ROUTE}, group_wait: 10h"), "");
+    let configurations = [local.as_str(), &MockAlertmanager::start().prometheus_config()];
+    let flags = [*flags, &["--delivery.local=fallback"][..]].concat();
+    let server = Server::start_in(Path::new(DISK), Command::new(binary), &configurations, &flags);
+    receive(&server, size.of(100_000), 3)
+}
+
 /// The same alerts under few routes and under 5,000, of which they take five.
 pub(super) fn routes(program: &Program, size: Size) -> Vec<Figure> {
     let alerts = size.of(50_000);
     let cost = |routes: usize| {
         let list: Vec<_> =
-            (0..routes).map(|team| format!("{{matchers: ['fstype=\"team-{team}\"']}}")).collect();
+            (0..routes).map(|team| format!("{{matchers: ['unit=\"team-{team}\"']}}")).collect();
         let server = program.start_quiet(&format!("routes: [{}]", list.join(", ")), "");
-        let label =
-            |number: usize| format!(r#""device":"sda","fstype":"team-{}","#, number % 5 * (routes / 5));
-        let begin = now();
-        let push =
-            || server.connect().post_alerts(alerts, |number| alert(number, &label(number), &begin, FIRING));
+        let mix = Mix::firing();
+        let alert =
+            |number: usize| mix.labelled(number, &[("unit", &format!("team-{}", number % 5 * (routes / 5)))]);
+        let push = || server.connect().post_alerts(alerts, alert);
         server.cost(push) * 1e6 / alerts as f64
     };
     vec![
@@ -66,10 +78,11 @@ pub(super) fn routes(program: &Program, size: Size) -> Vec<Figure> {
 
 /// A repeat moves the end of an alert, and nothing else.
 fn receive(server: &Server, alerts: usize, repeats: usize) -> Vec<Figure> {
-    let (idle_kib, begin) = (server.resident_kib(), now());
+    let idle_kib = server.resident_kib();
+    let first = Mix::firing();
     let push = |minute: usize| {
-        let ends_at = format!("2099-08-21T10:{minute:02}:12.345Z");
-        server.connect().post_alerts(alerts, |number| alert(number, PLAIN, &begin, &ends_at));
+        let mix = first.resent(minute as u64);
+        server.connect().post_alerts(alerts, |number| mix.alert(number));
     };
     let new = server.cost(|| push(0));
     let bytes = server.resident_kib().saturating_sub(idle_kib) * 1024;

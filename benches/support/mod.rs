@@ -1,5 +1,5 @@
 //! What the comparisons with the real Alertmanager share: a server's process and its figures, a connection to it,
-//! alerts like a real Prometheus's, and a sink.
+//! and a sink.
 
 use std::io::{Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
@@ -13,6 +13,11 @@ use tokio::time::Instant;
 
 /// How many alerts a request brings.
 pub(crate) const BATCH: usize = 256;
+
+/// A directory on the disk of the build.
+pub(crate) const DISK: &str = env!("CARGO_TARGET_TMPDIR");
+/// The longest wait for a startup or a response. Valgrind on a loaded machine is slow.
+const TIMEOUT: Duration = Duration::from_mins(5);
 
 /// A server's process with a directory of its own; ended when dropped.
 pub(crate) struct Server {
@@ -39,11 +44,25 @@ impl Server {
     }
 
     /// A program that takes Alertmanager's flags, outside of any cluster.
-    pub(crate) fn start(mut program: Command, configuration: &str, flags: &[&str]) -> Self {
-        let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("bench-{}", std::process::id()));
+    pub(crate) fn start(program: Command, configuration: &str, flags: &[&str]) -> Self {
+        Self::start_in(Path::new(DISK), program, &[configuration], flags)
+    }
+
+    /// The same with any number of config files, in a directory under `parent`.
+    pub(crate) fn start_in(
+        parent: &Path,
+        mut program: Command,
+        configurations: &[&str],
+        flags: &[&str],
+    ) -> Self {
+        let directory = parent.join(format!("tocsin-bench-{}", std::process::id()));
         drop(std::fs::remove_dir_all(&directory));
         std::fs::create_dir_all(&directory).expect("a directory");
-        std::fs::write(directory.join("configuration.yml"), configuration).expect("a file");
+        for (index, configuration) in configurations.iter().enumerate() {
+            let file = format!("config-{index}.yml");
+            std::fs::write(directory.join(&file), configuration).expect("a file");
+            program.arg(format!("--config.file={file}"));
+        }
         let port = TcpListener::bind("127.0.0.1:0")
             .and_then(|listener| listener.local_addr())
             .expect("a port")
@@ -51,7 +70,7 @@ impl Server {
         let began = Instant::now();
         let child = program
             .current_dir(&directory)
-            .args(["--config.file=configuration.yml", "--cluster.listen-address="])
+            .arg("--cluster.listen-address=")
             .args(flags)
             .arg("--storage.path=data")
             .arg(format!("--web.listen-address=127.0.0.1:{port}"))
@@ -59,7 +78,7 @@ impl Server {
             .stdout(Stdio::null())
             .stderr(std::fs::File::create(directory.join("log")).expect("a log"))
             .spawn()
-            .expect("the server");
+            .unwrap_or_else(|error| panic!("cannot run {:?}: {error}", program.get_program()));
         let mut server = Self { child, program, port, directory, ready_after: Duration::ZERO };
         server.wait_until_ready(began);
         server
@@ -75,12 +94,27 @@ impl Server {
 
     fn wait_until_ready(&mut self, began: Instant) {
         while !self.ask("/-/ready").is_ok_and(|answer| answer.starts_with(b"HTTP/1.1 200")) {
-            let log = || std::fs::read_to_string(self.directory.join("log"));
-            assert!(began.elapsed() < Duration::from_secs(60), "it does not get ready: {:?}", log());
+            let exit = self.child.try_wait().expect("the server's status");
+            assert!(exit.is_none(), "the server exited with {exit:?}:\n{}", self.log());
+            assert!(began.elapsed() < TIMEOUT, "the server did not become ready:\n{}", self.log());
             thread::sleep(Duration::from_micros(500));
         }
         self.ready_after = began.elapsed();
         self.settle();
+    }
+
+    /// What the process has written to stderr.
+    pub(crate) fn log(&self) -> String {
+        std::fs::read_to_string(self.directory.join("log")).unwrap_or_default()
+    }
+
+    /// The value of a series on `/metrics`.
+    pub(crate) fn metric(&self, series: &str) -> f64 {
+        let response = self.ask("/metrics").expect("the metrics");
+        String::from_utf8_lossy(&response)
+            .lines()
+            .find_map(|line| line.strip_prefix(series)?.strip_prefix(' ')?.parse().ok())
+            .unwrap_or_else(|| panic!("/metrics has no {series}"))
     }
 
     /// The answer to a GET request, with its head.
@@ -90,6 +124,7 @@ impl Server {
 
     fn ask_with(&self, path: &str, headers: &str) -> std::io::Result<Vec<u8>> {
         let mut stream = TcpStream::connect(("127.0.0.1", self.port))?;
+        stream.set_read_timeout(Some(TIMEOUT))?;
         stream.write_all(
             format!("GET {path} HTTP/1.1\r\nHost: bench\r\n{headers}Connection: close\r\n\r\n").as_bytes(),
         )?;
@@ -121,6 +156,7 @@ impl Server {
     pub(crate) fn connect(&self) -> Connection {
         let stream = TcpStream::connect(("127.0.0.1", self.port)).expect("a connection");
         stream.set_nodelay(true).expect("no delay");
+        stream.set_read_timeout(Some(TIMEOUT)).expect("a timeout");
         Connection { stream, pending: Vec::new() }
     }
 
@@ -131,11 +167,19 @@ impl Server {
             // The history gathers for half a second.
             thread::sleep(Duration::from_millis(600));
             let now = self.cpu_seconds();
-            if now - last < 0.011 {
+            if now - last < 0.011 && !self.is_runnable() {
                 return;
             }
             last = now;
         }
+    }
+
+    /// Returns true if a thread waits for a core or the disk. On a loaded machine, a busy process may get no CPU time.
+    fn is_runnable(&self) -> bool {
+        let threads = std::fs::read_dir(format!("/proc/{}/task", self.child.id())).expect("its threads");
+        threads
+            .filter_map(|thread| std::fs::read_to_string(thread.ok()?.path().join("stat")).ok())
+            .any(|stat| stat.rsplit(") ").next().is_some_and(|state| state.starts_with(['R', 'D'])))
     }
 
     /// What the process has used so far.
@@ -229,27 +273,6 @@ fn message_end(bytes: &[u8]) -> Option<usize> {
     Some(head + length.unwrap_or(0)).filter(|end| *end <= bytes.len())
 }
 
-/// The JSON of an alert with 10 labels and 3 annotations, about 900 bytes; `labels` are two of the labels (as JSON, with a
-/// comma at the end; Prometheus sorts them: between `cluster` and `instance`), `starts_at` and
-/// `ends_at` its times.
-pub(crate) fn alert(number: usize, labels: &str, starts_at: &str, ends_at: &str) -> String {
-    format!(
-        "{{\"annotations\":{{\"description\":\"The filesystem /var/lib/data{number:06} on node-{number:06}.eu-west-1.example.net \
-         has only 4.2 percent of its space left and will be full within four hours.\",\"runbook_url\":\
-         \"https://runbooks.example.net/alerts/kubernetes/NodeFilesystemSpaceFillingUp\",\"summary\":\"Filesystem is \
-         predicted to run out of space on node-{number:06}\"}},\"endsAt\":\"{ends_at}\",\"startsAt\":\
-         \"{starts_at}\",\"generatorURL\":\"http://prometheus-0.monitoring.example.net:9090/graph?g0.expr=\
-         node_filesystem_avail_bytes+%2F+node_filesystem_size_bytes+%3C+0.05\\u0026g0.tab=1\",\"labels\":\
-         {{\"alertname\":\"NodeFilesystemSpaceFillingUp\",\"cluster\":\"eu-west-1-prod\",{labels}\
-         \"instance\":\"node-{number:06}.eu-west-1.example.net:9100\",\"job\":\"node-exporter\",\
-         \"mountpoint\":\"/var/lib/data{number:06}\",\"namespace\":\"monitoring\",\"prometheus\":\"monitoring/k8s\",\
-         \"severity\":\"warning\"}}}}"
-    )
-}
-
-/// The two labels of an alert about which nothing is special.
-pub(crate) const PLAIN: &str = r#""device":"/dev/nvme1n1p1","fstype":"ext4","#;
-
 /// A server that hands every request's bytes to a function and answers 200, as cheaply as can be.
 pub(crate) struct Sink {
     /// Where it listens, on loopback.
@@ -258,6 +281,14 @@ pub(crate) struct Sink {
 
 impl Sink {
     pub(crate) fn start(on_request: impl Fn(&[u8]) + Clone + Send + 'static) -> Self {
+        Self::responding(move |request| {
+            on_request(request);
+            ""
+        })
+    }
+
+    /// `on_request` returns the body of the response.
+    pub(crate) fn responding(on_request: impl Fn(&[u8]) -> &'static str + Clone + Send + 'static) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
         listener.set_nonblocking(true).expect("a listener");
         let port = listener.local_addr().expect("its address").port();
@@ -275,14 +306,18 @@ impl Sink {
 }
 
 /// Answers every request of a connection until it ends.
-async fn answer_all(mut stream: tokio::net::TcpStream, on_request: impl Fn(&[u8])) -> std::io::Result<()> {
+async fn answer_all(
+    mut stream: tokio::net::TcpStream,
+    on_request: impl Fn(&[u8]) -> &'static str,
+) -> std::io::Result<()> {
     stream.set_nodelay(true)?;
     let mut pending = Vec::new();
     loop {
         while let Some(end) = message_end(&pending) {
-            on_request(&pending[..end]);
+            let body = on_request(&pending[..end]);
             pending.drain(..end);
-            stream.write_all(b"HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n").await?;
+            let response = format!("HTTP/1.1 200 OK\r\ncontent-length: {}\r\n\r\n{body}", body.len());
+            stream.write_all(response.as_bytes()).await?;
         }
         if stream.read_buf(&mut pending).await? == 0 {
             return Ok(());
