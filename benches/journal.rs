@@ -5,7 +5,8 @@ use std::fs;
 use std::time::Duration;
 
 use criterion::{Criterion, Throughput, criterion_group, criterion_main};
-use tocsin::journal::{Disk, Durability, Journal, Options};
+use tocsin::journal::{Disk, Durability, Journal, Options, SimulatedDisk};
+use tokio::time::Instant;
 
 /// Alerts in a push.
 const BATCH: u64 = 256;
@@ -41,6 +42,24 @@ fn journal(criterion: &mut Criterion) {
     group.finish();
 }
 
+/// How long a push waits for a disk that hangs. `cargo bench` fails at two seconds; `cargo test` does not check the time.
+fn hanging_disk(_criterion: &mut Criterion) {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
+    let disk = SimulatedDisk::new();
+    let recovery = Journal::recover(disk.clone(), Options::default()).expect("a journal");
+    let (journal, _) = recovery.finish().expect("a journal");
+    disk.hang_syncs(true);
+    let began = Instant::now();
+    let durability = runtime.block_on(journal.durable(journal.append(vec![0x61; 2_000])));
+    let waited = began.elapsed();
+    disk.hang_syncs(false);
+    println!("journal/commit to a hanging disk: {waited:?}");
+    assert_eq!(durability, Durability::Memory);
+    if std::env::args().any(|argument| argument == "--bench") {
+        assert!(waited < Duration::from_secs(2), "a hanging disk delayed a push by {waited:?}");
+    }
+}
+
 /// CPU time of this process, user and system, to 10 ms.
 fn cpu_time() -> Duration {
     let stat = fs::read_to_string("/proc/self/stat").unwrap_or_default();
@@ -49,5 +68,5 @@ fn cpu_time() -> Duration {
     Duration::from_millis(ticks * 10)
 }
 
-criterion_group!(benches, journal);
+criterion_group!(benches, journal, hanging_disk);
 criterion_main!(benches);
