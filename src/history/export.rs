@@ -7,10 +7,11 @@ use std::path::Path;
 use rusqlite::{Connection, OpenFlags, Transaction, params};
 
 use super::blocks;
+use super::file;
 use super::forwarded;
 use super::lists;
 use super::notified::{self, OUTCOMES};
-use super::schema::{self, millis, nanos};
+use super::schema::{millis, nanos};
 use super::search::HistoryError;
 use super::texts::TextsReader;
 use crate::model::{Fingerprint, LabelSet, summary};
@@ -93,7 +94,7 @@ fn write(history: &Path, copy: &Path) -> Result<(), HistoryError> {
     // If the machine fails now, the copy is made again.
     connection.pragma_update(None, "journal_mode", "OFF")?;
     connection.pragma_update(None, "synchronous", "OFF")?;
-    schema::in_memory(&connection)?;
+    file::in_memory(&connection)?;
     connection.execute("ATTACH ? AS history", [read_only(history)?])?;
     let transaction = connection.transaction()?;
     transaction.execute_batch(TABLES)?;

@@ -8,8 +8,8 @@ use rusqlite::Connection;
 use tokio::time::Instant;
 
 use super::fact::Fact;
+use super::file;
 use super::rules::Rules;
-use super::schema::{self, FILE};
 use super::writer::Writer;
 
 use crate::model::Timestamp;
@@ -83,9 +83,9 @@ struct State {
 
 impl History {
     /// Starts the writer's thread, which opens the file. If that `is_behind`, the thread first takes from the journal what
-    /// happened between its last fact and the first that is recorded now. Nobody waits for the disk here.
+    /// happened between its last fact and the first that is recorded now. Only the schema version is read here.
     pub fn start(settings: &Settings, rules: Rules, is_behind: bool) -> std::io::Result<Self> {
-        let path: Arc<Path> = settings.directory.join(FILE).into();
+        let path: Arc<Path> = file::path(&settings.directory).into();
         let shared = Arc::new(Shared::default());
         let writer = Writer::new(Arc::clone(&path), settings.clone(), rules, is_behind, Arc::clone(&shared));
         std::thread::Builder::new().name("history".to_owned()).spawn(move || writer.run())?;
@@ -132,7 +132,11 @@ impl History {
 
     /// Writes what waits, and ends the thread. A disk that hangs is not waited for.
     pub fn stop(&self) {
-        let deadline = Instant::now() + LAST;
+        self.stop_within(LAST);
+    }
+
+    pub(super) fn stop_within(&self, timeout: Duration) {
+        let deadline = Instant::now() + timeout;
         let mut state = self.shared.lock();
         state.is_stopping = true;
         self.shared.changed.notify_all();
@@ -140,14 +144,20 @@ impl History {
             let left = deadline.saturating_duration_since(Instant::now());
             state = self.shared.changed.wait_timeout(state, left).unwrap_or_else(PoisonError::into_inner).0;
         }
+        if !state.has_stopped {
+            tracing::warn!(
+                component = "history",
+                "The history was not closed in time; a backup must include the -wal file"
+            );
+        }
     }
 
     /// The file, for reading only.
     pub(super) fn open(&self) -> rusqlite::Result<Connection> {
-        if schema::identity(&self.path).is_none() && self.health().error.is_none() {
+        if file::identity(&self.path).is_none() && self.health().error.is_none() {
             self.shared.miss();
         }
-        schema::open_for_reading(&self.path)
+        file::open_for_reading(&self.path)
     }
 }
 

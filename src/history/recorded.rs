@@ -9,10 +9,11 @@ use rusqlite::{Connection, OptionalExtension as _, Row};
 use super::blocks;
 use crate::config::FileKind;
 
+use super::file;
 use super::gaps::{self, Gap};
 use super::notified;
 use super::past::Firing;
-use super::schema::{self, FILE, from_nanos, millis, timestamp};
+use super::schema::{from_nanos, millis, timestamp};
 use super::search::HistoryError;
 use super::texts::TextsReader;
 use crate::model::{LabelSet, Silence, Timestamp};
@@ -65,7 +66,7 @@ pub struct Recording {
 impl Recording {
     /// Opens a copy (`tocsin history export`), or the history in `--storage.path`.
     pub fn open(copy: Option<&Path>, storage: &Path) -> Result<Self, HistoryError> {
-        let connection = schema::open_for_reading(copy.unwrap_or(&storage.join(FILE)))?;
+        let connection = file::open_for_reading(&copy.map_or_else(|| file::path(storage), Path::to_owned))?;
         let is_copy = connection.table_exists(None, "alerts")?;
         Ok(Self { connection, is_copy })
     }

@@ -1,23 +1,23 @@
-//! The file: its tables, how it is opened, and what becomes of one that cannot be read.
+//! The tables, their versions and the migrations between them.
 
-use std::fs::OpenOptions;
-use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
-use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::ops::RangeInclusive;
 
-use rusqlite::{Connection, ErrorCode, OpenFlags};
+use rusqlite::{Connection, TransactionBehavior};
 
 use super::tables::UNFINISHED;
 use crate::model::{LabelSet, Timestamp, hash_labels};
 
-/// The name of the file in `--storage.path`.
-pub(super) const FILE: &str = "history.db";
-/// The version of the tables. A file of another version is set aside.
-pub(super) const VERSION: i64 = 9;
+/// The first released schema, which [`TABLES`] creates.
+const FIRST_VERSION: i64 = 9;
+/// The SQL that turns each version into the next, starting at [`FIRST_VERSION`]. To change the schema, append a step and
+/// add `testdata/schema-N.sql`. Never edit [`TABLES`] or a released step: existing files would not get the change.
+const MIGRATIONS: &[&str] = &[];
+/// The current schema version, stored in `PRAGMA user_version`.
+pub(super) const VERSION: i64 = FIRST_VERSION + MIGRATIONS.len() as i64;
+/// The versions that this release can open.
+pub(super) const SUPPORTED: RangeInclusive<i64> = FIRST_VERSION..=VERSION;
 /// How many bytes of a value fit into a page of the file with the rest of a short row: that is read at once.
 pub(super) const PAGE: usize = 8 * 1024 - 64;
-/// How long a statement waits for whoever has locked the file.
-const PATIENCE: Duration = Duration::from_secs(2);
 
 /// Made for writing thousands of alerts at once. People read the tables of a copy (`export`).
 ///
@@ -107,119 +107,42 @@ CREATE TABLE recorded (until INTEGER NOT NULL);
 INSERT INTO recorded VALUES (0);
 ";
 
-/// Opens the file for writing. One that is damaged, or of another version, is set aside: gives its new name too.
-pub(super) fn open(path: &Path) -> rusqlite::Result<(Connection, Option<PathBuf>)> {
-    match connect(path) {
-        Ok(connection) => Ok((connection, None)),
-        Err(error) if is_damage(&error) => {
-            let aside = set_aside(path);
-            Ok((connect(path)?, Some(aside)))
-        }
-        Err(error) => Err(error),
-    }
+/// The schema version, or `None` if the database has no tables yet.
+pub(super) fn version(connection: &Connection) -> rusqlite::Result<Option<i64>> {
+    let query = "SELECT (SELECT count(*) FROM sqlite_schema), user_version FROM pragma_user_version";
+    let (objects, version): (i64, i64) = connection.query_row(query, [], |row| row.try_into())?;
+    Ok((objects > 0).then_some(version))
 }
 
-/// Until when the history in `directory` knows everything; `None` if there is none.
-#[must_use]
-pub fn recorded_until(directory: &Path) -> Option<Timestamp> {
-    let connection = open_for_reading(&directory.join(FILE)).ok()?;
-    if version(&connection).ok()? != VERSION {
-        return None;
+/// Creates the tables, or migrates them from a [`SUPPORTED`] version to the current one.
+pub(super) fn migrate(connection: &mut Connection) -> rusqlite::Result<()> {
+    if version(connection)? == Some(VERSION) { Ok(()) } else { apply(connection, MIGRATIONS) }
+}
+
+/// Runs the steps that the database lacks in one transaction, so a failure or a crash changes nothing. A new database goes
+/// through every step too, so it cannot differ from a migrated one.
+fn apply(connection: &mut Connection, migrations: &[&str]) -> rusqlite::Result<()> {
+    let transaction = connection.transaction_with_behavior(TransactionBehavior::Immediate)?;
+    let found = version(&transaction)?;
+    if found.is_none() {
+        transaction.execute_batch(&format!(
+            "{TABLES} CREATE INDEX unfinished ON notifications (at, alert) WHERE {UNFINISHED}; \
+             PRAGMA user_version = {FIRST_VERSION};"
+        ))?;
     }
-    until(&connection).ok()?
+    for (from, step) in (FIRST_VERSION..).zip(migrations) {
+        if found.is_none_or(|found| found <= from) {
+            transaction.execute_batch(step)?;
+            transaction.pragma_update(None, "user_version", from + 1)?;
+        }
+    }
+    transaction.commit()
 }
 
 /// Until when everything is recorded; `None` if nothing ever was.
 pub(super) fn until(connection: &Connection) -> rusqlite::Result<Option<Timestamp>> {
     let until = connection.query_row("SELECT until FROM recorded", [], |row| row.get(0))?;
     Ok((until != 0).then(|| from_nanos(until)))
-}
-
-/// By which the file and SQLite's log differ from others at the same place; `None` if one is gone, or the file emptied.
-pub(super) fn identity(path: &Path) -> Option<[u64; 2]> {
-    let file = std::fs::metadata(path).ok().filter(|file| file.len() > 0)?;
-    Some([file.ino(), std::fs::metadata(beside(path, "-wal")).ok()?.ino()])
-}
-
-/// The name of something that belongs to the file.
-pub(super) fn beside(path: &Path, suffix: &str) -> PathBuf {
-    let mut name = path.as_os_str().to_owned();
-    name.push(suffix);
-    PathBuf::from(name)
-}
-
-/// Opens the file for reading only.
-pub(super) fn open_for_reading(path: &Path) -> rusqlite::Result<Connection> {
-    let connection = Connection::open_with_flags(
-        path,
-        OpenFlags::SQLITE_OPEN_READ_ONLY | OpenFlags::SQLITE_OPEN_NO_MUTEX,
-    )?;
-    connection.busy_timeout(PATIENCE)?;
-    in_memory(&connection)?;
-    if connection.query_row("SELECT count(*) FROM sqlite_schema", [], |row| row.get::<_, i64>(0))? == 0 {
-        // The disk was full when the file was made: nothing is known yet.
-        let empty = Connection::open_in_memory()?;
-        create(&empty)?;
-        return Ok(empty);
-    }
-    Ok(connection)
-}
-
-fn version(connection: &Connection) -> rusqlite::Result<i64> {
-    connection.pragma_query_value(None, "user_version", |row| row.get(0))
-}
-
-fn create(connection: &Connection) -> rusqlite::Result<()> {
-    connection.execute_batch(&format!(
-        "BEGIN IMMEDIATE; {TABLES} \
-         CREATE INDEX unfinished ON notifications (at, alert) WHERE {UNFINISHED}; \
-         PRAGMA user_version = {VERSION}; COMMIT;"
-    ))
-}
-
-/// Where we run there may be no other place to write than the storage directory.
-pub(super) fn in_memory(connection: &Connection) -> rusqlite::Result<()> {
-    connection.pragma_update(None, "temp_store", "MEMORY")
-}
-
-fn connect(path: &Path) -> rusqlite::Result<Connection> {
-    // For its owner alone, and so what SQLite puts beside it. If this fails, SQLite says why.
-    drop(OpenOptions::new().append(true).create(true).mode(0o600).open(path));
-    let connection = Connection::open(path)?;
-    connection.busy_timeout(PATIENCE)?;
-    // Before the first table: these hold for the life of the file.
-    connection.pragma_update(None, "page_size", 8192)?;
-    connection.pragma_update(None, "auto_vacuum", "INCREMENTAL")?;
-    connection.pragma_update(None, "journal_mode", "WAL")?;
-    in_memory(&connection)?;
-    // After a kill the last commits may be missing, never more.
-    connection.pragma_update(None, "synchronous", "NORMAL")?;
-    // In KiB: what the writer may keep of the file in memory.
-    connection.pragma_update(None, "cache_size", -256)?;
-    connection.pragma_update(None, "journal_size_limit", 4 << 20)?;
-    match version(&connection)? {
-        VERSION => {}
-        0 => create(&connection)?,
-        _ => return Err(rusqlite::Error::InvalidQuery),
-    }
-    Ok(connection)
-}
-
-/// Whether the file can never be used as it is.
-pub(super) fn is_damage(error: &rusqlite::Error) -> bool {
-    // What `connect` says of another version.
-    let is_foreign = matches!(error, rusqlite::Error::InvalidQuery);
-    let code = error.sqlite_error_code();
-    is_foreign || matches!(code, Some(ErrorCode::DatabaseCorrupt | ErrorCode::NotADatabase))
-}
-
-/// Renames the file with what belongs to it; gives the new name. If that fails, the next attempt to open it says so.
-pub(super) fn set_aside(path: &Path) -> PathBuf {
-    let aside = path.with_extension("db.damaged");
-    for suffix in ["", "-wal", "-shm"] {
-        drop(std::fs::rename(beside(path, suffix), beside(&aside, suffix)));
-    }
-    aside
 }
 
 /// An alert as the tables have it.
@@ -244,4 +167,76 @@ pub(super) fn from_nanos(nanos: i64) -> Timestamp {
 /// A time of the tables.
 pub(super) fn timestamp(millis: i64) -> Timestamp {
     Timestamp::from_unix_millis(millis)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const STEPS: [&str; 2] = [
+        "ALTER TABLE alertmanagers ADD COLUMN note TEXT; UPDATE alertmanagers SET note = 'first'",
+        "UPDATE alertmanagers SET note = note || ', second'",
+    ];
+
+    fn frozen(version: i64) -> Connection {
+        let path = format!("{}/src/history/testdata/schema-{version}.sql", env!("CARGO_MANIFEST_DIR"));
+        let sql = std::fs::read_to_string(&path).unwrap_or_else(|error| panic!("{path}: {error}"));
+        let connection = Connection::open_in_memory().unwrap();
+        connection.execute_batch(&sql).unwrap();
+        connection
+    }
+
+    fn released_with_a_row() -> Connection {
+        let connection = frozen(FIRST_VERSION);
+        connection.execute("INSERT INTO alertmanagers VALUES (1, 'http://am')", []).unwrap();
+        connection
+    }
+
+    fn schema(connection: &Connection) -> (Option<i64>, String) {
+        let query = "SELECT group_concat(sql, ';\n' ORDER BY name) FROM sqlite_schema";
+        (version(connection).unwrap(), connection.query_row(query, [], |row| row.get(0)).unwrap())
+    }
+
+    fn note(connection: &Connection) -> String {
+        connection.query_row("SELECT note FROM alertmanagers", [], |row| row.get(0)).unwrap()
+    }
+
+    #[test]
+    fn every_version_matches_its_frozen_schema() {
+        for (steps, version) in SUPPORTED.enumerate() {
+            let mut created = Connection::open_in_memory().unwrap();
+            apply(&mut created, &MIGRATIONS[..steps]).unwrap();
+            assert_eq!(schema(&created), schema(&frozen(version)), "add a step to MIGRATIONS instead");
+        }
+    }
+
+    #[test]
+    fn steps_run_in_order_and_once() {
+        for stops in [&[2][..], &[0, 1, 2, 2]] {
+            let mut connection = released_with_a_row();
+            for &steps in stops {
+                apply(&mut connection, &STEPS[..steps]).unwrap();
+            }
+            assert_eq!(note(&connection), "first, second");
+            assert_eq!(version(&connection).unwrap(), Some(11));
+        }
+    }
+
+    #[test]
+    fn a_new_database_equals_a_migrated_one() {
+        let (mut new, mut migrated) = (Connection::open_in_memory().unwrap(), released_with_a_row());
+        apply(&mut new, &STEPS).unwrap();
+        apply(&mut migrated, &STEPS).unwrap();
+        assert_eq!(schema(&new), schema(&migrated));
+    }
+
+    #[test]
+    fn a_failing_step_rolls_back_the_whole_migration() {
+        let mut connection = released_with_a_row();
+        let error = apply(&mut connection, &[STEPS[0], "DELETE FROM alertmanagers; DROP TABLE missing"]);
+        assert!(error.unwrap_err().to_string().contains("missing"));
+        assert_eq!(schema(&connection), schema(&frozen(FIRST_VERSION)));
+        apply(&mut connection, &STEPS).unwrap();
+        assert_eq!(note(&connection), "first, second");
+    }
 }

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BinaryHeap};
 use rusqlite::{Connection, OptionalExtension as _, Row};
 
 use super::alerts;
+use super::file::FileError;
 use super::keeper::History;
 use super::notified::{self, OUTCOMES};
 use super::rules::Rule;
@@ -23,6 +24,8 @@ const SHARED: usize = 5000;
 pub enum HistoryError {
     #[error("the history cannot be read: {0}")]
     Sqlite(#[from] rusqlite::Error),
+    #[error(transparent)]
+    File(#[from] FileError),
     #[error(transparent)]
     Io(#[from] std::io::Error),
     #[error("the search takes too long: ask for less")]

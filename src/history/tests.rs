@@ -5,10 +5,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rusqlite::Connection;
+use rusqlite::config::DbConfig;
 use tokio::time::Instant;
 
+use super::file::FILE;
 use super::retention::Retention;
-use super::schema::{FILE, millis};
+use super::schema::millis;
 use super::*;
 use crate::engine::{
     GroupOrigin, MutedAlert, MutedBy, NotifyAnswer, NotifyRequest, PeerNotification, Report,
@@ -256,14 +258,75 @@ fn a_locked_file_holds_up_nobody_and_loses_nothing() {
     assert_eq!(history.health().dropped, 0);
 }
 
+/// Starts, records one notification and stops. Returns the alert names of all notifications, newest first.
+fn run_once(directory: &Path, seconds: u64, name: &str) -> Vec<String> {
+    let history = start(directory);
+    history.record([notified(seconds, seconds, name, NotifyAnswer::Accepted)]);
+    history.stop_within(Duration::from_mins(1));
+    history.search(&Search::default()).unwrap().entries.into_iter().map(|entry| entry.alertname).collect()
+}
+
 #[test]
-fn a_damaged_file_is_set_aside() {
+fn damaged_files_are_kept_and_never_overwritten() {
     let directory = tempfile::tempdir().unwrap();
-    std::fs::write(directory.path().join(FILE), "this is no database, whoever wrote it".repeat(100)).unwrap();
+    let contents = ["first", "second"].map(|name| format!("{name} file that is no database").repeat(100));
+    for content in &contents {
+        std::fs::write(directory.path().join(FILE), content).unwrap();
+        assert_eq!(run_once(directory.path(), 30, "Disk"), ["Disk"]);
+    }
+    let kept = unreadable_files(directory.path());
+    assert_eq!(kept, ["history.db.damaged", "history.db.damaged-2"].map(|name| directory.path().join(name)));
+    assert_eq!(kept.iter().map(|path| std::fs::read_to_string(path).unwrap()).collect::<Vec<_>>(), contents);
+}
+
+#[test]
+fn the_number_of_damaged_files_is_limited() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join(FILE);
+    let renamed = (0..11).map(|_| {
+        std::fs::write(&path, "damaged").unwrap();
+        file::set_aside(&path).is_ok()
+    });
+    assert_eq!(renamed.filter(|is_ok| *is_ok).count(), 10);
+    assert!(path.exists());
+}
+
+#[test]
+fn a_newer_file_is_untouched_and_opens_after_the_next_upgrade() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join(FILE);
+    let set_version = |version: i64| {
+        let connection = Connection::open(&path).unwrap();
+        // As after a kill, the version is only in the write-ahead log.
+        connection.set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, true).unwrap();
+        connection.pragma_update(None, "user_version", version).unwrap();
+    };
+    let bytes = || ["", "-wal"].map(|suffix| std::fs::read(file::beside(&path, suffix)).unwrap());
+    run_once(directory.path(), 30, "BeforeRollback");
+    set_version(schema::VERSION + 1);
+    let before = bytes();
+
+    assert_eq!(run_once(directory.path(), 40, "DuringRollback"), ["DuringRollback"]);
+    assert!(file::open(&path).is_err_and(|error| !error.is_damage()));
+    assert!(bytes() == before, "the file was modified");
+    assert_eq!(unreadable_files(directory.path()), std::slice::from_ref(&path));
+
+    set_version(schema::VERSION);
+    assert_eq!(run_once(directory.path(), 50, "AfterUpgrade"), ["AfterUpgrade", "BeforeRollback"]);
+    assert_eq!(unreadable_files(directory.path()), [] as [&Path; 0]);
+}
+
+#[test]
+fn the_file_alone_is_a_backup_after_a_clean_stop() {
+    let (directory, backup) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let history = start(directory.path());
-    history.record([notified(1, 30, "Disk", NotifyAnswer::Accepted)]);
+    history.record([notified(1, 30, "Saved", NotifyAnswer::Accepted)]);
     outcomes(&history, &Search::default(), 1);
-    assert!(directory.path().join("history.db.damaged").exists());
+    // With another connection open, SQLite does not checkpoint on close.
+    let _reader = history.open().unwrap();
+    history.stop_within(Duration::from_mins(1));
+    std::fs::copy(directory.path().join(FILE), backup.path().join(FILE)).unwrap();
+    assert_eq!(run_once(backup.path(), 40, "Restored"), ["Restored", "Saved"]);
 }
 
 #[test]
@@ -419,7 +482,7 @@ fn an_empty_file_is_an_empty_history() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join(FILE);
     std::fs::write(&path, "").unwrap();
-    let connection = schema::open_for_reading(&path).unwrap();
+    let connection = file::open_for_reading(&path).unwrap();
     let rows: i64 = connection.query_row("SELECT count(*) FROM notifications", [], |row| row.get(0)).unwrap();
     assert_eq!(rows, 0);
 }

@@ -10,8 +10,9 @@ use rusqlite::types::{Value, ValueRef};
 use rusqlite::{Connection, Row, params_from_iter};
 
 use super::export;
+use super::file;
 use super::keeper::History;
-use super::schema::{self, VERSION};
+use super::schema::VERSION;
 use super::search::HistoryError;
 
 /// In such an order that what a row names comes after it: more is written meanwhile.
@@ -136,7 +137,7 @@ impl Copied {
         if copy.exists() {
             return Err(std::io::Error::from(std::io::ErrorKind::AlreadyExists).into());
         }
-        let (connection, _) = schema::open(&part)?;
+        let connection = file::open(&part)?;
         connection.execute_batch("BEGIN; DELETE FROM recorded")?;
         let copy = copy.to_owned();
         Ok(Self { copy, part, connection, rest: Vec::new(), is_first: true, is_whole: false })

@@ -10,6 +10,7 @@ use tokio::time::Instant;
 
 use super::blocks::Block;
 use super::fact::Fact;
+use super::file::{self, FILE, FileError, beside, identity};
 use super::forwarded;
 use super::gaps;
 use super::journal::replay_journal;
@@ -18,7 +19,7 @@ use super::lists::List;
 use super::notified;
 use super::retention::Retention;
 use super::rules::{Rule, Rules};
-use super::schema::{self, beside, identity, millis};
+use super::schema::{self, millis};
 use super::tables::Tables;
 use crate::engine::Report;
 use crate::model::{HashedMap, Timestamp};
@@ -36,17 +37,6 @@ const AT_ONCE: usize = 1000;
 const MOST_KNOWN: usize = 1_500_000;
 /// Of how many alerts it is remembered when a peer has notified of them.
 const MOST_BY_PEERS: usize = 50_000;
-
-/// Why nothing could be written.
-#[derive(Debug, thiserror::Error)]
-pub(super) enum WriteError {
-    #[error(transparent)]
-    Sqlite(#[from] rusqlite::Error),
-    #[error(
-        "another program has had the file open for too long: close it, and read a copy (tocsin history export)"
-    )]
-    LogFull,
-}
 
 /// What is known of the rows that were written.
 pub(super) struct Known {
@@ -118,6 +108,13 @@ impl Writer {
 
     /// Writes until we stop.
     pub(super) fn run(mut self) {
+        if !self.path.ends_with(FILE) {
+            tracing::error!(
+                component = "history",
+                file = %self.path.display(),
+                "{FILE} was written by a newer release and is left untouched; recording to a separate file until tocsin is upgraded"
+            );
+        }
         // The tables are there as soon as somebody may ask.
         self.write_until_done(&[], 0);
         let mut kept_at = Instant::now();
@@ -128,7 +125,22 @@ impl Writer {
                 self.upkeep();
             }
         }
+        self.close();
         self.shared.set_stopped();
+    }
+
+    /// Leaves everything in the database file, so that it is a complete backup without its write-ahead log.
+    fn close(&mut self) {
+        let err = match self.connection.take().as_ref().map(file::checkpoint) {
+            None | Some(Ok(true)) => return,
+            Some(Ok(false)) => "another program is reading the file".to_owned(),
+            Some(Err(error)) => error.to_string(),
+        };
+        tracing::warn!(
+            component = "history",
+            err,
+            "History checkpoint failed; a backup must include the -wal file"
+        );
     }
 
     /// Facts wait here while the file cannot be written, and others behind them.
@@ -154,23 +166,31 @@ impl Writer {
         }
     }
 
-    fn write(&mut self, facts: &[Vec<Fact>], dropped: u64) -> Result<(), WriteError> {
-        let open = self.known.open.clone();
-        let result = self.write_once(facts, dropped);
-        if let Err(error) = &result {
-            self.known = Known::new(open);
-            if let WriteError::Sqlite(error) = error
-                && schema::is_damage(error)
-            {
+    fn write(&mut self, facts: &[Vec<Fact>], dropped: u64) -> Result<(), FileError> {
+        match self.write_or_reset(facts, dropped) {
+            Err(error) if error.is_damage() => {
                 self.connection = None;
                 self.known = Known::new(HashedMap::default());
-                say_damaged(&schema::set_aside(&self.path));
+                let aside = file::set_aside(&self.path)?;
+                tracing::error!(
+                    component = "history",
+                    file = %aside.display(),
+                    err = %error,
+                    "The history file is damaged; renamed it and rebuilding the history from the journal"
+                );
+                self.write_or_reset(facts, dropped)
             }
+            result => result,
         }
-        result
     }
 
-    fn write_once(&mut self, facts: &[Vec<Fact>], dropped: u64) -> Result<(), WriteError> {
+    /// After an error, forgets the rows that were rolled back.
+    fn write_or_reset(&mut self, facts: &[Vec<Fact>], dropped: u64) -> Result<(), FileError> {
+        let open = self.known.open.clone();
+        self.write_once(facts, dropped).inspect_err(|_| self.known = Known::new(open))
+    }
+
+    fn write_once(&mut self, facts: &[Vec<Fact>], dropped: u64) -> Result<(), FileError> {
         self.open()?;
         if let Some(fact) = facts.iter().flatten().rfind(|fact| matches!(fact.report, Report::Configured)) {
             self.rules = fact.rules.clone();
@@ -185,7 +205,7 @@ impl Writer {
     }
 
     /// Writes what the journal has of the time between these, and a gap if it does not reach back so far.
-    fn recover(&mut self, since: Timestamp, until: Timestamp) -> Result<(), WriteError> {
+    fn recover(&mut self, since: Timestamp, until: Timestamp) -> Result<(), FileError> {
         let Settings { directory, time, memory, .. } = self.settings.clone();
         let (mut facts, mut written) = (Vec::new(), Ok(()));
         // Without a journal the history begins empty.
@@ -213,7 +233,7 @@ impl Writer {
         self.commit(&[facts], 0)
     }
 
-    fn open(&mut self) -> rusqlite::Result<()> {
+    fn open(&mut self) -> Result<(), FileError> {
         if self.connection.is_some() && (self.file.is_none() || self.file != identity(&self.path)) {
             // SQLite would go on writing what nobody can read.
             tracing::warn!(component = "history", file = %self.path.display(), "The history was deleted: it is made anew from the journal");
@@ -226,10 +246,7 @@ impl Writer {
             self.known = Known::new(HashedMap::default());
         }
         if self.connection.is_none() {
-            let (connection, damaged) = schema::open(&self.path)?;
-            if let Some(aside) = damaged {
-                say_damaged(&aside);
-            }
+            let connection = file::open(&self.path)?;
             self.is_behind |= schema::until(&connection)?.is_none();
             self.connection = Some(connection);
             self.file = identity(&self.path);
@@ -237,7 +254,7 @@ impl Writer {
         Ok(())
     }
 
-    fn commit(&mut self, facts: &[Vec<Fact>], dropped: u64) -> Result<(), WriteError> {
+    fn commit(&mut self, facts: &[Vec<Fact>], dropped: u64) -> Result<(), FileError> {
         let Some(connection) = &mut self.connection else { return Ok(()) };
         check_log(connection, &self.path)?;
         if facts.iter().all(Vec::is_empty) && dropped == 0 {
@@ -277,22 +294,14 @@ impl Writer {
     }
 }
 
-fn check_log(connection: &Connection, path: &Path) -> Result<(), WriteError> {
+fn check_log(connection: &Connection, path: &Path) -> Result<(), FileError> {
     let log = beside(path, "-wal");
     let length = || std::fs::metadata(&log).map_or(0, |file| file.len());
     if length() > LONGEST_LOG {
-        connection.query_row("PRAGMA wal_checkpoint(TRUNCATE)", [], |_row| Ok(()))?;
+        file::checkpoint(connection)?;
         if length() > LONGEST_LOG {
-            return Err(WriteError::LogFull);
+            return Err(FileError::LogFull);
         }
     }
     Ok(())
-}
-
-fn say_damaged(aside: &Path) {
-    tracing::error!(
-        component = "history",
-        file = %aside.display(),
-        "The history was damaged, or written by another version: it is set aside, and made anew from the journal"
-    );
 }

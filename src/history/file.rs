@@ -1,0 +1,183 @@
+//! The database file: which one is used, how it is opened and closed, and what happens to one that cannot be read.
+
+use std::fs::OpenOptions;
+use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use rusqlite::{Connection, ErrorCode, OpenFlags};
+
+use super::schema::{self, SUPPORTED, VERSION};
+use crate::model::Timestamp;
+
+/// The name of the file in `--storage.path`.
+pub(super) const FILE: &str = "history.db";
+/// How long a statement waits for a lock.
+const BUSY_TIMEOUT: Duration = Duration::from_secs(2);
+/// Limits the disk space that a failing disk can fill with damaged files.
+const MAX_DAMAGED_FILES: usize = 10;
+
+/// Why the file cannot be written.
+#[derive(Debug, thiserror::Error)]
+pub enum FileError {
+    #[error(transparent)]
+    Sqlite(#[from] rusqlite::Error),
+    #[error("{} has schema version {version}, which this release cannot read. Restart tocsin, or upgrade it.", path.display())]
+    Unsupported { path: PathBuf, version: i64 },
+    #[error("{} is damaged and cannot be renamed: {source}", path.display())]
+    SetAside { path: PathBuf, source: std::io::Error },
+    #[error(
+        "another program has had the file open for too long: close it, and read a copy (tocsin history export)"
+    )]
+    LogFull,
+}
+
+impl FileError {
+    /// Whether the file can never be used as it is.
+    pub(super) fn is_damage(&self) -> bool {
+        let Self::Sqlite(error) = self else { return false };
+        matches!(error.sqlite_error_code(), Some(ErrorCode::DatabaseCorrupt | ErrorCode::NotADatabase))
+    }
+}
+
+/// The file that this release uses in `directory`.
+///
+/// A `history.db` from a newer release stays in place, so that upgrading again needs no manual step. Until then, history
+/// goes to a file named after the current schema version.
+pub(super) fn path(directory: &Path) -> PathBuf {
+    let usual = directory.join(FILE);
+    match check_version(&usual) {
+        Err(FileError::Unsupported { .. }) => substitute(directory),
+        _ => usual,
+    }
+}
+
+fn substitute(directory: &Path) -> PathBuf {
+    directory.join(format!("history.v{VERSION}.db"))
+}
+
+/// The history files in `directory` that are kept but not read: damaged ones, and one from a newer release. Blocks on I/O.
+#[must_use]
+pub fn unreadable_files(directory: &Path) -> Vec<PathBuf> {
+    let usual = directory.join(FILE);
+    let damaged = damaged_names(&usual).chain(damaged_names(&substitute(directory)));
+    let mut files: Vec<PathBuf> = damaged.filter(|name| name.exists()).collect();
+    if path(directory) != usual {
+        files.push(usual);
+    }
+    files
+}
+
+/// Until when the history in `directory` knows everything; `None` if there is none.
+#[must_use]
+pub fn recorded_until(directory: &Path) -> Option<Timestamp> {
+    schema::until(&open_for_reading(&path(directory)).ok()?).ok()?
+}
+
+/// Uses a read-only connection, because closing a writable one would checkpoint the file.
+fn check_version(path: &Path) -> Result<(), FileError> {
+    require_supported(&connect_read_only(path)?, path)
+}
+
+fn require_supported(connection: &Connection, path: &Path) -> Result<(), FileError> {
+    match schema::version(connection)? {
+        Some(version) if !SUPPORTED.contains(&version) => {
+            Err(FileError::Unsupported { path: path.to_owned(), version })
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Opens the file for writing, creating or migrating its tables.
+pub(super) fn open(path: &Path) -> Result<Connection, FileError> {
+    // Other errors are left to the writable connection, which creates a missing file and rolls back an interrupted write.
+    if let Err(error) = check_version(path)
+        && (error.is_damage() || matches!(error, FileError::Unsupported { .. }))
+    {
+        return Err(error);
+    }
+    // For its owner alone, and so what SQLite puts beside it. If this fails, SQLite says why.
+    drop(OpenOptions::new().append(true).create(true).mode(0o600).open(path));
+    let mut connection = Connection::open(path)?;
+    connection.busy_timeout(BUSY_TIMEOUT)?;
+    require_supported(&connection, path)?;
+    // Before the first table: these hold for the life of the file.
+    connection.pragma_update(None, "page_size", 8192)?;
+    connection.pragma_update(None, "auto_vacuum", "INCREMENTAL")?;
+    connection.pragma_update(None, "journal_mode", "WAL")?;
+    in_memory(&connection)?;
+    // After a kill the last commits may be missing, never more.
+    connection.pragma_update(None, "synchronous", "NORMAL")?;
+    // In KiB: what the writer may keep of the file in memory.
+    connection.pragma_update(None, "cache_size", -256)?;
+    connection.pragma_update(None, "journal_size_limit", 4 << 20)?;
+    schema::migrate(&mut connection)?;
+    Ok(connection)
+}
+
+/// Opens the file for reading only.
+pub(super) fn open_for_reading(path: &Path) -> rusqlite::Result<Connection> {
+    let connection = connect_read_only(path)?;
+    if schema::version(&connection)?.is_none() {
+        // The disk was full when the file was made: nothing is known yet.
+        let mut empty = Connection::open_in_memory()?;
+        schema::migrate(&mut empty)?;
+        return Ok(empty);
+    }
+    Ok(connection)
+}
+
+fn connect_read_only(path: &Path) -> rusqlite::Result<Connection> {
+    let flags = OpenFlags::SQLITE_OPEN_READ_ONLY | OpenFlags::SQLITE_OPEN_NO_MUTEX;
+    let connection = Connection::open_with_flags(path, flags)?;
+    connection.busy_timeout(BUSY_TIMEOUT)?;
+    in_memory(&connection)?;
+    Ok(connection)
+}
+
+/// Where we run there may be no other place to write than the storage directory.
+pub(super) fn in_memory(connection: &Connection) -> rusqlite::Result<()> {
+    connection.pragma_update(None, "temp_store", "MEMORY")
+}
+
+/// Moves the write-ahead log into the file. Returns false if a reader kept part of it from being moved.
+pub(super) fn checkpoint(connection: &Connection) -> rusqlite::Result<bool> {
+    connection
+        .query_row("PRAGMA wal_checkpoint(TRUNCATE)", [], |row| row.get(0).map(|is_busy: bool| !is_busy))
+}
+
+/// By which the file and SQLite's log differ from others at the same place; `None` if one is gone, or the file emptied.
+pub(super) fn identity(path: &Path) -> Option<[u64; 2]> {
+    let file = std::fs::metadata(path).ok().filter(|file| file.len() > 0)?;
+    Some([file.ino(), std::fs::metadata(beside(path, "-wal")).ok()?.ino()])
+}
+
+/// The name of something that belongs to the file.
+pub(super) fn beside(path: &Path, suffix: &str) -> PathBuf {
+    let mut name = path.as_os_str().to_owned();
+    name.push(suffix);
+    PathBuf::from(name)
+}
+
+fn damaged_names(path: &Path) -> impl Iterator<Item = PathBuf> + use<> {
+    let first = beside(path, ".damaged");
+    (1..=MAX_DAMAGED_FILES)
+        .map(move |number| if number == 1 { first.clone() } else { beside(&first, &format!("-{number}")) })
+}
+
+/// Renames a damaged file and its log to an unused name, which it returns.
+pub(super) fn set_aside(path: &Path) -> Result<PathBuf, FileError> {
+    // The log goes first: SQLite deletes a log that it finds without its database.
+    const SUFFIXES: [&str; 3] = ["-wal", "-shm", ""];
+    let error = |source| FileError::SetAside { path: path.to_owned(), source };
+    let is_unused = |name: &PathBuf| SUFFIXES.iter().all(|suffix| !beside(name, suffix).exists());
+    let aside = damaged_names(path).find(is_unused).ok_or_else(|| {
+        error(std::io::Error::other(format!(
+            "{MAX_DAMAGED_FILES} damaged files are kept already; remove them"
+        )))
+    })?;
+    for suffix in SUFFIXES.into_iter().filter(|suffix| beside(path, suffix).exists()) {
+        std::fs::rename(beside(path, suffix), beside(&aside, suffix)).map_err(error)?;
+    }
+    Ok(aside)
+}
