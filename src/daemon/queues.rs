@@ -71,9 +71,14 @@ pub(super) struct AlertmanagerView<'a> {
     outcomes: BTreeMap<&'static str, u64>,
     /// The alerts that it refused for good, the oldest first.
     rejected: Vec<RejectedView<'a>>,
+    /// Deprecated name of `rejected`.
+    #[serde(rename = "deadLetters")]
+    rejected_alias: Vec<RejectedView<'a>>,
+    /// Deprecated and always false: only discovered Alertmanagers are listed.
+    draining: bool,
 }
 
-#[derive(Debug, Serialize)]
+#[derive(Debug, Clone, Serialize)]
 struct RejectedView<'a> {
     labels: BTreeMap<&'a str, &'a str>,
     firing: bool,
@@ -175,6 +180,14 @@ impl ForwardingView {
             at: alert.at.to_rfc3339_millis(),
             times: alert.times,
         });
-        AlertmanagerView { queue, accepted: sum.accepted, outcomes, rejected: rejected.collect() }
+        let rejected: Vec<_> = rejected.collect();
+        AlertmanagerView {
+            queue,
+            accepted: sum.accepted,
+            outcomes,
+            rejected_alias: rejected.clone(),
+            rejected,
+            draining: false,
+        }
     }
 }

@@ -70,11 +70,11 @@ impl StdoutOutputConfig {
 
 impl EventRecorderConfig {
     pub(super) fn decode_supported(fields: &mut Fields<'_>) -> Option<Self> {
-        fields.refuse(
-            &["kafka_outputs"],
-            "tocsin has no client for Kafka",
-            "use webhook_outputs or file_outputs, and a program that passes the events on",
-        );
+        if let Some(outputs) = fields.value_of("kafka_outputs").filter(|outputs| !outputs.is_null()) {
+            outputs.notice(
+                "ignored, because tocsin has no Kafka client. Use webhook_outputs or file_outputs with a program that forwards the events.",
+            );
+        }
         Self::decode(fields)
     }
 }

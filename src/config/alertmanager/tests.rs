@@ -58,6 +58,14 @@ fn integrations(global: &str, receiver: &str) -> Vec<IntegrationConfig> {
 }
 
 #[test]
+fn kafka_outputs_load_with_a_warning() {
+    let kafka = "event_recorder: {kafka_outputs: [{brokers: ['kafka:9092'], topic: alerts}]}";
+    let file = read(&format!("{kafka}\nroute: {{receiver: a}}\n{ONE_RECEIVER}"));
+    let notices: Vec<_> = file.notices.iter().map(ToString::to_string).collect();
+    assert!(matches!(&notices[..], [notice] if notice.contains("kafka_outputs: ignored")), "{notices:?}");
+}
+
+#[test]
 fn matchers_are_read_as_the_mode_says() {
     let text = |matchers: &str| {
         format!("route: {{receiver: a, routes: [{{matchers: [{matchers}]}}]}}\n{ONE_RECEIVER}")
