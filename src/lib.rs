@@ -1,5 +1,7 @@
 // Only for `cargo doc`, so that an edit of the page builds nothing anew.
 #![cfg_attr(doc, doc = include_str!("../docs/rooms.md"))]
+// A public signature must not use a type that a user cannot import.
+#![cfg_attr(not(feature = "internals"), warn(unnameable_types))]
 
 pub mod client;
 
@@ -16,6 +18,8 @@ cfg_if::cfg_if! {
         mod metrics;
         mod notify;
 
+        pub mod net;
+
         pub use cli::run;
     }
 }
@@ -24,7 +28,7 @@ cfg_if::cfg_if! {
     if #[cfg(not(feature = "sidecar"))] {
         // A client needs little of it.
         #[expect(dead_code, unused_imports)]
-        mod model;
+        pub mod model;
     } else if #[cfg(feature = "internals")] {
         // For `tests`, `benches` and `fuzz`. A plain build keeps the rooms shut, so that the compiler names what is
         // unused.
@@ -36,7 +40,6 @@ cfg_if::cfg_if! {
         pub mod history;
         pub mod journal;
         pub mod model;
-        pub mod net;
         pub mod template;
     } else {
         mod config;
@@ -46,8 +49,7 @@ cfg_if::cfg_if! {
         mod gossip;
         mod history;
         mod journal;
-        mod model;
-        mod net;
+        pub mod model;
         mod template;
     }
 }

@@ -32,7 +32,7 @@ fn has_years(silence: &Silence) -> bool {
 
 /// The silence as the API shows it, which reads the same.
 fn show(silence: &Silence) -> Vec<u8> {
-    let shown = GettableSilence::new(silence, Timestamp::from_unix(1_766_000_000, 0));
+    let shown = silence.to_gettable(Timestamp::from_unix(1_766_000_000, 0));
     let mut json = Vec::new();
     push_json(&shown, &mut json);
     let again: GettableSilence = serde_json::from_slice(&json).expect("what we show can be read");

@@ -7,9 +7,9 @@ use serde::de::DeserializeOwned;
 use tokio::time::Instant;
 use url::Url;
 
-use super::Endpoint;
+use super::{Endpoint, HttpClient};
 use crate::model::{AlertmanagerStatus, GettableAlert, GettableSilence, PostableAlert, PostableSilence};
-use crate::net::{HttpClient, Request, SendError};
+use crate::net::{Request, SendError};
 
 /// How large an answer may be, in bytes: some hundred thousand alerts.
 const MAX_ANSWER: usize = 512 << 20;
@@ -246,7 +246,7 @@ impl ApiV2 {
         request.body = body;
         let (method, url) = (request.method.clone(), Box::new(without_credentials(&request.url)));
         let answer =
-            self.http.send(request).await.map_err(|source| ApiError::Send { method, url, source })?;
+            self.http.0.send(request).await.map_err(|source| ApiError::Send { method, url, source })?;
         if answer.truncated {
             return Err(unexpected(
                 operation,
@@ -364,9 +364,8 @@ mod tests {
 
     #[test]
     fn ids_are_escaped_and_credentials_not_shown() {
-        let http = HttpClient::plain(crate::net::ClientOptions::default()).unwrap();
         let endpoint = Endpoint::parse("http://user:secret@am:9093/prefix").unwrap();
-        let client = ApiV2::new(http, endpoint, Instant::now());
+        let client = ApiV2::new(HttpClient::new(&endpoint).unwrap(), endpoint, Instant::now());
         let url = client.silence_url("a/b?c");
         assert_eq!(url.path(), "/prefix/api/v2/silence/a%2Fb%3Fc");
         assert_eq!(without_credentials(&url).as_str(), "http://am:9093/prefix/api/v2/silence/a%2Fb%3Fc");

@@ -12,21 +12,33 @@
 mod alert;
 #[cfg(feature = "sidecar")]
 mod api_v2;
-mod endpoint;
+#[cfg(feature = "sidecar")]
+mod http_client;
 mod push;
 
 #[cfg(test)]
 mod tests;
 
-#[cfg(feature = "sidecar")]
-pub use crate::model::{
-    AlertStatus, AlertmanagerConfig, AlertmanagerStatus, ApiLabelSet, ApiMatcher, ApiTime, ClusterStatus,
-    GettableAlert, GettableSilence, PeerStatus, PostableAlert, PostableMatcher, PostableSilence,
-    ReceiverReference, Rfc3339Error, SilenceStatus, VersionInfo,
-};
-pub use crate::model::{LabelSet, Timestamp, format_label_set, parse_duration};
+pub use reqwest::Error as ReqwestError;
+pub use url::Url;
+
+pub use crate::model::internal::{DurationError, Endpoint, EndpointError, Fingerprint, LabelIter, TimeError};
+pub use crate::model::{Alert as RawAlert, LabelSet, Timestamp, format_label_set, parse_duration};
 pub use alert::{Alert, AlertState, generator_url};
-#[cfg(feature = "sidecar")]
-pub use api_v2::{AlertQuery, ApiError, ApiV2};
-pub use endpoint::{Endpoint, EndpointError};
 pub use push::{Client, PushError, PushOptions};
+
+cfg_if::cfg_if! {
+    if #[cfg(feature = "sidecar")] {
+        pub use http::{Method, StatusCode};
+        pub use tokio::time::Instant;
+
+        pub use crate::model::internal::{
+            AlertStatus, AlertmanagerConfig, AlertmanagerStatus, ApiLabelSet, ApiMatcher, ApiTime, ClusterStatus,
+            GettableAlert, GettableSilence, PeerStatus, PostableAlert, PostableMatcher, PostableSilence,
+            ReceiverReference, Rfc3339Error, SilenceStatus, VersionInfo,
+        };
+        pub use crate::net::internal::SendError;
+        pub use api_v2::{AlertQuery, ApiError, ApiV2};
+        pub use http_client::{HttpClient, HttpClientError};
+    }
+}

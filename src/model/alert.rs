@@ -50,7 +50,7 @@ impl Alert {
 
     /// How many bytes its texts have.
     #[must_use]
-    pub fn text_bytes(&self) -> usize {
+    pub(crate) fn text_bytes(&self) -> usize {
         self.labels.as_packed().len() + self.annotations.as_packed().len() + self.generator_url.len()
     }
 
@@ -75,7 +75,7 @@ impl Alert {
     /// The state after the clock was set back to `now`: it is as old as it was, and what was over stays over. What fires keeps
     /// its end, since the rule engine's clock may have been right all the time.
     #[must_use]
-    pub fn set_back(&self, now: Timestamp, by: Duration) -> Arc<Self> {
+    pub(crate) fn set_back(&self, now: Timestamp, by: Duration) -> Arc<Self> {
         let ends_at = if self.is_resolved_at(now + by) { self.ends_at - by } else { self.ends_at };
         Arc::new(Self {
             starts_at: self.starts_at.min(ends_at),
@@ -88,7 +88,7 @@ impl Alert {
     /// Whether this state, arriving after `old`, continues it: their times overlap, so they are merged. States
     /// that do not overlap replace each other (Alertmanager's `provider/mem` Put).
     #[must_use]
-    pub fn overlaps(&self, old: &Self) -> bool {
+    pub(crate) fn overlaps(&self, old: &Self) -> bool {
         (self.ends_at > old.starts_at && self.ends_at < old.ends_at)
             || (self.starts_at > old.starts_at && self.starts_at < old.ends_at)
     }
@@ -103,7 +103,7 @@ impl Alert {
     /// annotations, generator URL and timeout flag; the earlier start and, by who is younger, the end are kept. An end
     /// that was given stays given: left out, an Alertmanager would take it for a shorter one.
     #[must_use]
-    pub fn merge(&self, other: Self) -> Self {
+    pub(crate) fn merge(&self, other: Self) -> Self {
         let (older, mut result) =
             if other.updated_at < self.updated_at { (&other, self.clone()) } else { (self, other) };
         result.starts_at = result.starts_at.min(older.starts_at);

@@ -10,6 +10,7 @@ mod error;
 mod fetched;
 mod hidden;
 mod host;
+pub(crate) mod internal;
 mod listen;
 mod peer_tls;
 mod pem;
@@ -22,20 +23,10 @@ pub(crate) use smtp::mock as smtp_mock;
 mod versions;
 mod web;
 
-pub(crate) use client::authority;
-pub use client::{ClientOptions, HttpClient, Request, Response, SendError, Streamed};
-pub(crate) use clock::now;
-pub use error::NetError;
-pub use hidden::Hidden;
-pub use host::host_name;
-pub use listen::{
-    Activity, Connection, ConnectionLimit, Exchange, ListenAddress, Listener, Peer, SocketOptions, activated,
-};
-pub use peer_tls::PeerTls;
-pub(crate) use sigv4::element as xml_element;
+// The library's API: a path that released programs use. New programs import from `client`.
+pub use crate::model::internal::Endpoint;
+
 #[cfg(feature = "internals")]
-pub use smtp::deliver_over;
-pub use smtp::{Credentials, Envelope, SmtpServer, deliver};
-#[cfg(feature = "internals")]
-pub use web::alternative_names;
-pub use web::{WebError, WebSettings};
+pub use internal::*;
+#[cfg(not(feature = "internals"))]
+pub(crate) use internal::*;

@@ -18,7 +18,7 @@ pub(super) use arguments::{is_command, normalise};
 pub(super) use labels::{imply_alert_name, pairs};
 pub(super) use print::{Table, json_line};
 
-use crate::client::{ApiTime, ApiV2, Endpoint};
+use crate::client::{self, ApiTime, ApiV2, Endpoint};
 use crate::config::{Authentication, BasicAuth, HttpClientConfig, Position, Secret, Source};
 use crate::daemon::matcher_mode;
 use crate::model::{MatcherMode, parse_duration, printable};
@@ -107,7 +107,7 @@ impl Amtool {
         let options =
             ClientOptions { unix_socket: endpoint.unix_socket().map(Into::into), ..ClientOptions::default() };
         let http = HttpClient::new(&config, options)?;
-        Ok(ApiV2::new(http, endpoint, Instant::now() + self.timeout))
+        Ok(ApiV2::new(client::HttpClient(http), endpoint, Instant::now() + self.timeout))
     }
 
     /// Warns of a server that would hold a silence for another one. If it cannot be reached, the command itself says so.

@@ -197,7 +197,7 @@ impl From<&GettableSilence> for PostableSilence {
 impl GettableSilence {
     /// A silence as it is shown at `now`: of its sets of matchers the first, since API v2 knows no others.
     #[must_use]
-    pub fn new(silence: &Silence, now: Timestamp) -> Self {
+    pub(crate) fn new(silence: &Silence, now: Timestamp) -> Self {
         Self {
             id: silence.id.to_string(),
             status: SilenceStatus { state: silence.shown_state_at(now).as_str().to_owned() },
@@ -209,6 +209,15 @@ impl GettableSilence {
             matchers: silence.matcher_sets.iter().take(1).flatten().map(ApiMatcher::from).collect(),
             starts_at: ApiTime::utc(silence.starts_at),
         }
+    }
+}
+
+#[cfg(feature = "internals")]
+impl Silence {
+    /// For fuzz targets. A public `GettableSilence::new` would make `Silence` part of the library's API.
+    #[must_use]
+    pub fn to_gettable(&self, now: Timestamp) -> GettableSilence {
+        GettableSilence::new(self, now)
     }
 }
 

@@ -112,7 +112,7 @@ pub enum SendError {
     /// The handshake failed, or a certificate changed to one that cannot be used.
     #[error("TLS: {0}")]
     Tls(String),
-    /// No connection is open, and [`Request::opens`] forbids to open one. Nothing was sent.
+    /// No connection is open, and the request forbids to open one. Nothing was sent.
     #[error("no connection is open")]
     NoConnection,
     /// The connection could not be made for another reason, among them the proxy's.

@@ -1,0 +1,39 @@
+//! What the other modules use. Not part of the library's API, unless `client` re-exports it.
+
+pub use super::alert::{read_ahead, summary};
+pub use super::change::{
+    Accepted, AlertId, Balance, Change, Destination, Expiry, ForwardOutcome, Outcome, Owed, RejectedAlert,
+    Sequence, Suppression,
+};
+pub use super::duration::{
+    DurationError, format_duration, parse_flag_duration, parse_go_duration, parse_positive_duration,
+};
+pub use super::endpoint::{Endpoint, EndpointError};
+pub use super::fingerprint::Fingerprint;
+pub use super::group_by::GroupBy;
+pub use super::hashed::{HashedMap, hash_labels};
+pub use super::json::{
+    AlertStatus, AlertmanagerConfig, AlertmanagerStatus, ApiLabelSet, ApiMatcher, ApiTime, ClusterStatus,
+    GettableAlert, GettableSilence, LONGEST_ESCAPE, PeerStatus, PostableAlert, PostableMatcher,
+    PostableSilence, ReceiverReference, RequestError, Rfc3339Error, SilenceStatus, VersionInfo,
+    decode_alerts, decode_silence, escaped_len, push_alert, push_alert_end, push_alerts, push_json,
+    push_labels, push_text, write_json,
+};
+pub use super::labels::{Iter as LabelIter, LabelSetBuilder, is_legacy_label_name, to_legacy_label_name};
+pub use super::log_entry::{IntegrationId, LogEntry, LogKey, NotifiedBy, ReceiverData, ReceiverValue};
+pub use super::matcher::{MatchType, Matcher, MatcherMode, MatcherNotice, Matchers, parse_selector};
+pub use super::matcher_sets::{MatcherSets, SilenceMatcher};
+pub use super::notification::{
+    DeliveryId, DeliveryOutcome, FailureReason, Notification, NotificationReason, Receipt,
+};
+pub use super::printable::{printable, printable_line, short};
+pub use super::quote::{Unit, quote, quote_with, unquote, unquote_bytes, unquote_unit};
+pub use super::regex::{Allowance, Regex, RegexError, Replacement};
+pub use super::relabel::{
+    NameValidation, RelabelAction, RelabelConfig, RelabelError, RelabelRule, Relabelled, relabel,
+    relabel_builder,
+};
+pub use super::silence::{ACKNOWLEDGEMENT, Silence, SilenceState};
+pub use super::statepb::{clusterpb, nflogpb, silencepb};
+pub use super::time::TimeError;
+pub use super::time_interval::{NamedTimeInterval, Range, TimeInterval, TimeRange};

@@ -1,0 +1,19 @@
+//! What the other modules use. Not part of the library's API, unless `client` re-exports it.
+
+pub(crate) use super::client::authority;
+pub use super::client::{ClientOptions, HttpClient, Request, Response, SendError, Streamed};
+pub(crate) use super::clock::now;
+pub use super::error::NetError;
+pub use super::hidden::Hidden;
+pub use super::host::host_name;
+pub use super::listen::{
+    Activity, Connection, ConnectionLimit, Exchange, ListenAddress, Listener, Peer, SocketOptions, activated,
+};
+pub use super::peer_tls::PeerTls;
+pub(crate) use super::sigv4::element as xml_element;
+#[cfg(feature = "internals")]
+pub use super::smtp::deliver_over;
+pub use super::smtp::{Credentials, Envelope, SmtpServer, deliver};
+#[cfg(feature = "internals")]
+pub use super::web::alternative_names;
+pub use super::web::{WebError, WebSettings};
