@@ -71,3 +71,27 @@ tests:
               description: "2 of its alerts fired when tocsin a last heard it, and have timed out since: they look resolved and are not. It is down, it cannot reach tocsin, or the rules of these alerts were removed. Let another Prometheus watch this."
       - eval_time: 20m
         alertname: TocsinRuleEngineSilent
+
+  - name: unreadable journal files, until they are deleted
+    interval: 1m
+    input_series:
+      - series: 'tocsin_storage_unreadable_files{job="tocsin", instance="a", store="journal"}'
+        values: 0x4 2x10 0x10
+      - series: 'tocsin_storage_unreadable_files{job="tocsin", instance="a", store="history"}'
+        values: 0x26
+    alert_rule_test:
+      - eval_time: 4m
+        alertname: TocsinStorageUnreadable
+      - eval_time: 10m
+        alertname: TocsinStorageUnreadable
+        exp_alerts:
+          - exp_labels:
+              job: tocsin
+              instance: a
+              store: journal
+              severity: warning
+            exp_annotations:
+              summary: "tocsin a cannot read part of its journal"
+              description: "2 files are damaged or from a newer release, and tocsin runs without their data. /-/ready?verbose lists them. Run the release that wrote them, or delete them."
+      - eval_time: 20m
+        alertname: TocsinStorageUnreadable

@@ -24,6 +24,15 @@ groups:
           summary: "tocsin {{ $labels.instance }} cannot write its journal"
           description: "Alerts are delivered from memory. Those that are not yet delivered would be lost if it were killed now. Look at the disk of --storage.path."
 
+      - alert: TocsinStorageUnreadable
+        expr: tocsin_storage_unreadable_files{job="tocsin"} > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "tocsin {{ $labels.instance }} cannot read part of its {{ $labels.store }}"
+          description: "{{ $value }} files are damaged or from a newer release, and tocsin runs without their data. /-/ready?verbose lists them. Run the release that wrote them, or delete them."
+
       - alert: TocsinNoAlertmanagers
         expr: prometheus_notifications_alertmanagers_discovered{job="tocsin"} < 1
         for: 5m

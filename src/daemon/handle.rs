@@ -19,6 +19,7 @@ use super::live::LiveState;
 use super::mailbox::{EngineHandle, SilenceResult};
 use super::metrics::DaemonMetrics;
 use super::reload::{NOBODY, Reloader};
+use super::unreadable::Unreadable;
 use super::upstream::{StatusThere, Upstream};
 use crate::config::AlertmanagerFile;
 use crate::engine::{AlertView, DeliveryView, Edition, GroupView, Live, Notifying, Report, SilenceError};
@@ -39,6 +40,7 @@ pub struct Handle {
     pub(super) engine: EngineHandle,
     pub(super) live: LiveState,
     pub(super) journal: Journal,
+    pub(super) unreadable: watch::Receiver<Unreadable>,
     pub(super) history: Option<History>,
     /// Alertmanager's event recorder, if its feature is enabled.
     pub(super) events: Option<Recorder>,
@@ -324,16 +326,16 @@ impl Handle {
             })
             .collect();
         let rule_engines = if silent.is_empty() { "none is silent".to_owned() } else { silent.join("; ") };
-        Readiness {
-            ready: self.ready.load(Ordering::Acquire),
-            details: vec![
-                ("journal".to_owned(), journal),
-                ("configuration".to_owned(), configuration),
-                ("alertmanagers".to_owned(), alertmanagers),
-                ("rule engines".to_owned(), rule_engines),
-                ("history".to_owned(), self.history_state()),
-            ],
-        }
+        let mut details = vec![
+            ("journal".to_owned(), journal),
+            ("configuration".to_owned(), configuration),
+            ("alertmanagers".to_owned(), alertmanagers),
+            ("rule engines".to_owned(), rule_engines),
+            ("history".to_owned(), self.history_state()),
+        ];
+        details
+            .extend(self.unreadable.borrow().describe().map(|files| ("unreadable files".to_owned(), files)));
+        Readiness { ready: self.ready.load(Ordering::Acquire), details }
     }
 
     fn history_state(&self) -> String {
@@ -472,6 +474,7 @@ impl Handle {
             self.delivery_metrics.set(&figures.delivery);
         }
         self.metrics.set_silent(&self.engine.silent_rule_engines());
+        self.metrics.set_unreadable(&self.unreadable.borrow());
         self.metrics.set_journal(&self.journal.status(), &self.journal.stats());
         if let Some(history) = &self.history {
             self.metrics.set_history(&history.health());

@@ -3,6 +3,7 @@
 use prometheus::{Gauge, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Registry};
 
 use super::figures::EngineFigures;
+use super::unreadable::Unreadable;
 use crate::engine::SilentRuleEngine;
 use crate::history::Health;
 use crate::journal::{Stats, Status};
@@ -26,6 +27,7 @@ pub(super) struct DaemonMetrics {
     refused: IntCounter,
     history_dropped: IntCounter,
     silent: IntGaugeVec,
+    unreadable: IntGaugeVec,
     reload_successful: [IntGauge; 2],
     reload_seconds: [Gauge; 2],
     config_hash: Gauge,
@@ -84,6 +86,11 @@ impl DaemonMetrics {
                  for a rule engine that is heard.",
                 &["rule_engine"],
             )?,
+            unreadable: instruments.gauges(
+                "tocsin_storage_unreadable_files",
+                "Files in --storage.path that are damaged or from a newer release. They are kept until you delete them.",
+                &["store"],
+            )?,
             reload_successful: [
                 instruments.gauge("prometheus_config_last_reload_successful", success)?,
                 instruments.gauge("alertmanager_config_last_reload_successful", success)?,
@@ -131,6 +138,13 @@ impl DaemonMetrics {
 
     pub(super) fn set_journal(&self, status: &Status, stats: &Stats) {
         self.journal.set(status, stats);
+    }
+
+    pub(super) fn set_unreadable(&self, unreadable: &Unreadable) {
+        let Unreadable { journal, history, state } = unreadable;
+        for (store, files) in [("journal", journal), ("history", history), ("state", state)] {
+            self.unreadable.with_label_values(&[store]).set(i64::try_from(files.len()).unwrap_or(i64::MAX));
+        }
     }
 
     pub(super) fn set_history(&self, health: &Health) {

@@ -21,6 +21,7 @@
 //! | `upstream` | copying the Alertmanagers' silences, and handing tocsin's over to them |
 //! | `page_folder` | the files of the web page on disk, for whoever changes them |
 //! | `figures`, `metrics`, `delivery_metrics` | what is counted, and how it is shown |
+//! | `set_aside`, `unreadable` | recovering set-aside journals; reporting files that cannot be read |
 //! | `open_files` | how many notifications may be on their way at once |
 //! | `notices`, `log` | what the operator should know, and how it is written |
 
@@ -49,12 +50,14 @@ mod page_folder;
 mod queues;
 mod recovery;
 mod reload;
+mod set_aside;
 mod start;
 mod state_files;
 mod store;
 pub mod systemd;
 mod template_files;
 mod undiscovered;
+mod unreadable;
 mod upstream;
 mod wiring;
 
@@ -71,3 +74,5 @@ pub use start::Daemon;
 pub use template_files::TemplateFileError;
 pub use template_files::load_templates;
 pub use upstream::StatusThere;
+#[cfg(feature = "internals")]
+pub use {recovery::recover, set_aside::merge_set_aside};

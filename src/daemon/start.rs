@@ -23,13 +23,15 @@ use super::maintenance::Maintenance;
 use super::metrics::DaemonMetrics;
 use super::recovery::{self, Recovered};
 use super::reload::Reloader;
+use super::set_aside::{mark_recovered, merge_set_aside};
 use super::state_files::SharedState;
+use super::unreadable::Unreadable;
 use super::wiring::Wiring;
 use super::{Options, clock, undiscovered};
 use crate::engine::{Cluster, Engine, Shares};
 use crate::events::Recorder;
 use crate::history::{self, History};
-use crate::journal::{Durability, Files, Journal, ask_disk};
+use crate::journal::{Durability, Files, Journal, SetAside, ask_disk};
 use crate::net::host_name;
 use crate::notify::{Metrics as NotifyMetrics, Runner};
 
@@ -76,7 +78,7 @@ impl Daemon {
             Reloader::start(wiring.coordinator, options.auto_reload, options.web_config_file.as_ref())?;
 
         // Then what the last run has left, and our place in the cluster.
-        let (Recovered { engine: recovered, journal, history_is_behind }, state_files) =
+        let (Recovered { engine: recovered, journal, history_is_behind }, state_files, merged) =
             recover(options, files).await?;
         if options.delivery().fallback_after.is_some() {
             wiring.upstream.edits.restore(Arc::clone(recovered.delivery().silences().table()), started).await;
@@ -98,6 +100,7 @@ impl Daemon {
             published: Mutex::default(),
             engine,
             live: LiveState::new(),
+            unreadable: Unreadable::watch(&options.storage_path)?,
             journal,
             history,
             events: options.features.event_recorder.then(|| start_events(registry)).transpose()?,
@@ -119,6 +122,7 @@ impl Daemon {
         }
         let maintenance = Maintenance::new(&options.storage_path, &handle);
         background.push(spawn(maintenance.clone().run(options.maintenance_interval)));
+        background.push(spawn(mark_recovered(merged, handle.journal.clone())));
         background.push(spawn(expire(handle.journal.clone())));
         let start = undiscovered::Start {
             files: options.config_files.clone(),
@@ -229,15 +233,27 @@ fn start_engine(
     standing
 }
 
-/// The state of the last run: the engine out of the journal, and Alertmanager's own files.
-async fn recover(options: &Options, files: impl Files) -> anyhow::Result<(Recovered, SharedState)> {
+/// The state of the last run: the engine out of the journal, Alertmanager's own files, and the set-aside
+/// journals that were merged into the engine.
+async fn recover(
+    options: &Options,
+    files: impl Files,
+) -> anyhow::Result<(Recovered, SharedState, Vec<SetAside>)> {
     let (journal, limits, storage) = (options.journal(), options.store(), options.storage_path.clone());
-    let has_history = options.history;
+    let (has_history, retention) = (options.history, options.retention);
     let recovered = tokio::task::spawn_blocking(move || {
         let recorded_until = history::recorded_until(&storage).filter(|_| has_history);
-        let recovered = recovery::recover(files, journal, &limits, recorded_until)?;
+        let mut recovered = recovery::recover(files, journal, &limits, recorded_until)?;
+        let mut merged = Vec::new();
+        // A disk that has failed may also hang.
+        if recovered.journal.status().is_durable() {
+            merged = merge_set_aside(&mut recovered.engine, &storage, clock::now(), retention);
+        }
+        if !merged.is_empty() {
+            recovered.journal.want_snapshot();
+        }
         let files = ask_disk(DISK_LIMIT, move || SharedState::read(&storage))?;
-        anyhow::Ok((recovered, files.unwrap_or_default()))
+        anyhow::Ok((recovered, files.unwrap_or_default(), merged))
     });
     recovered.await?
 }

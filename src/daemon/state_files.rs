@@ -21,6 +21,7 @@ use crate::model::{LogEntry, LogKey, NotifiedBy, Silence, Timestamp};
 
 const SILENCES: &str = "silences";
 const LOG: &str = "nflog";
+const DAMAGED: &str = "damaged";
 
 /// What peers and files share: all silences and the notification log.
 #[derive(Debug, Clone, Default)]
@@ -106,14 +107,14 @@ fn read<T>(path: &Path, decode: impl Fn(&Bytes) -> Result<T, StateError>) -> Vec
     };
     let mut read = Vec::new();
     let mut damage = None;
-    for entry in statepb::entries(data) {
+    for entry in statepb::entries(data.clone()) {
         match entry.map_err(StateError::from).and_then(|entry| decode(&entry)) {
             Ok(entry) => read.push(entry),
             Err(error) => damage = Some(error),
         }
     }
     if let Some(error) = damage {
-        let aside = with_suffix(path, "damaged");
+        let aside = damaged_name(path, &data);
         let kept = fs::copy(path, &aside);
         tracing::error!(
             component = "state",
@@ -126,6 +127,27 @@ fn read<T>(path: &Path, decode: impl Fn(&Bytes) -> Result<T, StateError>) -> Vec
         );
     }
     read
+}
+
+/// Where to keep a copy of a damaged file: under a name that is free, or that already has this content.
+fn damaged_name(path: &Path, data: &[u8]) -> PathBuf {
+    let (mut name, mut number) = (with_suffix(path, DAMAGED), 1);
+    while fs::read(&name).is_ok_and(|kept| kept != data) {
+        number += 1;
+        name = with_suffix(path, &format!("{number}.{DAMAGED}"));
+    }
+    name
+}
+
+/// The copies of damaged files in `storage`.
+pub(super) fn unreadable_files(storage: &Path) -> Vec<PathBuf> {
+    let is_copy =
+        |name: &str| (name.starts_with(SILENCES) || name.starts_with(LOG)) && name.ends_with(DAMAGED);
+    let entries = fs::read_dir(storage).into_iter().flatten().flatten();
+    entries
+        .filter(|entry| entry.file_name().to_str().is_some_and(is_copy))
+        .map(|entry| entry.path())
+        .collect()
 }
 
 /// Replaces the file by an atomic rename, once the new one is on disk.
@@ -230,6 +252,10 @@ mod tests {
         let whole = fs::read(&path).unwrap();
         fs::write(&path, &whole[..whole.len() - 3]).unwrap();
         assert_eq!(SharedState::read(directory.path()).silences.len(), 1);
-        assert!(directory.path().join("silences.damaged").exists());
+        fs::write(&path, &whole[..whole.len() - 4]).unwrap();
+        SharedState::read(directory.path());
+        SharedState::read(directory.path());
+        assert_eq!(fs::read(directory.path().join("silences.damaged")).unwrap(), whole[..whole.len() - 3]);
+        assert_eq!(unreadable_files(directory.path()).len(), 2, "one copy of each content");
     }
 }

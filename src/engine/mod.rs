@@ -13,6 +13,7 @@
 //! | `record` | the journal's form of an event |
 //! | `snapshot` | the whole state as bytes |
 //! | `legacy` | loading a journal of any version, and the readers of old versions |
+//! | `merge` | restoring state from a journal that was set aside |
 //! | `codec` | the numbers, texts and times that records and snapshots are made of |
 //! | `engine` | the state machine that holds the parts together |
 //! | `plan`, `from_config` | what the configuration says to the engine |
@@ -64,6 +65,7 @@ mod local_delivery;
 mod marker;
 mod matcher_index;
 mod memory;
+mod merge;
 mod nflog;
 mod outbox;
 pub mod pipeline;

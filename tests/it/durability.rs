@@ -86,7 +86,7 @@ async fn a_journal_that_cannot_be_read_is_set_aside() {
     assert_eq!(tocsin.stop().await, Some(0));
     tocsin.start().await;
     let ready = tocsin.get("/-/ready?verbose").await.expect("an answer");
-    assert!(!ready.contains("set-aside"), "{ready}");
+    assert!(ready.contains("journal: durable\n"), "{ready}");
 }
 
 /// The kernel lets a process go on writing files that are deleted: nobody would find the alerts there.

@@ -1,0 +1,271 @@
+//! The exact state after recovery, and what follows from it. Time continues from the fixture's last record.
+
+use std::collections::BTreeSet;
+use std::io::Read as _;
+use std::path::Path;
+use std::time::Duration;
+
+use tocsin::daemon::{merge_set_aside, recover};
+use tocsin::engine::{Action, Cluster, DeliveryEvent, Engine, Event, Loader, StoreLimits};
+use tocsin::journal::{Disk, Options, Stretch, unreadable_files};
+use tocsin::model::{Alert, DeliveryOutcome, LabelSet, NotifiedBy, Timestamp};
+
+use super::unreadable::set_aside;
+use super::{FIRING, Fixture, sorted};
+
+const MINUTE: Duration = Duration::from_mins(1);
+/// Longer than a restored alert waits to be resent.
+const SETTLED: Duration = Duration::from_mins(17);
+
+fn labels(name: &str) -> LabelSet {
+    [("alertname", name)].into_iter().collect()
+}
+
+fn recovered(fixture: Fixture) -> Engine {
+    let directory = tempfile::tempdir().expect("a directory");
+    let storage = fixture.unpack(directory.path());
+    let recovered = recover(Disk::in_storage(&storage), Options::default(), &StoreLimits::default(), None);
+    let recovered = recovered.expect("a journal");
+    assert_eq!(recovered.journal.stats().damaged_files, 0);
+    assert_eq!(unreadable_files(&storage), [] as [&Path; 0]);
+    recovered.engine
+}
+
+/// A running engine. Its receivers accept everything, and no Alertmanager responds.
+struct Running {
+    engine: Engine,
+    now: Timestamp,
+    records: Vec<Vec<u8>>,
+}
+
+impl Running {
+    fn start(engine: Engine) -> Self {
+        let stopped_at = engine.ran_until();
+        let mut running = Self { engine, now: stopped_at + MINUTE, records: Vec::new() };
+        running.handle(Event::Delivery(DeliveryEvent::Started { cluster: Cluster::default(), stopped_at }));
+        running
+    }
+
+    fn handle(&mut self, event: Event) {
+        self.records.extend(self.engine.handle(self.now, event).record);
+    }
+
+    fn resend(&mut self, names: &[&str]) {
+        let alerts = names.iter().map(|name| self.stored(name)).collect();
+        self.handle(Event::Alerts { alerts, path: None });
+    }
+
+    fn resolve(&mut self, name: &str) {
+        let alerts = vec![Alert { ends_at: self.now, ..self.stored(name) }];
+        self.handle(Event::Alerts { alerts, path: None });
+    }
+
+    fn stored(&self, name: &str) -> Alert {
+        Alert::clone(&self.engine.alerts().get(&labels(name)).expect("a stored alert").alert)
+    }
+
+    /// Lets time pass, and returns the notifications sent.
+    fn run_for(&mut self, duration: Duration) -> Vec<String> {
+        let (end, mut sent) = (self.now + duration, Vec::new());
+        while self.now < end {
+            self.now = self.now + Duration::from_secs(1);
+            while self.engine.is_behind() {
+                self.engine.compare_silences();
+            }
+            self.engine.poll(self.now);
+            self.records.extend(self.engine.record_requests());
+            while let Some(action) = self.engine.next_action() {
+                let Action::Deliver(notification) = action else { continue };
+                for alert in notification.alerts.iter() {
+                    let status = if notification.is_resolved(alert) { "resolved" } else { "firing" };
+                    sent.push(format!("{} {status} {}", notification.integration.receiver, alert.name()));
+                }
+                let (delivery, outcome) = (notification.delivery, DeliveryOutcome::Delivered(None));
+                self.handle(Event::Delivery(DeliveryEvent::Finished { delivery, outcome }));
+            }
+        }
+        assert!(self.engine.ledger().balance().holds() && self.engine.delivery().balance().holds());
+        sorted(sent)
+    }
+}
+
+fn firing(engine: &Engine) -> Vec<&str> {
+    let firing = engine.alerts().iter().filter(|stored| !stored.alert.is_resolved_at(engine.ran_until()));
+    sorted(firing.map(|stored| stored.alert.name()))
+}
+
+fn silences(engine: &Engine) -> Vec<&str> {
+    sorted(engine.delivery().silences().iter().map(|(silence, _)| silence.comment.as_str()))
+}
+
+#[test]
+fn nothing_is_lost() {
+    for fixture in Fixture::all("always") {
+        let engine = recovered(fixture);
+        assert_eq!(firing(&engine), FIRING);
+        assert_eq!(silences(&engine), fixture.silences());
+        for stored in engine.alerts().iter() {
+            assert_eq!(stored.alert.annotations.get("summary"), Some(stored.alert.name()));
+        }
+        // Unforwarded, Unnotified, and the resolve of Resolving.
+        let balance = engine.ledger().balance();
+        assert_eq!((balance.accepted, balance.pending), (11, 3));
+        // Notified, Acknowledged, Closed, Resolving, Unforwarded, and Moved for both receivers.
+        assert_eq!(engine.delivery().nflog().sorted().len(), 7);
+    }
+}
+
+#[test]
+fn only_pending_notifications_are_sent() {
+    for fixture in Fixture::all("always") {
+        let mut running = Running::start(recovered(fixture));
+        running.resend(&FIRING);
+        assert_eq!(running.run_for(SETTLED), ["team firing Unnotified", "team resolved Resolving"]);
+        assert_eq!(running.engine.delivery().balance().pending, 0);
+        // The route to `database` was removed after it had been notified.
+        running.resolve("Moved");
+        assert_eq!(running.run_for(MINUTE), ["database resolved Moved", "team resolved Moved"]);
+    }
+}
+
+#[test]
+fn an_open_fallback_incident_is_not_repeated_and_is_resolved() {
+    for fixture in Fixture::all("fallback") {
+        let engine = recovered(fixture);
+        assert_eq!(firing(&engine), ["Forwarded", "Incident"]);
+        assert_eq!(engine.ledger().balance().pending, 1);
+        let log = engine.delivery().nflog().sorted();
+        let by_tocsin = log.iter().filter(|(_, entry)| entry.by == NotifiedBy::Us);
+        assert_eq!(
+            Vec::from_iter(by_tocsin.map(|(key, _)| &*key.group_key)),
+            ["{}:{alertname=\"Incident\"}"]
+        );
+
+        // Whether Forwarded is notified while the Alertmanager stays down is not a matter of storage.
+        let about_incident =
+            |sent: Vec<String>| Vec::from_iter(sent.into_iter().filter(|line| line.ends_with("Incident")));
+        let mut running = Running::start(engine);
+        running.resend(&["Forwarded", "Incident"]);
+        assert_eq!(about_incident(running.run_for(SETTLED)), [""; 0]);
+        running.resolve("Incident");
+        assert_eq!(about_incident(running.run_for(SETTLED)), ["team resolved Incident"]);
+    }
+}
+
+/// The latest snapshot of a fixture and the records after it.
+fn contents(fixture: Fixture) -> (Vec<u8>, Vec<Vec<u8>>) {
+    let directory = tempfile::tempdir().expect("a directory");
+    let files = Disk::in_storage(&fixture.unpack(directory.path()));
+    let stretch = Stretch::newest(&files).expect("a journal");
+    let (mut snapshot, mut records) = (Vec::new(), Vec::new());
+    stretch.snapshot().expect("a file").expect("a snapshot").read_to_end(&mut snapshot).expect("its bytes");
+    let keep = |record: &[u8]| {
+        records.push(record.to_vec());
+        true
+    };
+    stretch.records(keep).expect("its records");
+    (snapshot, records)
+}
+
+#[test]
+fn a_crash_before_the_first_new_snapshot_repeats_nothing() {
+    for fixture in Fixture::all("always") {
+        let mut running = Running::start(recovered(fixture));
+        running.resend(&FIRING);
+        assert_eq!(running.run_for(SETTLED).len(), 2);
+
+        let (snapshot, records) = contents(fixture);
+        let mut loader = Loader::restore(StoreLimits::default(), &snapshot[..]).unwrap();
+        for record in records.iter().chain(&running.records) {
+            loader.replay(record).unwrap();
+        }
+        let mut running = Running::start(loader.finish());
+        running.resend(&FIRING);
+        assert_eq!(running.run_for(SETTLED), [""; 0]);
+    }
+}
+
+#[test]
+fn corrupt_version_1_data_does_not_panic() {
+    let mut random = fastrand::Rng::with_seed(1);
+    let mut results = BTreeSet::new();
+    for ending in ["clean", "killed"] {
+        let (snapshot, records) = contents(Fixture { release: "e485d82", mode: "always", ending });
+        for _ in 0..200 {
+            let mut parts = [std::slice::from_ref(&snapshot), &records].concat();
+            let part = &mut parts[random.usize(..=records.len())];
+            let place = random.usize(1..part.len());
+            part[place] = random.u8(..);
+            let loaded = Loader::restore(StoreLimits::default(), &parts[0][..]).and_then(|mut loader| {
+                parts[1..].iter().try_for_each(|record| loader.replay(record).map(drop))?;
+                Ok(loader.finish())
+            });
+            results.insert(loaded.is_ok());
+        }
+    }
+    assert_eq!(results.len(), 2, "some changes are detected and some are not");
+}
+
+/// Merges the fixture, as a set-aside journal, into the running engine.
+fn merge(running: &mut Running, fixture: Fixture) {
+    let directory = tempfile::tempdir().expect("a directory");
+    let storage = fixture.unpack(directory.path());
+    set_aside(&storage);
+    let retention = Duration::from_hours(120);
+    assert_eq!(merge_set_aside(&mut running.engine, &storage, running.now, retention).len(), 1);
+}
+
+/// An engine that knows only the fixture's plan, and has run for this long since the fixture was written.
+fn empty_after(fixture: Fixture, duration: Duration) -> Running {
+    let old = recovered(fixture);
+    let mut running =
+        Running { engine: Engine::new(StoreLimits::default()), now: old.ran_until(), records: Vec::new() };
+    running.handle(Event::PlanApplied(old.delivery().plan().expect("a plan").clone()));
+    running.now = running.now + duration;
+    running.engine.poll(running.now);
+    running
+}
+
+#[test]
+fn a_recent_set_aside_journal_is_restored_without_duplicates() {
+    for fixture in Fixture::all("always") {
+        let mut running = empty_after(fixture, MINUTE);
+        merge(&mut running, fixture);
+        assert_eq!(firing(&running.engine), FIRING);
+        let mut running = Running::start(running.engine);
+        running.resend(&FIRING);
+        assert_eq!(running.run_for(SETTLED), ["team firing Unnotified", "team resolved Resolving"]);
+    }
+}
+
+#[test]
+fn a_set_aside_journal_does_not_override_newer_state() {
+    for fixture in Fixture::all("always") {
+        let mut running = Running::start(recovered(fixture));
+        running.resolve("Notified");
+        let alerts = vec![Alert { ends_at: running.now + SETTLED * 9, ..running.stored("Resolving") }];
+        running.handle(Event::Alerts { alerts, path: None });
+        running.run_for(MINUTE);
+        let before = running.engine.snapshot().into_bytes();
+        merge(&mut running, fixture);
+        assert!(running.engine.snapshot().into_bytes() == before);
+    }
+}
+
+#[test]
+fn an_old_set_aside_journal_restores_only_what_cannot_have_been_forgotten() {
+    for fixture in Fixture::all("always") {
+        let mut running = empty_after(fixture, Duration::from_hours(1));
+        merge(&mut running, fixture);
+        assert_eq!(
+            Vec::from_iter(running.engine.alerts().iter().map(|stored| stored.alert.name())),
+            ["Resolving"]
+        );
+        assert_eq!(silences(&running.engine), fixture.silences());
+
+        let mut running = empty_after(fixture, Duration::from_hours(121));
+        merge(&mut running, fixture);
+        assert!(running.engine.alerts().is_empty());
+        assert_eq!(silences(&running.engine), [""; 0]);
+    }
+}
