@@ -6,9 +6,13 @@ use std::path::Path;
 use std::time::Duration;
 
 use tocsin::daemon::{merge_set_aside, recover};
-use tocsin::engine::{Action, Cluster, DeliveryEvent, Engine, Event, Loader, StoreLimits};
+use tocsin::engine::{
+    Action, Cluster, DeliveryEvent, Engine, EntryDefinition, Event, Loader, Plan, StoreLimits,
+};
 use tocsin::journal::{Disk, Options, Stretch, unreadable_files};
-use tocsin::model::{Alert, DeliveryOutcome, LabelSet, NotifiedBy, Timestamp};
+use tocsin::model::{
+    Alert, DeliveryOutcome, Destination, ForwardOutcome, LabelSet, NameValidation, Outcome, Timestamp,
+};
 
 use super::unreadable::set_aside;
 use super::{FIRING, Fixture, sorted};
@@ -31,23 +35,37 @@ fn recovered(fixture: Fixture) -> Engine {
     recovered.engine
 }
 
-/// A running engine. Its receivers accept everything, and no Alertmanager responds.
+/// A running engine. Its receivers accept everything.
 struct Running {
     engine: Engine,
     now: Timestamp,
     records: Vec<Vec<u8>>,
+    /// With true if it accepts requests.
+    alertmanager: Option<(Destination, bool)>,
 }
 
 impl Running {
     fn start(engine: Engine) -> Self {
         let stopped_at = engine.ran_until();
-        let mut running = Self { engine, now: stopped_at + MINUTE, records: Vec::new() };
+        let mut running = Self { engine, now: stopped_at + MINUTE, records: Vec::new(), alertmanager: None };
         running.handle(Event::Delivery(DeliveryEvent::Started { cluster: Cluster::default(), stopped_at }));
         running
     }
 
     fn handle(&mut self, event: Event) {
-        self.records.extend(self.engine.handle(self.now, event).record);
+        let handled = self.engine.handle(self.now, event);
+        self.records.extend(handled.record);
+        if let Some((destination, true)) = self.alertmanager.clone()
+            && !handled.accepted.is_empty()
+        {
+            let outcomes = handled.accepted.iter().map(|alert| ForwardOutcome {
+                id: alert.id,
+                sequence: alert.sequence,
+                change: alert.change,
+                outcome: Outcome::Delivered,
+            });
+            self.handle(Event::Outcomes { destination, outcomes: outcomes.collect(), notifies: true });
+        }
     }
 
     fn resend(&mut self, names: &[&str]) {
@@ -64,11 +82,14 @@ impl Running {
         Alert::clone(&self.engine.alerts().get(&labels(name)).expect("a stored alert").alert)
     }
 
-    /// Lets time pass, and returns the notifications sent.
+    /// Lets time pass, and returns the notifications sent. Those under a fallback key end in its label.
     fn run_for(&mut self, duration: Duration) -> Vec<String> {
         let (end, mut sent) = (self.now + duration, Vec::new());
         while self.now < end {
             self.now = self.now + Duration::from_secs(1);
+            if let Some((destination, accepted)) = self.alertmanager.clone() {
+                self.handle(Event::Attempted { destination, accepted });
+            }
             while self.engine.is_behind() {
                 self.engine.compare_silences();
             }
@@ -76,9 +97,18 @@ impl Running {
             self.records.extend(self.engine.record_requests());
             while let Some(action) = self.engine.next_action() {
                 let Action::Deliver(notification) = action else { continue };
+                let mark = notification
+                    .group_labels
+                    .get("tocsin")
+                    .map(|mark| format!(" {mark}"))
+                    .unwrap_or_default();
                 for alert in notification.alerts.iter() {
                     let status = if notification.is_resolved(alert) { "resolved" } else { "firing" };
-                    sent.push(format!("{} {status} {}", notification.integration.receiver, alert.name()));
+                    sent.push(format!(
+                        "{} {status} {}{mark}",
+                        notification.integration.receiver,
+                        alert.name()
+                    ));
                 }
                 let (delivery, outcome) = (notification.delivery, DeliveryOutcome::Delivered(None));
                 self.handle(Event::Delivery(DeliveryEvent::Finished { delivery, outcome }));
@@ -128,27 +158,49 @@ fn only_pending_notifications_are_sent() {
     }
 }
 
-#[test]
-fn an_open_fallback_incident_is_not_repeated_and_is_resolved() {
-    for fixture in Fixture::all("fallback") {
-        let engine = recovered(fixture);
-        assert_eq!(firing(&engine), ["Forwarded", "Incident"]);
-        assert_eq!(engine.ledger().balance().pending, 1);
-        let log = engine.delivery().nflog().sorted();
-        let by_tocsin = log.iter().filter(|(_, entry)| entry.by == NotifiedBy::Us);
-        assert_eq!(
-            Vec::from_iter(by_tocsin.map(|(key, _)| &*key.group_key)),
-            ["{}:{alertname=\"Incident\"}"]
-        );
+/// Starts on a fallback fixture as the daemon does: with a plan that has a fallback name.
+fn start_fallback(fixture: Fixture, is_back: bool) -> Running {
+    let engine = recovered(fixture);
+    assert_eq!(firing(&engine), ["Forwarded", "Incident"]);
+    assert_eq!(engine.ledger().balance().pending, 1);
+    let destination = engine.ledger().balances().next().expect("an Alertmanager").0.clone();
+    let mut definition = engine.delivery().plan().expect("a plan").definition().clone();
+    definition.options.fallback_name = Some("new".into());
+    definition.entries = vec![EntryDefinition::new(destination.set, &[], NameValidation::Utf8)];
+    let mut running = Running::start(engine);
+    running.handle(Event::PlanApplied(Plan::new(definition).expect("a plan").into()));
+    running.handle(Event::Destinations(vec![destination.clone()]));
+    running.alertmanager = Some((destination, is_back));
+    running.resend(&["Forwarded", "Incident"]);
+    running
+}
 
-        // Whether Forwarded is notified while the Alertmanager stays down is not a matter of storage.
-        let about_incident =
-            |sent: Vec<String>| Vec::from_iter(sent.into_iter().filter(|line| line.ends_with("Incident")));
-        let mut running = Running::start(engine);
-        running.resend(&["Forwarded", "Incident"]);
-        assert_eq!(about_incident(running.run_for(SETTLED)), [""; 0]);
+#[test]
+fn an_open_fallback_incident_is_resolved_under_its_old_key() {
+    for fixture in Fixture::all("fallback") {
+        let mut running = start_fallback(fixture, true);
+        assert_eq!(running.run_for(SETTLED), [""; 0]);
         running.resolve("Incident");
-        assert_eq!(about_incident(running.run_for(SETTLED)), ["team resolved Incident"]);
+        running.resolve("Forwarded");
+        assert_eq!(running.run_for(MINUTE), ["team resolved Incident"]);
+        assert_eq!(running.run_for(SETTLED), [""; 0]);
+    }
+}
+
+#[test]
+fn an_outage_that_outlasts_the_upgrade_opens_new_incidents_and_resolves_all() {
+    for fixture in Fixture::all("fallback") {
+        let mut running = start_fallback(fixture, false);
+        let opened = ["team firing Forwarded fallback:new", "team firing Incident fallback:new"];
+        assert_eq!(running.run_for(SETTLED), opened);
+        running.resolve("Incident");
+        running.resolve("Forwarded");
+        let resolved = [
+            "team resolved Forwarded fallback:new",
+            "team resolved Incident",
+            "team resolved Incident fallback:new",
+        ];
+        assert_eq!(running.run_for(SETTLED), resolved);
     }
 }
 
@@ -218,8 +270,12 @@ fn merge(running: &mut Running, fixture: Fixture) {
 /// An engine that knows only the fixture's plan, and has run for this long since the fixture was written.
 fn empty_after(fixture: Fixture, duration: Duration) -> Running {
     let old = recovered(fixture);
-    let mut running =
-        Running { engine: Engine::new(StoreLimits::default()), now: old.ran_until(), records: Vec::new() };
+    let mut running = Running {
+        engine: Engine::new(StoreLimits::default()),
+        now: old.ran_until(),
+        records: Vec::new(),
+        alertmanager: None,
+    };
     running.handle(Event::PlanApplied(old.delivery().plan().expect("a plan").clone()));
     running.now = running.now + duration;
     running.engine.poll(running.now);
