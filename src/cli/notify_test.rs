@@ -156,8 +156,10 @@ impl Tested {
     fn add(&mut self, integration: &Integration, result: Option<Result<Delivered, Failure>>) {
         let outcome = match result {
             None => "skipped: it does not want resolved alerts (send_resolved: false)".to_owned(),
-            Some(Ok(Delivered { answer, .. })) if answer.is_empty() => "delivered".to_owned(),
-            Some(Ok(Delivered { answer, .. })) => format!("delivered: {answer}"),
+            Some(Ok(delivered)) => match delivered.answer() {
+                answer if answer.is_empty() => "delivered".to_owned(),
+                answer => format!("delivered: {answer}"),
+            },
             Some(Err(Failure { retry, error, .. })) => {
                 self.failed = true;
                 let again = if retry { "would be tried again" } else { "for good" };

@@ -71,7 +71,7 @@ impl Exec {
 
     fn judge(&self, status: ExitStatus, stdout: String, stderr: &str) -> Result<Delivered, Failure> {
         if status.success() {
-            return Ok(Delivered { receiver_data: None, answer: stdout });
+            return Ok(Delivered::with_body(stdout));
         }
         let error = format!("{}: {status}: {}", self.program, stderr.trim());
         let is_refusal = status.code().is_some_and(|code| REFUSALS.contains(&code));
@@ -199,7 +199,7 @@ mod tests {
         let script = format!("cat > {out}; echo \"$1 $ROOM\"");
         let answer = run(&script, ", max_alerts: 1, environment: {ROOM: '{{ .x }}'}", mixed()).await;
         // Nothing is expanded, and what a program repeats of its variables is not shown.
-        assert_eq!(answer.unwrap().answer, "$(id) <redacted>\n");
+        assert_eq!(answer.unwrap().answer(), "$(id) <redacted>\n");
         let sent = testing::send("webhook_configs: [{url: '$URL/', max_alerts: 1}]", mixed()).await;
         assert_eq!(std::fs::read_to_string(out).unwrap(), sent.body());
     }
@@ -227,10 +227,11 @@ mod tests {
     #[tokio::test]
     async fn odd_programs() {
         run("exec 0<&-; exit 0", "", wordy(200_000)).await.unwrap();
-        let answer = run("head -c 1000000 /dev/zero | tr '\\0' x; echo", "", firing()).await.unwrap().answer;
+        let answer =
+            run("head -c 1000000 /dev/zero | tr '\\0' x; echo", "", firing()).await.unwrap().answer();
         assert_eq!(answer.len(), super::MOST_OUTPUT);
         let began = tokio::time::Instant::now();
-        assert_eq!(run("sleep 15 & echo done", ", timeout: 14s", firing()).await.unwrap().answer, "done\n");
+        assert_eq!(run("sleep 15 & echo done", ", timeout: 14s", firing()).await.unwrap().answer(), "done\n");
         assert!(began.elapsed() < std::time::Duration::from_secs(14));
     }
 

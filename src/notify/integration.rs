@@ -45,16 +45,33 @@ pub trait Notifier: fmt::Debug + Send + Sync {
 pub struct Delivered {
     /// What the integration wants to find in the next notification of the group; `None` keeps what there was.
     pub receiver_data: Option<ReceiverData>,
-    /// What the service answered, for people.
-    pub answer: String,
+    /// The status line of an HTTP response. It is built from the status code alone, so it cannot hold a secret.
+    pub(super) status: Option<String>,
+    /// The text that the service returned. [`Integration::attempt`] redacts it.
+    pub(super) body: String,
+}
+
+impl Delivered {
+    /// A response that has no HTTP status.
+    pub(super) fn with_body(body: impl Into<String>) -> Self {
+        Self { body: body.into(), ..Self::default() }
+    }
+
+    /// The response as history and logs show it.
+    #[must_use]
+    pub fn answer(&self) -> String {
+        match &self.status {
+            None => self.body.clone(),
+            Some(status) if self.body.is_empty() => status.clone(),
+            Some(status) => format!("{status}: {}", self.body),
+        }
+    }
 }
 
 impl From<Response> for Delivered {
     fn from(response: Response) -> Self {
         let body = String::from_utf8_lossy(&response.body).into_owned();
-        let status = response.status_text();
-        let answer = if body.is_empty() { status } else { format!("{status}: {body}") };
-        Self { receiver_data: None, answer }
+        Self { receiver_data: None, status: Some(response.status_text()), body }
     }
 }
 
@@ -193,9 +210,7 @@ impl Integration {
         attempt.hide_credentials(self.config.http_config.as_ref()).await;
         self.report(&attempt, metrics);
         match notified {
-            // The usual answer of a webhook. To search it for secrets would be a tenth of a notification's instructions.
-            Ok(Ok(delivered)) if delivered.answer == "200 OK" => Ok(delivered),
-            Ok(Ok(delivered)) => Ok(Delivered { answer: attempt.redact(delivered.answer), ..delivered }),
+            Ok(Ok(delivered)) => Ok(Delivered { body: attempt.redact(delivered.body), ..delivered }),
             Ok(Err(failure)) => Err(Failure { error: attempt.error_text(failure.error), ..failure }),
             Err(_elapsed) => Err(Failure::retry("no answer in time")
                 .because(FailureReason::ContextDeadlineExceeded)
@@ -208,7 +223,7 @@ impl Integration {
         let began = Instant::now();
         match self.attempt(notification, metrics).await {
             Ok(delivered) => {
-                let receipt = Receipt::new(delivered.answer, began.elapsed());
+                let receipt = Receipt::new(delivered.answer(), began.elapsed());
                 (DeliveryOutcome::Delivered(delivered.receiver_data.map(Arc::new)), receipt)
             }
             Err(failure) => (failure.into(), Receipt::new(String::new(), began.elapsed())),

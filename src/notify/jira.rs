@@ -211,12 +211,12 @@ impl Notifier for Jira {
             let found = found.map_err(|failure| failure.prefixed("failed to look up existing issues: "))?;
             let Some(issue) = found else {
                 if !attempt.is_firing() {
-                    return Ok(said("no open issue to resolve"));
+                    return Ok(Delivered::with_body("no open issue to resolve"));
                 }
                 let body = Body { fields: self.issue(attempt, project, true)? };
                 let made = self.call(attempt, Method::POST, &self.url(&["issue"]), Some(&body)).await;
                 let answer = made.map_err(|failure| failure.prefixed("failed to create the issue: "))?;
-                return Ok(said(&format!("created: {}", String::from_utf8_lossy(&answer))));
+                return Ok(Delivered::with_body(format!("created: {}", String::from_utf8_lossy(&answer))));
             };
             let body = Body { fields: self.issue(attempt, project, false)? };
             let url = self.url(&["issue", &issue.key]);
@@ -224,7 +224,7 @@ impl Notifier for Jira {
             let failed = format!("failed to update the issue {}: ", issue.key);
             updated.map_err(|failure| failure.prefixed(&failed))?;
             self.transition(attempt, &issue).await?;
-            Ok(said(&format!("updated {}", issue.key)))
+            Ok(Delivered::with_body(format!("updated {}", issue.key)))
         })
     }
 }
@@ -232,10 +232,6 @@ impl Notifier for Jira {
 /// The label by which the group's issue is found.
 fn label(attempt: &Attempt) -> String {
     format!("ALERT{{{}}}", attempt.key_hash())
-}
-
-fn said(answer: &str) -> Delivered {
-    Delivered { receiver_data: None, answer: answer.to_owned() }
 }
 
 fn decoded<'a, T: Deserialize<'a>>(answer: &'a [u8]) -> Result<T, Failure> {

@@ -197,7 +197,7 @@ impl Notifier for Email {
             let message = self.message(attempt);
             let envelope = Envelope { from: &from, to: &to, message: message.as_bytes() };
             match deliver(&self.server, credentials.as_ref(), envelope).await {
-                Ok(answer) => Ok(Delivered { receiver_data: None, answer }),
+                Ok(answer) => Ok(Delivered::with_body(answer)),
                 Err(error) if error.is_lasting() => Err(Failure::lasting(error.to_string())),
                 Err(error) if error.is_unconfirmed() => Err(Failure::retry(error.to_string()).unconfirmed()),
                 Err(error) => Err(Failure::retry(error.to_string())),

@@ -33,7 +33,7 @@ threading: {enabled: true, thread_by_date: daily}
 async fn a_mail_with_everything() {
     let mail = MailServer::start(Behaviour::default()).await;
     let delivered = attempt(&integration(&yaml(mail.address, EVERYTHING)), firing()).await.unwrap();
-    assert_eq!(delivered.answer, "250 taken");
+    assert_eq!(delivered.answer(), "250 taken");
     let heard = mail.heard();
     assert_eq!(
         &heard[..5],
@@ -134,7 +134,7 @@ async fn refusals_are_tried_again() {
             };
             let attempted = attempt(&integration(&config), firing()).await;
             if step == "QUIT" {
-                assert_eq!(attempted.unwrap().answer, "250 taken");
+                assert_eq!(attempted.unwrap().answer(), "250 taken");
                 continue;
             }
             let failure = attempted.unwrap_err();

@@ -63,7 +63,7 @@ async fn a_group_that_fires_gets_an_issue() {
         r#"POST /rest/api/2/issue {{"fields":{{"description":"on fire","issuetype":{{"name":"Bug"}},"labels":["ALERT{{{HASH}}}"],"priority":{{"name":"High"}},"project":{{"key":"OPS"}},"summary":"[FIRING:1] HighCPU (\u003ceu\u003e critical)"}}}}"#
     );
     assert_eq!(lines(&sent), [search(OPEN), issue]);
-    assert_eq!(sent.result.unwrap().answer, r#"created: {"key":"OPS-7"}"#);
+    assert_eq!(sent.result.unwrap().answer(), r#"created: {"key":"OPS-7"}"#);
 }
 
 #[tokio::test]

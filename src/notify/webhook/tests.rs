@@ -25,7 +25,7 @@ async fn posts_alertmanagers_json() {
                 + r#""externalURL":"http://am.example","version":"4","groupKey":"{}:{alertname=\"HighCPU\"}","#
                 + "\"truncatedAlerts\":0}\n"
         );
-    assert_eq!(sent.result.unwrap().answer, "200 OK: ok");
+    assert_eq!(sent.result.unwrap().answer(), "200 OK: ok");
 }
 
 #[tokio::test]
@@ -178,6 +178,20 @@ async fn a_sloppy_answer_counts_by_its_status() {
         };
         let (_open, result) = tokio::join!(serve, testing::send_to_silence(&yaml, firing()));
         assert!(result.is_ok(), "{rest:?}: {result:?}");
+    }
+}
+
+#[tokio::test]
+async fn only_the_body_of_a_response_is_redacted() {
+    let yaml = "webhook_configs: [{url: '$URL/', http_config: {authorization: {credentials: Accepted}}}]";
+    for (status, body, shown) in [
+        (200, "", "200 OK"),
+        (202, "", "202 Accepted"),
+        (200, "token Accepted", "200 OK: token <redacted>"),
+        (202, "token Accepted", "202 Accepted: token <redacted>"),
+    ] {
+        let bench = Bench::answering(move |_| (status, Vec::new(), body.to_owned())).await;
+        assert_eq!(bench.send(yaml, firing()).await.unwrap().answer(), shown);
     }
 }
 
