@@ -197,14 +197,13 @@ struct RealServer {
 }
 
 impl RealServer {
-    async fn start(mode: &str) -> Option<Self> {
+    async fn start(mode: &str) -> Self {
         for python in ["python3", "/usr/bin/python3"] {
             if let Some(server) = Self::run_by(python, mode).await {
-                return Some(server);
+                return server;
             }
         }
-        eprintln!("LEFT OUT: mail to a real server needs aiosmtpd (Debian: python3-aiosmtpd)");
-        None
+        panic!("this test needs aiosmtpd (Debian: python3-aiosmtpd)");
     }
 
     async fn run_by(python: &str, mode: &str) -> Option<Self> {
@@ -239,6 +238,7 @@ impl RealServer {
 }
 
 #[tokio::test]
+#[ignore = "needs python3-aiosmtpd"]
 async fn a_real_server() {
     let login = "auth_username: tim\nauth_password: hunter2";
     for (mode, keys, tls, user) in [
@@ -250,7 +250,7 @@ async fn a_real_server() {
         ("auth-login", login, false, Some("tim")),
         ("auth-cram", "auth_username: tim\nauth_secret: tanstaaf", false, Some("tim")),
     ] {
-        let Some(mut server) = RealServer::start(mode).await else { return };
+        let mut server = RealServer::start(mode).await;
         let to = "to: 'a@example.org, B <b@example.org>'\ntext: '{{ .Status }}\n\n  .ümlaut'";
         let config = yaml(
             format!("127.0.0.1:{}", server.port),
@@ -281,7 +281,7 @@ async fn a_real_server() {
         ("plain", "require_tls: true", "does not advertise the STARTTLS extension"),
         ("auth-login", "auth_username: tim\nauth_password: wrong", "authentication failed: 535"),
     ] {
-        let Some(server) = RealServer::start(mode).await else { return };
+        let server = RealServer::start(mode).await;
         let config = yaml(format!("127.0.0.1:{}", server.port), &format!("to: a@example.org\n{keys}"));
         let config = match keys.contains("require_tls") {
             true => config.replace("  require_tls: false\n", ""),
