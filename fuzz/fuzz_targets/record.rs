@@ -1,4 +1,6 @@
 //! Any bytes are a record or a snapshot, or are refused; an engine that took them can go on, and its counters balance.
+//!
+//! The input is the record's length (two bytes, little-endian), the record, and the snapshot that it is replayed onto.
 
 #![no_main]
 
@@ -7,8 +9,8 @@ use tocsin::engine::{Engine, StoreLimits};
 use tocsin::model::Timestamp;
 
 fuzz_target!(|data: &[u8]| {
-    let split = data.first().map_or(0, |first| usize::from(*first)).min(data.len());
-    let (record, snapshot) = data.split_at(split);
+    let Some((length, data)) = data.split_first_chunk() else { return };
+    let (record, snapshot) = data.split_at(usize::from(u16::from_le_bytes(*length)).min(data.len()));
     let mut engine = Engine::restore(StoreLimits::default(), snapshot)
         .unwrap_or_else(|_refused| Engine::new(StoreLimits::default()));
     if engine.replay(record).is_ok() {
