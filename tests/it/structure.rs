@@ -2,6 +2,9 @@
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
+
+use regex::Regex;
 
 fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
@@ -47,6 +50,89 @@ fn quoted(cell: &str) -> Vec<&str> {
     cell.split('`').skip(1).step_by(2).collect()
 }
 
+/// Identifiers, `::` and single punctuation characters.
+static TOKEN: LazyLock<Regex> = LazyLock::new(|| Regex::new(r"\w+|::|\S").expect("a regex"));
+
+/// The first segment of each path that starts at `tokens[0]`: one name, or one for each member of a `{…}` group.
+fn first_segments<'a>(tokens: &[&'a str]) -> Vec<&'a str> {
+    if tokens.first() != Some(&"{") {
+        return tokens.first().copied().into_iter().collect();
+    }
+    let mut segments = Vec::new();
+    // For each open brace: whether it continues a longer path.
+    let mut open = vec![false];
+    for pair in tokens.windows(2) {
+        match pair[1] {
+            "{" => open.push(pair[0] == "::"),
+            "}" if open.len() == 1 => break,
+            "}" => drop(open.pop()),
+            name if [",", "{"].contains(&pair[0]) && !open.contains(&true) => segments.push(name),
+            _ => {}
+        }
+    }
+    segments
+}
+
+/// The names that a source takes from the crate root, through `crate::` or a chain of `super::`. `depth` is the number of
+/// segments in the file's module path.
+fn top_level_names(source: &str, depth: usize) -> Vec<&str> {
+    let mut code = Vec::new();
+    // The depth at each token. rustfmt opens and closes an inline module in the first column.
+    let mut depths = Vec::new();
+    let mut in_inline_module = false;
+    for line in source.lines() {
+        let is_module = line.ends_with('{') && line.split(' ').take(2).any(|word| word == "mod");
+        in_inline_module = line != "}" && (in_inline_module || is_module);
+        // Doc comments stay: their links are paths too.
+        let is_comment = line.trim_start().starts_with("// ");
+        code.extend(TOKEN.find_iter(line).map(|token| token.as_str()).filter(|_| !is_comment));
+        depths.resize(code.len(), depth + usize::from(in_inline_module));
+    }
+    let mut names = Vec::new();
+    for (at, depth) in depths.into_iter().enumerate() {
+        let rest = &code[at..];
+        let supers = rest.chunks(2).take_while(|pair| *pair == ["super", "::"]).count();
+        if rest.starts_with(&["crate", "::"]) {
+            names.extend(first_segments(&rest[2..]));
+        } else if supers == depth {
+            names.extend(first_segments(&rest[2 * supers..]));
+        }
+    }
+    names
+}
+
+#[test]
+fn the_layer_check_sees_every_form_of_path() {
+    for (source, depth, expected) in [
+        ("use crate::a::B;", 2, "a"),
+        ("let x = crate::a::f(crate::b::g());", 2, "a b"),
+        ("use crate::{a, b::c, d as e};", 2, "a b d"),
+        ("use crate::{\n    a::{x, y::{z}},\n    // why, and so\n    b,\n};\nuse std::{c, d};", 2, "a b"),
+        ("use crate::{{a, b}, c};", 2, "a b c"),
+        ("use crate::*;", 2, "*"),
+        ("use super::a;\nuse super::super::{b, c};", 2, "b c"),
+        (
+            "use super::a;\nmod tests {\n    use super::b;\n    use super::super::c;\n}\nuse super::d;",
+            1,
+            "a c d",
+        ),
+        ("pub(crate) fn f() {}\npub(super) fn g() {}", 1, ""),
+    ] {
+        assert_eq!(top_level_names(source, depth).join(" "), expected, "{source}");
+    }
+}
+
+#[test]
+fn every_fuzz_target_has_seeds() {
+    let targets = sources(&root().join("fuzz/fuzz_targets"));
+    assert!(!targets.is_empty());
+    for target in targets {
+        let corpus = root().join("fuzz/corpus").join(target.file_stem().expect("a name"));
+        let has_seeds = std::fs::read_dir(&corpus).is_ok_and(|mut seeds| seeds.next().is_some());
+        assert!(has_seeds, "{} has no seeds", corpus.display());
+    }
+}
+
 #[test]
 fn rooms_use_only_the_rooms_that_they_may() {
     let page = read("docs/rooms.md");
@@ -70,12 +156,11 @@ fn rooms_use_only_the_rooms_that_they_may() {
         };
         let files = if path.is_dir() { sources(&path) } else { vec![path] };
         for file in files.into_iter().filter(|file| !is_test(file)) {
-            for line in std::fs::read_to_string(&file).expect("a source").lines() {
-                let Some((_, used)) = line.split_once("crate::") else { continue };
-                let used: String =
-                    used.chars().take_while(|letter| letter.is_alphanumeric() || *letter == '_').collect();
-                if used != room && allowed.contains_key(&used) && !may_use.contains(&used) {
-                    wrong.push(format!("{}: {}", file.display(), line.trim()));
+            let relative = file.strip_prefix(root().join("src")).expect("a source");
+            let depth = relative.components().count() - usize::from(file.ends_with("mod.rs"));
+            for used in top_level_names(&read(&file), depth) {
+                if used != room && !may_use.iter().any(|allowed| allowed == used) {
+                    wrong.push(format!("{}: {room} may not use {used}", file.display()));
                 }
             }
         }
