@@ -9,14 +9,12 @@ mod backoff;
 
 cfg_if::cfg_if! {
     if #[cfg(feature = "sidecar")] {
-        mod api;
         mod cli;
         mod events;
         mod forward;
         mod in_place;
         mod lz4;
         mod metrics;
-        mod notify;
 
         pub mod net;
 
@@ -32,6 +30,7 @@ cfg_if::cfg_if! {
     } else if #[cfg(feature = "internals")] {
         // For `tests`, `benches` and `fuzz`. A plain build keeps the rooms shut, so that the compiler names what is
         // unused.
+        pub mod api;
         pub mod config;
         pub mod daemon;
         pub mod discovery;
@@ -40,8 +39,10 @@ cfg_if::cfg_if! {
         pub mod history;
         pub mod journal;
         pub mod model;
+        pub mod notify;
         pub mod template;
     } else {
+        mod api;
         mod config;
         mod daemon;
         mod discovery;
@@ -50,6 +51,7 @@ cfg_if::cfg_if! {
         mod history;
         mod journal;
         pub mod model;
+        mod notify;
         mod template;
     }
 }

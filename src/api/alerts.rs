@@ -6,15 +6,28 @@ use super::alert_filter::AlertFilter;
 use super::answer::Answer;
 use super::pieces;
 use super::query::{Query, matching};
+use crate::config::AlertmanagerFile;
 use crate::daemon::{Handle, clock};
-use crate::engine::{AlertStatus, AlertView};
-use crate::model::{Fingerprint, MatcherMode, push_alert_end, push_json, push_labels, read_ahead};
+use crate::engine::{AlertStatus, AlertView, DeliveryView};
+use crate::model::{Fingerprint, MatcherMode, Timestamp, push_alert_end, push_json, push_labels, read_ahead};
 
 /// The alerts that are not resolved and pass the filters, sorted by fingerprint. Receivers and status are those of the
 /// moment of the request. Without an `alertmanager.yml` none is silenced, inhibited or has a receiver.
 pub(super) async fn list(daemon: &Handle, query: Option<&str>, mode: MatcherMode) -> Answer {
-    let (query, file) = (Query::new(query), daemon.alertmanager_config());
-    let (alerts, delivery, now) = (daemon.alerts().await, daemon.delivery().await, clock::now());
+    let file = daemon.alertmanager_config();
+    list_from(daemon.alerts().await, daemon.delivery().await, file, query, mode, clock::now()).await
+}
+
+/// The same list from a given engine state and time.
+pub async fn list_from(
+    alerts: Vec<AlertView>,
+    delivery: Option<DeliveryView>,
+    file: Option<Arc<AlertmanagerFile>>,
+    query: Option<&str>,
+    mode: MatcherMode,
+    now: Timestamp,
+) -> Answer {
+    let query = Query::new(query);
     let selected = matching(move || {
         let filter = AlertFilter::read(&query, mode, file.as_deref())?;
         let mut alerts = filter.select(alerts.into_iter(), delivery.as_ref(), now)?;

@@ -11,6 +11,8 @@ use http_body_util::combinators::UnsyncBoxBody;
 use http_body_util::{BodyExt as _, Full};
 use hyper::body::{Frame, SizeHint};
 
+use crate::model::RequestError;
+
 /// The body of an answer: whole, or streamed piece by piece.
 pub type Body = UnsyncBoxBody<Bytes, Infallible>;
 /// An answer on its way out.
@@ -48,6 +50,12 @@ pub fn json(status: StatusCode, body: impl Into<Bytes>) -> Answer {
 #[must_use]
 pub fn json_string(status: StatusCode, message: &str) -> Answer {
     json(status, format!("{}\n", serde_json::Value::from(message)))
+}
+
+/// The response to a request body that cannot be decoded.
+#[must_use]
+pub fn undecodable(error: &RequestError) -> Answer {
+    json(StatusCode::from_u16(error.status).unwrap_or(StatusCode::BAD_REQUEST), error.to_json())
 }
 
 /// The error of go-openapi's framework in API v2: `{"code":N,"message":"…"}`.

@@ -1,5 +1,6 @@
 //! `GET /api/v2/alerts/groups`.
 
+use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
@@ -8,6 +9,7 @@ use super::alerts::{ShownAlert, push_receiver};
 use super::answer::Answer;
 use super::pieces;
 use super::query::{Query, matching};
+use crate::config::AlertmanagerFile;
 use crate::daemon::{Handle, clock};
 use crate::engine::{AlertView, DeliveryView, GroupView, sort_alerts};
 use crate::model::{Fingerprint, HashedMap, MatcherMode, Timestamp, push_json, push_labels, read_ahead};
@@ -26,7 +28,21 @@ type Receivers = HashedMap<Vec<Arc<str>>>;
 pub(super) async fn list(daemon: &Arc<Handle>, query: Option<&str>, mode: MatcherMode) -> Answer {
     let (groups, daemon) = (daemon.groups().await, Arc::clone(daemon));
     let Some(view) = daemon.delivery().await else { return super::operations::local_delivery() };
-    let (query, file, now) = (Query::new(query), daemon.alertmanager_config(), clock::now());
+    let file = daemon.alertmanager_config();
+    list_from(groups, view, file, move |group| daemon.route_labels(group), query, mode, clock::now()).await
+}
+
+/// The same list from a given engine state and time.
+pub async fn list_from(
+    groups: Vec<GroupView>,
+    view: DeliveryView,
+    file: Option<Arc<AlertmanagerFile>>,
+    route_labels: impl Fn(&GroupView) -> BTreeMap<String, String> + Send + Unpin + 'static,
+    query: Option<&str>,
+    mode: MatcherMode,
+    now: Timestamp,
+) -> Answer {
+    let query = Query::new(query);
     let answer = matching(move || {
         let filter = AlertFilter::read(&query, mode, file.as_deref())?;
         let groups = groups.into_iter().filter(|group| filter.wants_receiver(&group.receiver));
@@ -40,7 +56,7 @@ pub(super) async fn list(daemon: &Arc<Handle>, query: Option<&str>, mode: Matche
         if !query.switch("muted", true) {
             shown.retain(|shown| shown.group.muted_by.is_empty());
         }
-        Ok(written(shown, receivers, view, now, daemon))
+        Ok(written(shown, receivers, view, now, route_labels))
     });
     answer.await.unwrap_or_else(|refusal| *refusal)
 }
@@ -81,7 +97,7 @@ fn written(
     receivers: Receivers,
     delivery: DeliveryView,
     now: Timestamp,
-    daemon: Arc<Handle>,
+    route_labels: impl Fn(&GroupView) -> BTreeMap<String, String> + Send + Unpin + 'static,
 ) -> Answer {
     let end: &[u8] = if shown.is_empty() { b"[]\n" } else { b"]\n" };
     let (mut rest, mut before_alert) = (shown.into_iter().peekable(), r#"[{"alerts":["#);
@@ -103,7 +119,7 @@ fn written(
         json.extend_from_slice(br#","receiver":"#);
         push_receiver(&group.receiver, json);
         json.extend_from_slice(br#","routeLabels":"#);
-        push_json(&daemon.route_labels(group), json);
+        push_json(&route_labels(group), json);
         json.push(b'}');
         before_alert = r#",{"alerts":["#;
         rest.next();

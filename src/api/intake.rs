@@ -152,10 +152,7 @@ impl Intake {
         let batch = if body.as_ref().len() >= LARGE { in_place(accept) } else { accept() };
         let batch = match batch {
             Ok(batch) => batch,
-            Err(error) => {
-                let status = StatusCode::from_u16(error.status).unwrap_or(StatusCode::BAD_REQUEST);
-                return answer::json(status, error.to_json());
-            }
+            Err(error) => return answer::undecodable(&error),
         };
         drop(body);
         daemon.record_dropped(batch.dropped, &rules, now);
@@ -236,7 +233,8 @@ fn accept(
     Ok(batch)
 }
 
-fn answer_push(pushed: Pushed, invalid: &[String]) -> Answer {
+/// The response to a push. `invalid` has the error of each alert that failed validation.
+pub fn answer_push(pushed: Pushed, invalid: &[String]) -> Answer {
     let later = |message: &str, seconds: &'static str| {
         let answer = answer::json_string(StatusCode::SERVICE_UNAVAILABLE, message);
         answer::with_header(answer, RETRY_AFTER, seconds)

@@ -5,28 +5,28 @@
 //! Every error has the shape that clients of the original know.
 
 mod alert_filter;
-mod alerts;
+pub mod alerts;
 pub mod answer;
 mod compress;
 mod cors;
 mod get_limit;
-mod groups;
-mod intake;
+pub mod groups;
+pub mod intake;
 mod kept;
 mod metrics;
 mod openapi;
-mod operations;
+pub mod operations;
 mod pace;
 mod page;
 mod past;
 mod pieces;
 mod query;
-mod receivers;
+pub mod receivers;
 mod request_body;
 mod route;
 mod server;
 mod silence;
-mod silences;
+pub mod silences;
 mod status;
 mod web;
 

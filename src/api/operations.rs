@@ -22,7 +22,7 @@ pub(super) fn root() -> Answer {
 }
 
 /// `GET /-/healthy`: Alertmanager's answer.
-pub(super) fn healthy() -> Answer {
+pub fn healthy() -> Answer {
     answer::text(StatusCode::OK, "OK")
 }
 

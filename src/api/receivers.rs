@@ -1,17 +1,25 @@
 //! `GET /api/v2/receivers`.
 
+use std::sync::Arc;
+
 use http::StatusCode;
 use serde_json::json;
 
 use super::answer::{self, Answer};
 use super::operations;
 use super::query::{Query, matching};
+use crate::config::AlertmanagerFile;
 use crate::daemon::Handle;
 use crate::model::{Allowance, LabelSet, MatcherMode};
 
 /// The receivers whose labels pass `receiver_matchers`, in the order of the file, those that no route uses included.
 pub(super) async fn list(daemon: &Handle, query: Option<&str>, mode: MatcherMode) -> Answer {
     let Some(file) = daemon.alertmanager_config() else { return operations::local_delivery() };
+    list_from(file, query, mode).await
+}
+
+/// The same list from a given configuration.
+pub async fn list_from(file: Arc<AlertmanagerFile>, query: Option<&str>, mode: MatcherMode) -> Answer {
     let query = Query::new(query);
     let list = matching(move || {
         let matchers =

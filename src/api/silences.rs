@@ -4,6 +4,7 @@ use bytes::Bytes;
 use http::{Request, StatusCode};
 use hyper::body::Body;
 use serde_json::json;
+use smol_str::SmolStr;
 
 use super::answer::{self, Answer};
 use super::operations;
@@ -11,16 +12,22 @@ use super::pieces;
 use super::query::{Query, matching};
 use super::request_body::BodyLimits;
 use crate::daemon::{Handle, SilenceRefusal, clock};
-use crate::engine::{SilenceError, SilenceQuery};
+use crate::engine::{DeliveryView, SilenceError, SilenceQuery};
 use crate::in_place::in_place_if_large;
 use crate::model::{
-    Allowance, GettableSilence, MatcherMode, Silence, SilenceMatcher, SilenceState, decode_silence, push_json,
+    Allowance, GettableSilence, MatcherMode, Silence, SilenceMatcher, SilenceState, Timestamp,
+    decode_silence, push_json,
 };
 
 /// The silences that have all the matchers of `filter` literally and are in a state that is asked for: active ones by
 /// their end, pending ones by their start, expired ones by their end from the latest on.
 pub(super) async fn list(daemon: &Handle, query: Option<&str>, mode: MatcherMode) -> Answer {
     let Some(view) = daemon.delivery().await else { return operations::local_delivery() };
+    list_from(view, query, mode, clock::now()).await
+}
+
+/// The same list from a given engine state and time.
+pub async fn list_from(view: DeliveryView, query: Option<&str>, mode: MatcherMode, now: Timestamp) -> Answer {
     let query = Query::new(query);
     let (query, matchers) = match matching(move || {
         let matchers = query.matchers("filter", mode, &mut Allowance::default());
@@ -39,7 +46,6 @@ pub(super) async fn list(daemon: &Handle, query: Option<&str>, mode: MatcherMode
     if states.is_empty() {
         return answer::json(StatusCode::OK, "[]\n");
     }
-    let now = clock::now();
     let wanted =
         SilenceQuery { ids: None, matchers: matchers.iter().map(SilenceMatcher::from).collect(), states };
     let silences = view.silences().query(&wanted, now);
@@ -79,12 +85,14 @@ where
     let silence = match in_place_if_large(body.as_ref().len(), async { decode_silence(body.as_ref()) }).await
     {
         Ok(silence) => silence,
-        Err(error) => {
-            let status = StatusCode::from_u16(error.status).unwrap_or(StatusCode::BAD_REQUEST);
-            return answer::json(status, error.to_json());
-        }
+        Err(error) => return answer::undecodable(&error),
     };
-    match daemon.set_silence(silence).await {
+    answer_set(daemon.set_silence(silence).await)
+}
+
+/// The response to a request that sets a silence.
+pub fn answer_set(result: Result<SmolStr, SilenceRefusal>) -> Answer {
+    match result {
         Ok(id) => answer::json(StatusCode::OK, format!("{}\n", json!({ "silenceID": id.as_str() }))),
         Err(SilenceRefusal::Refused(error @ SilenceError::NotFound)) => {
             answer::json_string(StatusCode::NOT_FOUND, &error.to_string())

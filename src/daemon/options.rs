@@ -306,7 +306,8 @@ impl Options {
         })
     }
 
-    pub(super) fn store(&self) -> StoreLimits {
+    /// The limits of the alert store.
+    pub fn store(&self) -> StoreLimits {
         StoreLimits {
             alerts_max: self.alerts_max,
             bytes_max: self.alerts_max_bytes.unwrap_or_else(|| memory::available() / 2),
@@ -319,7 +320,7 @@ impl Options {
     }
 
     /// The engine's options, unless tocsin is a fallback.
-    pub(super) fn delivery(&self) -> engine::Options {
+    pub fn delivery(&self) -> engine::Options {
         engine::Options {
             max_aggregation_groups: self.max_aggregation_groups,
             start_delay: self.start_delay,
