@@ -1,97 +1,145 @@
-//! The same scripts of alerts, silences and time, played by the real Alertmanager 0.33 and by tocsin: whoever is notified by
-//! the one gets the same from the other, in the same order, JSON member by member.
-//!
-//! The scripts are in `tests/fixtures/differential`, their language in [`script`]. In short form every tenth is played;
-//! `TOCSIN_DIFFERENTIAL=NAME` picks those whose name contains `NAME`.
+//! Differential tests: the same scripts of alerts, silences and reloads must give the same notifications and API responses
+//! from tocsin as from Alertmanager. `docs/dev/differential.md` explains how to run them and renew the recordings.
 
+mod player;
+mod processes;
+mod recording;
 mod script;
-mod side;
 mod transcript;
+mod virtual_time;
 
-use std::path::Path;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 
-use crate::harness::full;
+use processes::Program;
 use script::Script;
-use side::{Program, Side};
-use transcript::GIVEN_NANOSECONDS as GIVEN;
+use transcript::Transcript;
 
-/// How many scripts are played at once.
-const AT_ONCE: usize = 6;
+/// The scripts that CI runs against real processes. They cover what the virtual-time run leaves out: gossip, flags, the
+/// HTTP server, reading files on reload, the journal and real timers.
+const SUBSET: [&str; 9] = [
+    "add_silence",
+    "cluster_deduplication",
+    "empty_labels",
+    "filter_alerts",
+    "prefix",
+    "reload_bad",
+    "reload_group_by",
+    "restart_silence",
+    "webhook_timeout",
+];
 
-/// How often a script may be played until both programs do as it says. Both run on the wall clock, and a machine that
-/// stands still for a second at the wrong moment makes either tell in two notifications what belongs in one. What
-/// differs for a reason differs every time.
-const TRIES: usize = 3;
+/// How many scripts the long tests run at once.
+const CONCURRENCY: usize = 6;
 
-fn scripts() -> Vec<Script> {
-    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/differential");
-    let mut names: Vec<String> = std::fs::read_dir(&directory)
-        .expect("the scripts")
-        .map(|entry| entry.expect("an entry").file_name().into_string().expect("a name"))
-        .collect();
-    names.sort();
-    let picked = std::env::var("TOCSIN_DIFFERENTIAL").ok();
-    let step = if full() || picked.is_some() { 1 } else { 10 };
-    let picked = picked.unwrap_or_default();
-    let names = names.iter().filter(|name| name.contains(&picked)).step_by(step);
-    names
-        .map(|name| Script::parse(name, &std::fs::read_to_string(directory.join(name)).expect("a script")))
-        .collect()
+fn directory() -> PathBuf {
+    PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/differential")
 }
 
-/// What is wrong with how the script was played, if anything is.
-async fn fault(script: &Script) -> Option<String> {
-    let start = async |program| Side::start(program, script).await;
-    let (theirs, ours) = tokio::join!(start(Program::Alertmanager), start(Program::Tocsin));
-    let began = jiff::Timestamp::new(jiff::Timestamp::now().as_second(), GIVEN).expect("a time");
-    let play = async |side: Option<Side>| Some(side?.play(script, began).await);
-    let (theirs, ours) = tokio::join!(play(theirs), play(ours));
-    let ours = ours.expect("tocsin is here");
-    if ours.shown() != script.expected {
-        let theirs = theirs.map(|theirs| theirs.shown());
-        return Some(format!(
-            "tocsin:\n{}\nexpected:\n{}\nAlertmanager:\n{}",
-            ours.shown(),
-            script.expected,
-            theirs.unwrap_or_default()
-        ));
+fn script(name: &str) -> Script {
+    let text = std::fs::read_to_string(directory().join(format!("{name}.txt")));
+    Script::parse(name, &text.unwrap_or_else(|error| panic!("script {name}: {error}")))
+}
+
+/// All scripts, or those whose name contains `TOCSIN_DIFFERENTIAL`.
+fn scripts() -> Vec<Script> {
+    let filter = std::env::var("TOCSIN_DIFFERENTIAL").unwrap_or_default();
+    let mut names: Vec<String> = std::fs::read_dir(directory())
+        .expect("the scripts")
+        .map(|entry| entry.expect("an entry").file_name().into_string().expect("a name"))
+        .filter_map(|file| Some(file.strip_suffix(".txt")?.to_owned()))
+        .filter(|name| name.contains(&filter))
+        .collect();
+    assert!(!names.is_empty(), "no script's name contains TOCSIN_DIFFERENTIAL={filter}");
+    names.sort();
+    names.iter().map(|name| script(name)).collect()
+}
+
+/// Compares a transcript with Alertmanager's recording, or with the script's summary where tocsin deliberately differs.
+fn check(program: Program, script: &Script, transcript: &Transcript) -> Result<(), String> {
+    let recording = recording::read(script)?;
+    let result = match (program, &script.upstream) {
+        (Program::Tocsin, Some(_)) => transcript.check_summary(&script.expected),
+        _ => transcript.check_against(&recording),
+    };
+    result.map_err(|error| format!("{}: {program:?} {error}", script.name))
+}
+
+/// A run that differs is repeated only if the machine stalled during it.
+async fn compare_process(program: Program, script: &Script) -> Result<(), String> {
+    let matches = |transcript: &Transcript| check(program, script, transcript).is_ok();
+    check(program, script, &processes::run(program, script, matches).await?)
+}
+
+async fn compare_processes(script: Script) -> Result<(), String> {
+    let (alertmanager, tocsin) = tokio::join!(
+        compare_process(Program::Alertmanager, &script),
+        compare_process(Program::Tocsin, &script)
+    );
+    alertmanager.and(tocsin)
+}
+
+async fn record(script: Script) -> Result<(), String> {
+    let transcript = processes::run(Program::Alertmanager, &script, |_| false).await?;
+    recording::write(&script, &transcript);
+    recording::read(&script).map(drop)
+}
+
+async fn run_concurrently<F>(run: impl Fn(Script) -> F) -> Vec<Result<(), String>>
+where
+    F: Future<Output = Result<(), String>> + Send + 'static,
+{
+    let permits = Arc::new(Semaphore::new(CONCURRENCY));
+    let mut tasks = JoinSet::new();
+    for script in scripts() {
+        let permit = Arc::clone(&permits).acquire_owned().await.expect("a permit");
+        let run = run(script);
+        tasks.spawn(async move {
+            let _permit = permit;
+            run.await
+        });
     }
-    let theirs = theirs?;
-    match &script.upstream {
-        Some(upstream) => (theirs.shown() != *upstream)
-            .then(|| format!("Alertmanager:\n{}\nexpected of it:\n{upstream}", theirs.shown())),
-        None => (ours != theirs).then(|| {
-            format!("Alertmanager:\n{}\ntocsin:\n{ours:#?}\nAlertmanager:\n{theirs:#?}", theirs.shown())
-        }),
+    tasks.join_all().await
+}
+
+#[track_caller]
+fn assert_all_passed(results: Vec<Result<(), String>>) {
+    let total = results.len();
+    let errors: Vec<String> = results.into_iter().filter_map(Result::err).collect();
+    assert!(errors.is_empty(), "{} of {total} scripts failed:\n{}", errors.len(), errors.join("\n"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_engine_matches_the_recordings_of_alertmanager() {
+    let mut results = Vec::new();
+    for script in scripts() {
+        println!("running {}", script.name);
+        results.push(check(Program::Tocsin, &script, &virtual_time::run(&script).await));
     }
+    assert_all_passed(results);
+}
+
+#[tokio::test]
+#[ignore = "needs real peers"]
+async fn real_processes_match_a_subset_of_the_recordings() {
+    let mut results = Vec::new();
+    for name in SUBSET {
+        results.push(compare_processes(script(name)).await);
+    }
+    assert_all_passed(results);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "needs real peers"]
-async fn whoever_alertmanager_notifies_is_notified_of_the_same() {
-    let permits = Arc::new(Semaphore::new(AT_ONCE));
-    let mut playing = JoinSet::new();
-    for script in scripts() {
-        let permits = Arc::clone(&permits);
-        playing.spawn(async move {
-            let _permit = permits.acquire_owned().await.expect("a permit");
-            let mut found = None;
-            for _ in 0..TRIES {
-                found = fault(&script).await;
-                let Some(found) = &found else { return None };
-                eprintln!("{}: not as it should be:\n{found}", script.name);
-            }
-            found.map(|found| format!("{}:\n{found}", script.name))
-        });
-    }
-    let mut faults = Vec::new();
-    while let Some(ended) = playing.join_next().await {
-        faults.extend(ended.unwrap_or_else(|panic| Some(panic.to_string())));
-    }
-    faults.sort();
-    assert!(faults.is_empty(), "{} scripts differ:\n{}", faults.len(), faults.join("\n"));
+#[ignore = "long"]
+async fn long_real_processes_match_all_recordings() {
+    assert_all_passed(run_concurrently(compare_processes).await);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "long"]
+async fn long_renew_the_recordings() {
+    assert_all_passed(run_concurrently(record).await);
 }

@@ -5,15 +5,18 @@
 //! 1. what it shows, as `#` lines, and settings: `flag FLAG`, `members N` (a cluster), `prefix /PATH`;
 //! 2. the `alertmanager.yml`, with `$SINK` for the address of the webhook sink;
 //! 3. commands, one a line;
-//! 4. what the sink receives and the API answers, in the form of [`Transcript::shown`](super::transcript::Transcript);
-//! 5. after a line `--- upstream`, what Alertmanager does where tocsin is deliberately better. Without this part both
-//!    must do the same, JSON member by member.
+//! 4. the expected notifications and API responses, in the form of [`Transcript::summary`](super::transcript::Transcript);
+//! 5. after a line `--- upstream`, Alertmanager's summary where tocsin deliberately differs. The first part gives the
+//!    reason. Without this part, every JSON field must be the same.
 //!
 //! Commands follow from what was notified, not from the clock, so that a slow machine runs the same story.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde_json::{Value, json};
+
+use crate::harness::Sink;
 
 /// One step of a script.
 #[derive(Debug, Clone)]
@@ -53,10 +56,12 @@ pub(super) struct AlertLine {
 #[derive(Debug, Clone)]
 pub(super) struct Script {
     pub(super) name: String,
+    /// A hash of the settings, configuration and commands. A recording is valid for one hash only.
+    pub(super) input_hash: String,
     pub(super) flags: Vec<String>,
     pub(super) members: usize,
     pub(super) prefix: Option<String>,
-    pub(super) config: String,
+    config: String,
     pub(super) commands: Vec<Command>,
     pub(super) expected: String,
     /// What Alertmanager does, where that is something else.
@@ -81,8 +86,13 @@ impl Script {
         }
         let part =
             |place: usize| parts.get(place).cloned().unwrap_or_else(|| panic!("{name}: too few parts"));
+        let header = part(0);
+        let settings: Vec<&str> =
+            header.lines().filter(|line| !line.starts_with('#') && !line.is_empty()).collect();
+        let input = [settings.join("\n"), part(1), part(2)].join("---\n");
         let mut script = Self {
             name: name.to_owned(),
+            input_hash: format!("{:x}", md5::compute(input)),
             flags: Vec::new(),
             members: 1,
             prefix: None,
@@ -91,7 +101,7 @@ impl Script {
             expected: part(3),
             upstream: upstream.map(part),
         };
-        for line in part(0).lines().filter(|line| !line.starts_with('#') && !line.is_empty()) {
+        for line in settings {
             match line.split_once(' ') {
                 Some(("flag", flag)) => script.flags.push(flag.to_owned()),
                 Some(("members", count)) => script.members = count.parse().expect("a number"),
@@ -100,6 +110,21 @@ impl Script {
             }
         }
         script
+    }
+
+    /// The configuration, with its webhooks pointing at `sink`.
+    pub(super) fn config_for(&self, sink: &Sink) -> String {
+        self.config.replace("$SINK", &sink.address().to_string())
+    }
+
+    /// The times that the script gives relative to `began`: each as JSON carries it, and as the script has it.
+    pub(super) fn given_times(&self, began: jiff::Timestamp) -> BTreeMap<String, String> {
+        let alerts = self.commands.iter().flat_map(|command| match command {
+            Command::Alert(alerts) => alerts.as_slice(),
+            _ => &[],
+        });
+        let times = alerts.flat_map(|alert| [&alert.start, &alert.end]).flatten();
+        times.filter(|time| *time != "now").map(|time| (moment(time, began, began), time.clone())).collect()
     }
 }
 
@@ -186,7 +211,7 @@ pub(super) fn written(time: jiff::Timestamp) -> String {
 
 impl AlertLine {
     /// The alert as it is pushed, in a script that began at `began`.
-    pub(super) fn json(&self, began: jiff::Timestamp) -> Value {
+    pub(super) fn json(&self, began: jiff::Timestamp, now: jiff::Timestamp) -> Value {
         let object = |pairs: &[(String, String)]| -> Value {
             pairs.iter().map(|(name, value)| (name.clone(), json!(value))).collect()
         };
@@ -196,7 +221,7 @@ impl AlertLine {
         }
         for (member, time) in [("startsAt", &self.start), ("endsAt", &self.end)] {
             if let Some(time) = time {
-                alert[member] = json!(moment(time, began));
+                alert[member] = json!(moment(time, began, now));
             }
         }
         if let Some(link) = &self.link {
@@ -206,12 +231,12 @@ impl AlertLine {
     }
 }
 
-fn moment(text: &str, began: jiff::Timestamp) -> String {
+fn moment(text: &str, began: jiff::Timestamp, now: jiff::Timestamp) -> String {
     let signed = |text: &str| jiff::SignedDuration::try_from(duration(text)).expect("a short duration");
     let time = match text.split_at(1) {
         ("-", rest) => began - signed(rest),
         ("+", rest) => began + signed(rest),
-        _ if text == "now" => jiff::Timestamp::now(),
+        _ if text == "now" => now,
         _ => panic!("no time: {text}"),
     };
     written(time)

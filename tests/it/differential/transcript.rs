@@ -1,83 +1,98 @@
-//! What came of a script: for each group the notifications, and the API's answers.
+//! The result of a script: the notifications of each group and the API's responses.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use super::script::written;
 use crate::harness::Sink;
 
-/// The fraction of a second of every time that a script gives. Such times are compared as they are.
-const GIVEN: &str = ".123Z";
-/// The same in nanoseconds.
-pub(super) const GIVEN_NANOSECONDS: i32 = 123_000_000;
+/// JSON fields that Alertmanager 0.34 added. The recordings are of 0.33.
+const NEW_FIELDS: [&str; 2] = ["notification_reason", "routeLabels"];
+/// The request headers that are compared.
+const HEADERS: [&str; 3] = ["content-type", "authorization", "x-team"];
 
-/// The answer to a `get` or `request`.
-#[derive(Debug, Clone, PartialEq)]
-pub(super) struct Answer {
-    pub(super) asked: String,
-    pub(super) status: u16,
-    pub(super) body: Value,
+/// One line of a transcript.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(untagged)]
+pub(super) enum Entry {
+    /// A notification that the sink accepted.
+    Notification { path: String, headers: BTreeMap<String, String>, body: Value },
+    /// The response to a `get` or `request` command.
+    Response { request: String, status: u16, body: Value },
 }
 
-/// Everything that two programs are compared by.
+/// The notifications, sorted by path and group key and in order of arrival within a group; then the responses.
 #[derive(Debug, Clone, PartialEq)]
-pub(super) struct Transcript {
-    /// By path and group key, in order.
-    received: BTreeMap<(String, String), Vec<Value>>,
-    answers: Vec<Answer>,
-}
-
-/// What 0.34 added to the JSON of notifications and groups.
-const NEW_MEMBERS: [&str; 2] = ["notification_reason", "routeLabels"];
+pub(super) struct Transcript(pub(super) Vec<Entry>);
 
 impl Transcript {
-    pub(super) fn new(sink: &Sink, answers: Vec<Answer>) -> Self {
-        let mut received: BTreeMap<(String, String), Vec<Value>> = BTreeMap::new();
-        for request in sink.received().into_iter().filter(|request| request.taken) {
-            let mut body = request.body;
-            normalise(&mut body);
-            if let Some(members) = body.as_object_mut() {
-                for header in ["content-type", "authorization", "x-team"] {
-                    let value = request.headers.get(header).cloned();
-                    members.insert(format!("header {header}"), value.into());
-                }
-            }
-            let key = body["groupKey"].as_str().unwrap_or_default().to_owned();
-            received.entry((request.path, key)).or_default().push(body);
+    /// `given_times` are the script's own times. They are the only ones that are the same in every run.
+    pub(super) fn new(sink: &Sink, responses: Vec<Entry>, given_times: &BTreeMap<String, String>) -> Self {
+        let mut accepted = sink.received();
+        accepted.retain(|request| request.taken);
+        accepted.sort_by_key(|request| (request.path.clone(), group_key(&request.body).to_owned()));
+        let notifications = accepted.into_iter().map(|mut request| {
+            request.headers.retain(|name, _| HEADERS.contains(&name.as_str()));
+            Entry::Notification { path: request.path, headers: request.headers, body: request.body }
+        });
+        let mut entries: Vec<Entry> = notifications.chain(responses).collect();
+        for Entry::Notification { body, .. } | Entry::Response { body, .. } in &mut entries {
+            normalise(body, given_times);
         }
-        let mut answers = answers;
-        for answer in &mut answers {
-            normalise(&mut answer.body);
-        }
-        Self { received, answers }
+        Self(entries)
     }
 
-    /// In short: for each path and group a line, and below it a line for each notification: the values of its alerts'
-    /// labels, `!` after one that ended, `+N` for alerts left out. Then the answers.
-    pub(super) fn shown(&self) -> String {
+    /// A line for each path and group, and below it a line for each notification: the label values of its alerts, `!`
+    /// after a resolved one, `+N` for truncated alerts. Then a line for each response.
+    pub(super) fn summary(&self) -> String {
         let mut text = String::new();
-        for ((path, key), messages) in &self.received {
-            writeln!(text, "{path} {key}").expect("a string");
-            for message in messages {
-                let alerts: Vec<String> = list(&message["alerts"]).iter().map(shown_alert).collect();
-                write!(text, "  {}", alerts.join(" ")).expect("a string");
-                match message["truncatedAlerts"].as_u64() {
-                    Some(0) | None => writeln!(text),
-                    Some(count) => writeln!(text, " +{count}"),
+        let mut group = None;
+        for entry in &self.0 {
+            let line = match entry {
+                Entry::Notification { path, body, .. } => {
+                    let key = group_key(body);
+                    if group.replace((path, key)) != Some((path, key)) {
+                        writeln!(text, "{path} {key}").expect("a string");
+                    }
+                    let alerts: Vec<String> = list(&body["alerts"]).iter().map(shown_alert).collect();
+                    match body["truncatedAlerts"].as_u64() {
+                        Some(0) | None => format!("  {}", alerts.join(" ")),
+                        Some(count) => format!("  {} +{count}", alerts.join(" ")),
+                    }
                 }
-                .expect("a string");
-            }
-        }
-        for Answer { asked, status, body } in &self.answers {
-            let body = match body {
-                Value::Array(items) => items.iter().map(shown_item).collect::<Vec<_>>().join(" "),
-                other => other.to_string(),
+                Entry::Response { request, status, body: Value::Array(items) } => {
+                    let items: Vec<String> = items.iter().map(shown_item).collect();
+                    format!("{request}: {status} {}", items.join(" "))
+                }
+                Entry::Response { request, status, body } => format!("{request}: {status} {body}"),
             };
-            writeln!(text, "{}", format!("{asked}: {status} {body}").trim_end()).expect("a string");
+            writeln!(text, "{}", line.trim_end()).expect("a string");
         }
         text
     }
+
+    /// Fails unless the summary is `expected`.
+    pub(super) fn check_summary(&self, expected: &str) -> Result<(), String> {
+        let summary = self.summary();
+        if summary == expected { Ok(()) } else { Err(format!("got:\n{summary}expected:\n{expected}")) }
+    }
+
+    /// Fails with the first entry that differs from the recording.
+    pub(super) fn check_against(&self, recording: &Self) -> Result<(), String> {
+        self.check_summary(&recording.summary())?;
+        let json = |entry| serde_json::to_string(entry).expect("JSON");
+        match self.0.iter().zip(&recording.0).find(|(got, recorded)| got != recorded) {
+            Some((got, recorded)) => Err(format!("got:\n{}\nrecorded:\n{}\n", json(got), json(recorded))),
+            None => Ok(()),
+        }
+    }
+}
+
+fn group_key(notification: &Value) -> &str {
+    notification["groupKey"].as_str().unwrap_or_default()
 }
 
 fn list(value: &Value) -> &[Value] {
@@ -107,28 +122,25 @@ fn shown_item(item: &Value) -> String {
     }
 }
 
-/// Replaces what the program itself made up, times of the run and the ids of silences, and removes what only the newer
-/// version has.
-fn normalise(value: &mut Value) {
+/// Replaces what differs between runs (times and silence ids), and removes [`NEW_FIELDS`].
+fn normalise(value: &mut Value, given_times: &BTreeMap<String, String>) {
     match value {
-        Value::Array(items) => items.iter_mut().for_each(normalise),
-        Value::Object(members) => {
-            members.retain(|name, _| !NEW_MEMBERS.contains(&name.as_str()));
-            for (name, member) in members {
+        Value::Array(items) => items.iter_mut().for_each(|item| normalise(item, given_times)),
+        Value::Object(fields) => {
+            fields.retain(|name, _| !NEW_FIELDS.contains(&name.as_str()));
+            for (name, field) in fields {
                 match name.as_str() {
-                    "silencedBy" => *member = list(member).len().into(),
-                    "id" | "silenceID" => *member = "an id".into(),
-                    _ => normalise(member),
+                    "silencedBy" => *field = list(field).len().into(),
+                    "id" | "silenceID" => *field = "an id".into(),
+                    _ => normalise(field, given_times),
                 }
             }
         }
-        Value::String(text) if !text.ends_with(GIVEN) && is_past_the_epoch(text) => {
-            *text = "a time".to_owned();
+        Value::String(text) => {
+            if let Some(time) = text.parse::<jiff::Timestamp>().ok().filter(|time| time.as_second() > 0) {
+                *text = given_times.get(&written(time)).map_or("a time", String::as_str).to_owned();
+            }
         }
         _ => {}
     }
-}
-
-fn is_past_the_epoch(text: &str) -> bool {
-    text.parse::<jiff::Timestamp>().is_ok_and(|time| time.as_second() > 0)
 }
