@@ -301,9 +301,9 @@ async fn with_both_kinds_of_file_an_alert_is_forwarded_and_notified() {
     tocsin.assert_balance().await;
 }
 
-/// The fallback notifies what no Alertmanager acknowledges, and later that it is resolved, whoever is back by then.
+/// The fallback notifies each stranded alert once, across a kill, and resolves it after the Alertmanager is back.
 #[tokio::test]
-async fn the_fallback_notifies_only_what_no_alertmanager_acknowledges() {
+async fn the_fallback_opens_and_resolves_an_incident_for_each_stranded_alert() {
     let (alertmanager, hook) = (Sink::start().await, Sink::start().await);
     let mut tocsin = TocsinBuilder::forwarding_to(&[alertmanager.address().to_string()])
         .file("alertmanager.yml", alertmanager_yml(&hook, "0s", "1s"))
@@ -317,6 +317,7 @@ async fn the_fallback_notifies_only_what_no_alertmanager_acknowledges() {
         (idle == 1.0).then_some(())
     })
     .await;
+    assert_eq!(received(&hook), []);
     alertmanager.set_reply(Reply::Status(503));
     for number in 0..5 {
         tocsin.push(&firing(&format!("Ours{number}"))).await.unwrap();
@@ -325,22 +326,18 @@ async fn the_fallback_notifies_only_what_no_alertmanager_acknowledges() {
     tocsin.kill().await;
     tocsin.start().await;
     tocsin.push(&firing("Theirs")).await.unwrap();
-    let received = wait_notified(&hook, 5).await;
-    assert!(
-        received.iter().all(|(name, status)| name.starts_with("Ours") && status == "firing"),
-        "{received:?}"
-    );
+    let names = ["Ours0", "Ours1", "Ours2", "Ours3", "Ours4", "Theirs"];
+    let mut opened = wait_notified(&hook, 6).await;
+    opened.sort();
+    assert_eq!(opened, names.map(|name| message(name, "firing")));
     alertmanager.set_reply(Reply::Ok);
-    for number in 0..5 {
-        tocsin.push(&ended(&format!("Ours{number}"))).await.unwrap();
+    tocsin.wait_for_metric("tocsin_fallback_stranded_alerts", 0.0).await;
+    for name in names {
+        tocsin.push(&ended(name)).await.unwrap();
     }
-    // From its first answer on it notifies again what it notified before.
-    alertmanager.wait_for(2).await;
-    tocsin.push(&ended("Theirs")).await.unwrap();
-    let received = wait_notified(&hook, 10).await;
-    let ends = received.iter().filter(|(name, status)| name.starts_with("Ours") && status == "resolved");
-    assert_eq!(ends.count(), 5, "{received:?}");
-    assert!(received.iter().all(|(name, _)| name != "Theirs"), "{received:?}");
+    let mut closed = wait_notified(&hook, 12).await.split_off(6);
+    closed.sort();
+    assert_eq!(closed, names.map(|name| message(name, "resolved")));
     tocsin.assert_balance().await;
 }
 
@@ -370,12 +367,10 @@ async fn the_fallback_notifies_what_an_alertmanager_acknowledged_and_could_not_n
 #[tokio::test]
 async fn the_fallback_minds_the_alertmanagers_silences() {
     let hook = Sink::start().await;
-    let (pushes, _) = watch::channel(0);
-    let counted = pushes.clone();
+    let (is_down, state) = watch::channel(false);
     let alertmanager = Peer::start(move |seen| {
         if seen.uri.path() != "/api/v2/silences" {
-            counted.send_modify(|count| *count += 1);
-            return (503, Vec::new(), String::new());
+            return (if *state.borrow() { 503 } else { 200 }, Vec::new(), String::new());
         }
         let silence = json!([{
             "id": "3f0a6f0e-6a0b-4f5c-9d3c-3a1f2b7c8d9e", "status": { "state": "active" }, "updatedAt": ago(60),
@@ -388,7 +383,7 @@ async fn the_fallback_minds_the_alertmanagers_silences() {
     let tocsin = TocsinBuilder::forwarding_to(&[alertmanager.address().to_string()])
         .file("alertmanager.yml", alertmanager_yml(&hook, "0s", "1s"))
         .flag("--config.file=alertmanager.yml")
-        .flag("--delivery.fallback-after=1s")
+        .flag("--delivery.fallback-after=5s")
         .start()
         .await;
     eventually("its silence is known", || async {
@@ -399,6 +394,7 @@ async fn the_fallback_minds_the_alertmanagers_silences() {
     let path = "/api/v2/silence/3f0a6f0e-6a0b-4f5c-9d3c-3a1f2b7c8d9e";
     let end = tocsin.request(reqwest::Method::DELETE, path).send().await.expect("an answer");
     assert_eq!(end.status(), 400, "it would go on at the Alertmanager");
+    is_down.send_replace(true);
     tocsin.push(&firing("Quiet")).await.unwrap();
     tocsin.push(&firing("Loud")).await.unwrap();
     assert_eq!(wait_notified(&hook, 1).await, [message("Loud", "firing")]);
@@ -407,7 +403,7 @@ async fn the_fallback_minds_the_alertmanagers_silences() {
         (silenced == 1.0).then_some(())
     })
     .await;
-    assert!(*pushes.borrow() > 0, "the Alertmanager is asked first");
+    assert!(alertmanager.pushes().iter().any(|push| push.alerts() > 0), "the Alertmanager is asked first");
     tocsin.assert_balance().await;
 }
 
