@@ -20,6 +20,7 @@ mod durability;
 mod events;
 mod examples;
 mod expressions;
+mod fallback;
 mod faults;
 mod forwarding;
 mod gossip_interop;

@@ -165,30 +165,43 @@ pub(crate) struct Prometheus {
     program: PathBuf,
     directory: TempDir,
     api: Api,
+    flags: Vec<String>,
     child: Option<Child>,
 }
 
 impl Prometheus {
     /// Starts the newest of `version` with `prometheus.yml` and the rule file `rules.yml`.
     pub(crate) async fn start(version: &str, prometheus_yml: &str, rules_yml: &str) -> Self {
+        Self::start_with(version, prometheus_yml, rules_yml, &["--rules.alert.resend-delay=1s".to_owned()])
+            .await
+    }
+
+    /// Like [`Self::start`], with these flags instead of the short resend delay.
+    pub(crate) async fn start_with(
+        version: &str,
+        prometheus_yml: &str,
+        rules_yml: &str,
+        flags: &[String],
+    ) -> Self {
         let program = program("prometheus", version, "prometheus");
         let directory = tempfile::tempdir().expect("a directory");
         std::fs::write(directory.path().join("prometheus.yml"), prometheus_yml).expect("its configuration");
         std::fs::write(directory.path().join("rules.yml"), rules_yml).expect("its rules");
-        let mut prometheus = Self { program, directory, api: Api::new(free_port()), child: None };
+        let mut prometheus =
+            Self { program, directory, api: Api::new(free_port()), flags: flags.to_vec(), child: None };
         prometheus.start_again().await;
         prometheus
     }
 
     /// Starts it again after [`Self::kill`], with what it has stored.
     pub(crate) async fn start_again(&mut self) {
-        let arguments = [
+        let mut arguments = vec![
             "--config.file=prometheus.yml".to_owned(),
             "--storage.tsdb.path=data".to_owned(),
-            "--rules.alert.resend-delay=1s".to_owned(),
             "--web.enable-lifecycle".to_owned(),
             format!("--web.listen-address={}", self.api.address()),
         ];
+        arguments.extend_from_slice(&self.flags);
         self.child = Some(spawn(&self.program, self.directory.path(), &arguments));
         eventually("Prometheus is ready", || async {
             let answer = self.api.request(reqwest::Method::GET, "/-/ready").send().await.ok()?;

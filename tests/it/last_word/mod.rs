@@ -6,7 +6,6 @@
 
 mod chains;
 mod configuration;
-mod fallback;
 mod full_store;
 mod lost_answers;
 mod outages;

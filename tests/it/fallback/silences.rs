@@ -1,0 +1,122 @@
+//! Silences during and after a fallback.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use reqwest::Method;
+use serde_json::{Value, json};
+
+use super::{AFTER, FALLBACK, HOUR, Pager, REGULAR, alertmanager_yml, fire, let_groups_flush};
+use super::{post_silence, resolve, sidecar, silence};
+use crate::harness::{Alertmanager, Api, Peer, Seen, Tocsin, ago, eventually, ok};
+
+/// Waits until exactly one silence is active, and returns it.
+async fn active_silence(at: &Api) -> Value {
+    eventually("one active silence", || async {
+        let silences = at.json("/api/v2/silences").await;
+        let mut active = silences.as_array()?.iter().filter(|it| it["status"]["state"] == "active");
+        active.next().filter(|_| active.next().is_none()).cloned()
+    })
+    .await
+}
+
+#[tokio::test]
+#[ignore = "needs real peers"]
+async fn a_silence_from_the_outage_mutes_the_alertmanager_until_it_is_expired_there() {
+    let pager = Pager::start().await;
+    let config = alertmanager_yml(&pager);
+    let mut alertmanager = Alertmanager::start("0.33", &config).await;
+    let upstream = Api::new(alertmanager.port());
+    alertmanager.stop().await;
+    let tocsin = sidecar(&alertmanager.address(), &config, AFTER).start().await;
+    fire(&tocsin, &["A"]).await;
+    pager.wait_for_open(&[(FALLBACK, "A")]).await;
+    silence(&tocsin, "A").await;
+
+    alertmanager.start_again().await;
+    eventually("the Alertmanager has the alert, silenced", || async {
+        alertmanager.alerts().await.pop().filter(|alert| alert["status"]["state"] == "suppressed")
+    })
+    .await;
+    let id = active_silence(&upstream).await["id"].take();
+    eventually("tocsin has only the Alertmanager's copy", || async {
+        (active_silence(&tocsin).await["id"] == id).then_some(())
+    })
+    .await;
+    let_groups_flush().await;
+    assert_eq!(pager.history(REGULAR), [""; 0]);
+
+    let path = format!("/api/v2/silence/{}", id.as_str().expect("an ID"));
+    assert_eq!(upstream.request(Method::DELETE, &path).send().await.expect("a response").status(), 200);
+    pager.wait_for_open(&[(REGULAR, "A"), (FALLBACK, "A")]).await;
+    assert_eq!(pager.history(FALLBACK), ["+A"]);
+    tocsin.assert_balance().await;
+}
+
+/// An Alertmanager that was killed before it stored its silence for `A`, and a tocsin that has a copy.
+async fn with_a_lost_silence(pager: &Pager) -> (Alertmanager, Tocsin, Value) {
+    let config = alertmanager_yml(pager);
+    let mut alertmanager = Alertmanager::start("0.33", &config).await;
+    silence(&Api::new(alertmanager.port()), "A").await;
+    let tocsin = sidecar(&alertmanager.address(), &config, AFTER).start().await;
+    let copy = active_silence(&tocsin).await;
+    alertmanager.kill().await;
+    (alertmanager, tocsin, copy)
+}
+
+#[tokio::test]
+#[ignore = "needs real peers"]
+async fn the_copy_of_a_silence_is_dropped_when_the_alertmanager_returns_without_it() {
+    let pager = Pager::start().await;
+    let (mut alertmanager, tocsin, _) = with_a_lost_silence(&pager).await;
+    alertmanager.start_again().await;
+    let is_gone = || async { (tocsin.json("/api/v2/silences").await == json!([])).then_some(()) };
+    eventually("the copy is gone", is_gone).await;
+}
+
+#[tokio::test]
+#[ignore = "needs real peers"]
+async fn a_silence_extended_during_the_outage_is_restored_at_an_alertmanager_that_lost_it() {
+    let pager = Pager::start().await;
+    let (mut alertmanager, tocsin, mut copy) = with_a_lost_silence(&pager).await;
+    fire(&tocsin, &["A", "B"]).await;
+    assert_eq!(pager.wait_for(FALLBACK, 1).await, ["+B"]);
+    copy["endsAt"] = json!(ago(-2 * HOUR));
+    post_silence(&tocsin, &copy).await;
+    alertmanager.start_again().await;
+    assert_eq!(active_silence(&Api::new(alertmanager.port())).await["endsAt"], copy["endsAt"]);
+}
+
+/// A proxy keeps its connections open during the outage, so no new connection signals the return.
+#[tokio::test]
+async fn a_silence_reaches_an_alertmanager_behind_a_proxy_before_the_alerts() {
+    let pager = Pager::start().await;
+    let (may_return, is_back) = (Arc::new(AtomicBool::new(false)), AtomicBool::new(false));
+    let (accepted, mut posts) = tokio::sync::mpsc::channel(16);
+    let is_allowed = Arc::clone(&may_return);
+    let proxy = Peer::start(move |seen: &Seen| {
+        // The Alertmanager returns between two requests with alerts.
+        if is_allowed.load(Ordering::Relaxed) && seen.uri.path() == "/api/v2/silences" {
+            is_back.store(true, Ordering::Relaxed);
+        }
+        if !is_back.load(Ordering::Relaxed) {
+            return (503, Vec::new(), String::new());
+        }
+        if seen.method == Method::POST && seen.body != "[]" {
+            accepted.try_send(seen.uri.path().to_owned()).ok();
+        }
+        ok(if seen.method == Method::GET { "[]" } else { r#"{"silenceID":"1"}"# })
+    })
+    .await;
+    let tocsin = sidecar(&proxy.address(), &alertmanager_yml(&pager), "1s").start().await;
+    fire(&tocsin, &["A"]).await;
+    pager.wait_for_open(&[(FALLBACK, "A")]).await;
+    silence(&tocsin, "A").await;
+    may_return.store(true, Ordering::Relaxed);
+    proxy.wait_for(1).await;
+    assert_eq!(posts.try_recv().as_deref(), Ok("/api/v2/silences"));
+
+    // The silence does not keep the incident open.
+    resolve(&tocsin, &["A"]).await;
+    pager.wait_for_open(&[]).await;
+}
