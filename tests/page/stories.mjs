@@ -520,6 +520,27 @@ const settings = {
     await tocsin.remove();
   },
 
+  'a banner shows while the fallback is active': async ({ browser, receivers, folder }) => {
+    const target = receivers.address.replace('http://', '');
+    const files = { 'prometheus.yml': toAlertmanager(target), 'alertmanager.yml': toOps(receivers) };
+    const tocsin = await startTocsin({ files, flags: ['--delivery.fallback-on=AlertmanagerFailing'] });
+    await tocsin.push([firing({ alertname: 'NodeDown' })]);
+    const { page, context, errors } = await newPage(browser);
+    const banner = page.getByRole('link', { name: 'Fallback is active' });
+    await page.goto(tocsin.url);
+    await row(page, 'NodeDown').waitFor();
+    assert.equal(await banner.count(), 0);
+    const trigger = firing({ alertname: 'AlertmanagerFailing' });
+    await tocsin.push([trigger]);
+    await banner.getByText('2 alerts stranded').waitFor();
+    if (folder) await page.screenshot({ path: `${folder}/story-fallback.png` });
+    await tocsin.push([{ ...trigger, endsAt: new Date() }]);
+    await banner.waitFor({ state: 'detached' });
+    assert.deepEqual(errors, []);
+    await context.close();
+    await tocsin.remove();
+  },
+
   'where alerts are only forwarded, the page says so': async ({ browser, receivers }) => {
     const target = receivers.address.replace('http://', '');
     const tocsin = await startTocsin({ files: { 'prometheus.yml': toAlertmanager(target) } });
@@ -557,5 +578,5 @@ export async function tellStories(browser, startNight, receivers, folder, report
   }
   await tocsin.remove();
   for (const [name, story] of Object.entries(settings))
-    await report(`story: ${name}`, () => story({ browser, startNight, receivers }));
+    await report(`story: ${name}`, () => story({ browser, startNight, receivers, folder }));
 }
