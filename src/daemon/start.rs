@@ -27,7 +27,7 @@ use super::set_aside::{mark_recovered, merge_set_aside};
 use super::state_files::SharedState;
 use super::unreadable::Unreadable;
 use super::wiring::Wiring;
-use super::{Options, clock, undiscovered};
+use super::{LocalDelivery, Options, clock, undiscovered};
 use crate::engine::{Cluster, Engine, Shares};
 use crate::events::Recorder;
 use crate::history::{self, History};
@@ -80,7 +80,7 @@ impl Daemon {
         // Then what the last run has left, and our place in the cluster.
         let (Recovered { engine: recovered, journal, history_is_behind }, state_files, merged) =
             recover(options, files).await?;
-        if options.delivery().fallback_after.is_some() {
+        if options.local == LocalDelivery::Fallback {
             wiring.upstream.edits.restore(Arc::clone(recovered.delivery().silences().table()), started).await;
         }
         let comes_last = wiring.delivery.borrow().comes_last();
