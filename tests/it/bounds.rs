@@ -339,7 +339,11 @@ async fn the_store_keeps_within_its_bytes_and_there_is_a_way_out() {
     assert_eq!(tocsin.push(&fill(99)).await, Ok(503));
     let url = format!("--alertmanager.url={}", tocsin.url(""));
     let mut command = tokio::process::Command::new(env!("CARGO_BIN_EXE_tocsin"));
-    let output = command.args(["alert", "expire", &url, "Forever"]).output().await.expect("the binary");
+    let output = command
+        .args(["alert", "expire", "--timeout=5m", &url, "Forever"])
+        .output()
+        .await
+        .expect("the binary");
     assert!(output.status.success() && output.stdout.ends_with(b" alerts resolved\n"), "{output:?}");
     assert_eq!(tocsin.push(&fill(99)).await, Ok(200));
 }
