@@ -234,7 +234,7 @@ fn letters(length: usize) -> String {
 }
 
 fn client() -> Client {
-    Client::builder().no_proxy().timeout(Duration::from_secs(60)).build().expect("a client")
+    crate::harness::plain_client().timeout(Duration::from_secs(60)).build().expect("a client")
 }
 
 async fn send(client: &Client, url: &str, body: &Value) {

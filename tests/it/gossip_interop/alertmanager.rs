@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::time::Instant;
 
-use crate::harness::{free_addr, peers_directory};
+use crate::harness::{free_addr, peers_directory, plain_client};
 
 /// A version that was found.
 #[derive(Debug, Clone)]
@@ -94,7 +94,7 @@ impl Alertmanager {
         let (web, gossip) = (free_addr(), free_addr());
         let mut flags: Vec<String> = flags.iter().map(|flag| (*flag).to_owned()).collect();
         flags.extend(peers.iter().map(|peer| format!("--cluster.peer={peer}")));
-        let client = reqwest::Client::builder().no_proxy().build().expect("a client");
+        let client = plain_client().build().expect("a client");
         let child = spawn(binary, &flags, directory.path(), web, gossip);
         let started = Self { child, binary: binary.clone(), flags, web, gossip, directory, client };
         started.is_up().await;

@@ -6,7 +6,7 @@ use serde_json::Value;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
-use super::eventually;
+use super::{eventually, plain_client};
 
 /// The HTTP side of a tocsin.
 #[derive(Debug, Clone)]
@@ -18,7 +18,7 @@ pub(crate) struct Api {
 impl Api {
     /// At `127.0.0.1:port`, without TLS or login.
     pub(crate) fn new(port: u16) -> Self {
-        let client = reqwest::Client::builder().no_proxy().timeout(Duration::from_secs(60)).build();
+        let client = plain_client().timeout(Duration::from_secs(60)).build();
         Self { base: format!("http://127.0.0.1:{port}"), client: client.expect("a client") }
     }
 

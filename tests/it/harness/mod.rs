@@ -98,6 +98,11 @@ where
     }
 }
 
+/// An HTTP client without TLS roots: loading the system's costs more CPU time than most tests need in total.
+pub(crate) fn plain_client() -> reqwest::ClientBuilder {
+    reqwest::Client::builder().no_proxy().tls_certs_only([])
+}
+
 /// Alerts that fire, each with its own label `n`.
 pub(crate) fn firing(numbers: Range<usize>) -> Value {
     alerts(numbers, "2100-01-01T00:00:00Z")

@@ -7,7 +7,7 @@ use serde_json::Value;
 use tempfile::TempDir;
 use tokio::process::{Child, Command};
 
-use super::{Api, eventually, free_port};
+use super::{Api, eventually, free_port, plain_client};
 
 /// The directory that `tests/peers.sh` has filled.
 pub(crate) fn peers_directory() -> PathBuf {
@@ -142,7 +142,7 @@ impl Alertmanager {
     }
 
     async fn get(&self, path: &str) -> Option<String> {
-        let client = reqwest::Client::builder().no_proxy().build().expect("a client");
+        let client = plain_client().build().expect("a client");
         let answer = client.get(format!("http://{}{path}", self.address())).send().await.ok()?;
         answer.error_for_status().ok()?.text().await.ok()
     }

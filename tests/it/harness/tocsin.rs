@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::process::{Child, Command};
 
-use super::{Api, DEADLINE, eventually, free_port};
+use super::{Api, DEADLINE, eventually, free_port, plain_client};
 
 /// How a tocsin is started.
 #[derive(Debug, Default)]
@@ -89,7 +89,7 @@ impl TocsinBuilder {
 
     /// With everything it serves below this path.
     pub(crate) fn below(mut self, prefix: &str) -> Self {
-        let client = reqwest::Client::builder().no_proxy().build().expect("a client");
+        let client = plain_client().build().expect("a client");
         self.api = Api::asked_by(client, format!("http://127.0.0.1:{}{prefix}", self.port));
         self.flag(format!("--web.route-prefix={prefix}"))
     }
@@ -297,8 +297,7 @@ impl Tocsin {
 
     /// Pushes alerts over the Unix socket; gives the status.
     pub(crate) async fn push_over_socket(&self, alerts: &Value) -> u16 {
-        let client =
-            reqwest::Client::builder().no_proxy().unix_socket(self.socket()).build().expect("a client");
+        let client = plain_client().unix_socket(self.socket()).build().expect("a client");
         let answer = client.post("http://tocsin/api/v2/alerts").json(alerts).send().await.expect("an answer");
         answer.status().as_u16()
     }
