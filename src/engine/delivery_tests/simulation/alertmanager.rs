@@ -180,6 +180,7 @@ impl Alertmanager {
                 alerts: fires.chain(over).collect(),
                 is_answered: answer == Answer::Ok,
                 is_fallback: false,
+                is_reminder: false,
             });
         }
         run.was_asked = true;

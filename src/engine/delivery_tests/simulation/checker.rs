@@ -17,7 +17,7 @@ pub(super) enum Fault {
     FalsePage,
     /// A notification contained nothing new.
     Repeat,
-    /// A false page or false resolve with a documented cause.
+    /// One of these with a documented cause.
     TradeOff(TradeOff),
     /// A receiver or the Alertmanager has a wrong state at rest.
     WrongFinalState,
@@ -52,7 +52,7 @@ pub(super) enum TradeOff {
     RememberedAsFiring,
     UnansweredOverAStop,
     FiringUntilItsEnd,
-    TimeOutAfterTheFallback,
+    FallbackReminder,
 }
 
 /// How many seconds a notification may lag behind: rule engines evaluate once a minute.
@@ -111,27 +111,15 @@ fn classify(world: &World, before: &[Message], message: &Message, state: &(Strin
         Fault::TradeOff(TradeOff::FiringUntilItsEnd)
     } else if fires {
         Fault::FalsePage
-    } else if !message.is_fallback && is_known_by_the_fallback(before, state) {
-        Fault::TradeOff(TradeOff::TimeOutAfterTheFallback)
     } else {
         Fault::FalseResolve
     })
-}
-
-/// Returns true if only the fallback has notified the alert as firing since its last resolve.
-fn is_known_by_the_fallback<'a>(
-    before: impl DoubleEndedIterator<Item = &'a Message>,
-    resolved: &(String, bool),
-) -> bool {
-    before.rev().take_while(|other| !other.alerts.contains(resolved)).all(|other| other.is_fallback)
 }
 
 /// Returns the faults in the notifications of a run.
 pub(super) fn check_messages(world: &World) -> Vec<Fault> {
     let (mut faults, mut heard) = (Vec::new(), 0);
     let mut unconfirmed = BTreeSet::new();
-    // The Alertmanager and the fallback do not know each other's notifications, so a repeat counts per sender.
-    let (mut last_from, mut said) = (BTreeMap::new(), BTreeMap::new());
     beliefs(&world.messages, |message, beliefs| {
         let mut changed = false;
         for state @ (name, fires) in &message.alerts {
@@ -145,14 +133,9 @@ pub(super) fn check_messages(world: &World) -> Vec<Fault> {
         heard += 1;
         let incident = (message.to.clone(), message.group.clone());
         let was_confirmed = !unconfirmed.remove(&incident);
-        let last = last_from.insert(incident.clone(), message.is_fallback);
-        let mut repeats_itself = last.is_none_or(|last| last == message.is_fallback);
-        for (name, fires) in &message.alerts {
-            let last = said.insert((message.is_fallback, incident.clone(), name.clone()), *fires);
-            repeats_itself &= last.unwrap_or(false) == *fires;
-        }
-        if !changed && was_confirmed && repeats_itself && !message.to.ends_with("/1") {
-            faults.push(Fault::Repeat);
+        if !changed && was_confirmed && !message.to.ends_with("/1") {
+            let reminder = Fault::TradeOff(TradeOff::FallbackReminder);
+            faults.push(if message.is_reminder { reminder } else { Fault::Repeat });
         }
         if !message.is_answered {
             unconfirmed.insert(incident);

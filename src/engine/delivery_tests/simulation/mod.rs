@@ -19,7 +19,7 @@ use std::sync::Arc;
 use proptest::prelude::*;
 use proptest::test_runner::{RngSeed, TestCaseError, TestRunner};
 
-use self::checker::{Fault, FinalState, check_final_state, check_messages, timeline};
+use self::checker::{Fault, FinalState, TradeOff, check_final_state, check_messages, timeline};
 use self::notifier::Absence;
 use self::world::World;
 use super::property::lives;
@@ -290,7 +290,8 @@ fn rare_scenarios() {
     assert_eq!(check_messages(&run(&scenario, pair(ALONE), true).0), []);
     // A restarted tocsin does not repeat its peer's fallback notification.
     let scenario = vec![(295, Fires(3)), (36, stop(462)), (65, outage(735)), (823, Fires(3))];
-    assert_eq!(check_messages(&run(&scenario, pair(fallback), true).0), []);
+    let reminder = Fault::TradeOff(TradeOff::FallbackReminder);
+    assert_eq!(check_messages(&run(&scenario, pair(fallback), true).0), [reminder]);
     // A peer sends a fallback notification while this tocsin is down.
     is_true(
         pair(fallback),

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::super::sim::{Answer, Sent, Sim};
 use crate::engine::{Action, Cluster, DeliveryEvent, Event, PlanDefinition};
-use crate::model::{Alert, LogEntry, LogKey, NotifiedBy, Timestamp};
+use crate::model::{Alert, LogEntry, LogKey, NotificationReason, NotifiedBy, Timestamp};
 
 /// How somebody is away.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -30,6 +30,8 @@ pub(super) struct Message {
     pub(super) is_answered: bool,
     /// Whether it is from a tocsin in the place of the Alertmanager.
     pub(super) is_fallback: bool,
+    /// Whether it is the fallback's reminder. `repeat_interval` is longer than any run.
+    pub(super) is_reminder: bool,
 }
 
 pub(super) trait Notifier {
@@ -145,6 +147,8 @@ impl Notifier for Sim {
                 .collect(),
             is_answered: sent.is_answered,
             is_fallback: sent.notification.fallback,
+            is_reminder: sent.notification.fallback
+                && sent.notification.reason == NotificationReason::RepeatIntervalElapsed,
         };
         self.sent.drain(..).map(|sent| message(&sent)).collect()
     }

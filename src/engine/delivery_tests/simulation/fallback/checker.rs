@@ -247,6 +247,7 @@ mod tests {
                 alerts: vec![("a".to_owned(), *is_firing)],
                 is_answered: true,
                 is_fallback: sidecar.is_some(),
+                is_reminder: false,
             };
             facts.push((at, Fact::Notified { sidecar: *sidecar, message }));
         }
