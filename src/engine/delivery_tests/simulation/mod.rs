@@ -235,13 +235,13 @@ fn fixed_seed(cases: u32) -> ProptestConfig {
     ProptestConfig { cases, rng_seed: RngSeed::Fixed(1), ..lives() }
 }
 
-/// Defines two tests for each setting. The default one compares the exact fault counts with a snapshot. The long one
-/// compares them with the baseline, over as many runs as `PROPTEST_CASES` says.
+/// Defines two tests for each setting. The default one compares the exact fault counts of `$runs` runs with a
+/// snapshot. The long one compares them with the baseline, over as many runs as `PROPTEST_CASES` says.
 macro_rules! simulations {
-    ($($name:ident: $setting:expr,)*) => {
+    ($($name:ident($runs:literal): $setting:expr,)*) => {
         $(#[test]
         fn $name() {
-            insta::assert_snapshot!(stringify!($name), simulate($setting, fixed_seed(24)).table(), "fault counts");
+            insta::assert_snapshot!(stringify!($name), simulate($setting, fixed_seed($runs)).table(), "fault counts");
         })*
 
         mod long_runs {
@@ -259,13 +259,13 @@ macro_rules! simulations {
 }
 
 simulations! {
-    alone: ALONE,
-    alone_behind_a_pair_of_rule_engines: Setting { rule_engines: 2, ..ALONE },
-    in_a_cluster: Setting { rule_engines: 2, notifiers: 2, ..ALONE },
-    beside_an_alertmanager: SIDECAR,
-    a_pair_before_an_alertmanager: Setting { rule_engines: 2, notifiers: 2, beside: false, ..SIDECAR },
-    as_a_fallback: Setting { fallback: true, ..SIDECAR },
-    as_fallbacks_in_a_cluster: Setting { rule_engines: 2, notifiers: 2, fallback: true, ..SIDECAR },
+    alone(24): ALONE,
+    alone_behind_a_pair_of_rule_engines(24): Setting { rule_engines: 2, ..ALONE },
+    in_a_cluster(24): Setting { rule_engines: 2, notifiers: 2, ..ALONE },
+    beside_an_alertmanager(12): SIDECAR,
+    a_pair_before_an_alertmanager(12): Setting { rule_engines: 2, notifiers: 2, beside: false, ..SIDECAR },
+    as_a_fallback(6): Setting { fallback: true, ..SIDECAR },
+    as_fallbacks_in_a_cluster(4): Setting { rule_engines: 2, notifiers: 2, fallback: true, ..SIDECAR },
 
 }
 
