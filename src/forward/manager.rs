@@ -406,7 +406,9 @@ impl Manager {
             return sent;
         };
         let timeout = to.entry.config.timeout.min(NO_ALERTS_TIMEOUT);
-        let verdict = match self.post(to, Bytes::from_static(b"[]"), path, timeout, Timestamp::MAX).await {
+        let probed = self.post(to, Bytes::from_static(b"[]"), path, timeout, Timestamp::MAX).await;
+        self.report_attempt(&to.destination, &probed).await;
+        let verdict = match probed {
             Sent::Answered { verdict: Verdict::Failed { is_its_fault, retry_after, .. }, .. } => {
                 Verdict::Failed { reason, is_its_fault, retry_after }
             }

@@ -16,7 +16,7 @@ use crate::model::{AlertId, Destination, Timestamp};
 
 /// After a startup, notifications wait at most this long for each Alertmanager to be tried.
 const MAX_HOLD: Duration = Duration::from_secs(10);
-/// How much running time a crash may take from the timers, and how precisely acceptance is journaled.
+/// How much running time a crash may take from the timers.
 const PRECISION: Duration = Duration::from_secs(1);
 
 /// The state of the fallback.
@@ -109,9 +109,7 @@ impl Coverage {
 
     /// Returns true if the end of a request would change anything that is worth a journal record.
     pub(super) fn is_news(&self, index: usize, down_at: Option<Timestamp>) -> bool {
-        self.alertmanagers
-            .get(index)
-            .is_some_and(|health| !health.is_tried || down_at > health.down_at.map(|known| known + PRECISION))
+        self.alertmanagers.get(index).is_some_and(|health| !health.is_tried || down_at > health.down_at)
     }
 
     /// The Alertmanager at `index` accepted a request. Returns true if it was down.

@@ -1,6 +1,7 @@
 //! Keeps [`Coverage`] up to date with pushes, requests to the Alertmanagers and time.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::Coverage;
 use crate::engine::alerts::{Put, Slot};
@@ -101,7 +102,9 @@ impl Engine {
     /// The index of an Alertmanager, and when it is down if it accepts a request now and none later.
     fn alertmanager(&self, now: Timestamp, destination: &Destination) -> Option<(usize, Timestamp)> {
         let policy = self.delivery.plan.as_ref()?.fallback.as_ref()?;
-        Some((self.ledger.place(destination)?, now + policy.after))
+        // Rounded up to a second, so that frequent requests do not each need a journal record.
+        let down_at = (now + policy.after + Duration::from_nanos(999_999_999)).unix_seconds();
+        Some((self.ledger.place(destination)?, Timestamp::from_unix(down_at, 0)))
     }
 
     /// Fires the timers of the fallback that are due at `now`.

@@ -9,7 +9,7 @@ use super::Manager;
 use super::state::{Done, Recipient, Sent};
 use crate::forward::alertmanager::Batch;
 use crate::forward::post::Verdict;
-use crate::model::Timestamp;
+use crate::model::{Destination, Timestamp};
 
 impl Manager {
     /// Sends an empty list to each Alertmanager that has accepted nothing for `interval`, and reports
@@ -43,17 +43,23 @@ impl Manager {
     /// Runs `task`, and tells the store whether its request was accepted.
     pub(super) async fn reporting(self, task: impl Future<Output = Done>) -> Done {
         let done = task.await;
-        let (Done::Posted { destination, sent, .. }, Some(_)) = (&done, self.probe_interval()) else {
-            return done;
-        };
+        if let Done::Posted { destination, sent, .. } = &done {
+            self.report_attempt(destination, sent).await;
+        }
+        done
+    }
+
+    pub(super) async fn report_attempt(&self, destination: &Destination, sent: &Sent) {
+        if self.probe_interval().is_none() {
+            return;
+        }
         let accepted = match sent {
             Sent::Answered { verdict: Verdict::Delivered, tocsin, .. } => {
                 tocsin.as_ref().is_none_or(|tocsin| tocsin.notifies(&self.0.options.id))
             }
             Sent::Answered { .. } | Sent::Unreachable(_) => false,
-            Sent::Nothing | Sent::Restarted(_) | Sent::Outdated | Sent::Met => return done,
+            Sent::Nothing | Sent::Restarted(_) | Sent::Outdated | Sent::Met => return,
         };
         self.0.store.attempted(destination.clone(), accepted).await;
-        done
     }
 }

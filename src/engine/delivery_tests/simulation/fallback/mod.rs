@@ -258,6 +258,26 @@ fn simulate(runs: u32) {
     assert!(total.stranded > 0 && total.timed_out > 0, "the scenarios test nothing: {total:?}");
 }
 
+/// After a failed request, the forwarder sends an empty list to find out whether the alerts are at fault.
+/// These requests are irregular and can be less than a second apart.
+#[test]
+fn every_accepted_request_keeps_an_alertmanager_up() {
+    let deployment =
+        Deployment { sidecars: Sidecars::One, alertmanagers: Alertmanagers::One, has_trigger: false };
+    for cut_at in 6..16 {
+        let scenario = vec![
+            (0, Step::Fire(0)),
+            (0, Step::Fire(5)),
+            (0, Step::Reject { alert: 5, status: 500, seconds: 60 }),
+            (
+                cut_at,
+                Step::Link { sidecar: None, alertmanager: None, condition: Condition::Cut, seconds: 40 },
+            ),
+        ];
+        run(deployment, &scenario).unwrap_or_else(|violation| panic!("{violation}"));
+    }
+}
+
 #[test]
 fn stranded_alerts_have_an_open_incident() {
     simulate(48);
