@@ -16,7 +16,6 @@ mod states;
 mod tls;
 
 use std::pin::Pin;
-use std::sync::Arc;
 use std::time::Duration;
 
 use alertmanager::{Binary, binaries};
@@ -30,8 +29,8 @@ const GROUP_WAIT: Duration = Duration::from_secs(3);
 const PEER_TIMEOUT: Duration = Duration::from_secs(8);
 const FLAGS: [&str; 2] = ["--cluster.peer-timeout=8s", "--cluster.settle-timeout=0s"];
 
-/// So many scenarios have their processes running at the same time.
-const SIDE_BY_SIDE: usize = 12;
+/// Limits the scenarios that run at once, over all tests. A starved peer misses probes and is declared dead.
+static PLACES: Semaphore = Semaphore::const_new(10);
 
 /// Something to try with one version of Alertmanager.
 struct Scenario {
@@ -50,7 +49,6 @@ use scenarios;
 /// Runs each scenario against every version, many at the same time.
 async fn run(scenarios: Vec<Scenario>) {
     let picked = std::env::var("TOCSIN_SCENARIO").unwrap_or_default();
-    let places = Arc::new(Semaphore::new(SIDE_BY_SIDE));
     let mut running = JoinSet::new();
     let mut names = std::collections::HashMap::new();
     for binary in binaries() {
@@ -58,9 +56,8 @@ async fn run(scenarios: Vec<Scenario>) {
             if scenario.name.contains(&picked) {
                 let (run, binary) = (scenario.run, binary.clone());
                 let name = format!("{} with {}", scenario.name, binary.version);
-                let places = Arc::clone(&places);
                 let task = running.spawn(async move {
-                    let _place = places.acquire().await.expect("it is never closed");
+                    let _place = PLACES.acquire().await.expect("it is never closed");
                     let start = Instant::now();
                     run(binary).await;
                     start.elapsed()
