@@ -83,17 +83,26 @@ pub(crate) fn swap(directory: &Path, name: &str, version: &str, text: &str) {
 }
 
 /// Waits until `condition` gives a value; panics with `what` at the deadline.
-pub(crate) async fn eventually<T, F, Fut>(what: &str, mut condition: F) -> T
+pub(crate) async fn eventually<T, F, Fut>(what: &str, condition: F) -> T
 where
     F: FnMut() -> Fut,
     Fut: Future<Output = Option<T>>,
 {
-    let deadline = Instant::now() + DEADLINE;
+    eventually_within(DEADLINE, what, condition).await
+}
+
+/// Like [`eventually`], for a condition that waits for one of tocsin's longer timers.
+pub(crate) async fn eventually_within<T, F, Fut>(limit: Duration, what: &str, mut condition: F) -> T
+where
+    F: FnMut() -> Fut,
+    Fut: Future<Output = Option<T>>,
+{
+    let deadline = Instant::now() + limit;
     loop {
         if let Some(value) = condition().await {
             return value;
         }
-        assert!(Instant::now() < deadline, "not within {DEADLINE:?}: {what}");
+        assert!(Instant::now() < deadline, "not within {limit:?}: {what}");
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
 }

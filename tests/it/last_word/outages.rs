@@ -1,7 +1,9 @@
 //! An Alertmanager is frozen, away, restarted or moved: it hears what it has not acknowledged, and nothing again.
 
+use std::time::Duration;
+
 use super::{Reply, Server, alert, fires, from_now, push, resolved, sent};
-use crate::harness::{TocsinBuilder, eventually, free_addr};
+use crate::harness::{DEADLINE, TocsinBuilder, eventually, eventually_within, free_addr};
 
 /// Its entry has a time-out of a second.
 fn sidecar(alertmanager: &str) -> TocsinBuilder {
@@ -131,14 +133,18 @@ async fn a_time_out_is_never_sent() {
     arrives(&alertmanager, "Acknowledged firing").await;
     alertmanager.answer(|_| Reply::Close);
     push(&tocsin, &[fires("shop", "Missed", 1.0)]).await;
-    tokio::time::sleep(std::time::Duration::from_millis(2100)).await;
+    tokio::time::sleep(Duration::from_millis(2100)).await;
     alertmanager.answer(|_| Reply::Ok);
     for name in ["New", "Newer"] {
         push(&tocsin, &[fires("shop", name, 3600.0)]).await;
         arrives(&alertmanager, &format!("{name} firing")).await;
     }
     assert_eq!(sent(&alertmanager), ["Acknowledged firing", "New firing", "Newer firing"]);
-    tocsin.wait_for_metric("tocsin_changes_pending", 0.0).await;
+    // The missed change expires at the next sweep, which is at a whole minute.
+    eventually_within(Duration::from_mins(1) + DEADLINE, "no change is pending", || async {
+        (tocsin.metric("tocsin_changes_pending", &[]).await? == 0.0).then_some(())
+    })
+    .await;
     tocsin.assert_balance().await;
 }
 
