@@ -60,7 +60,16 @@ pub(super) fn subscribe(
         };
         let (prepared, publish) = (Arc::new(prepared), publish.clone());
         let forwards = config.forwards();
+        let is_fallback = prepared.plan.as_ref().is_some_and(|plan| plan.options().fallback_after.is_some());
+        let is_trigger_ignored = !is_fallback && !options.fallback_on.is_empty();
         Ok(Box::new(move || {
+            if is_trigger_ignored {
+                tracing::warn!(
+                    component = "delivery",
+                    "--delivery.fallback-on has no effect: it needs --delivery.local=fallback, a prometheus.yml with \
+                     Alertmanagers and an alertmanager.yml"
+                );
+            }
             if let Some(plan) = &prepared.plan {
                 say_who_notifies(plan.options(), forwards);
             }

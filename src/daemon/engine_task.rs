@@ -309,7 +309,7 @@ impl EngineTask {
         let stranded = self.parts.engine.delivery().stranded();
         let is_fallback = notifying == Notifying::Fallback || (self.is_fallback && stranded > 0);
         if std::mem::replace(&mut self.is_fallback, is_fallback) != is_fallback {
-            notices::log_fallback(is_fallback, stranded);
+            notices::log_fallback(is_fallback, self.parts.engine.delivery());
         }
     }
 
@@ -424,6 +424,7 @@ impl EngineTask {
             rejected: ledger.rejected().map(|alert| (alert.clone(), fires(&alert.labels))).collect(),
             plan: delivery.plan().cloned(),
             stranded: delivery.stranded(),
+            is_fallback_forced: delivery.is_fallback_forced(),
             integrations: delivery.counts().integrations.clone(),
             unheard: Unheard {
                 unnoticed: unheard.unnoticed,

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::engine::Notice;
+use crate::engine::{LocalDelivery, Notice};
 use crate::model::Silence;
 
 /// Writes a notice of the pipeline.
@@ -56,13 +56,14 @@ pub(super) fn log(notice: &Notice) {
 }
 
 /// Logs that the fallback has started or ended.
-pub(super) fn log_fallback(is_active: bool, stranded: usize) {
+pub(super) fn log_fallback(is_active: bool, delivery: &LocalDelivery) {
     if is_active {
-        tracing::warn!(
-            component = "delivery",
-            stranded,
-            "Fallback started: tocsin notifies the alerts that no Alertmanager takes. `tocsin queues` shows why"
-        );
+        let cause = if delivery.is_fallback_forced() {
+            "an alert that matches --delivery.fallback-on fires, so tocsin notifies all alerts"
+        } else {
+            "tocsin notifies the alerts that no Alertmanager takes. `tocsin queues` shows why"
+        };
+        tracing::warn!(component = "delivery", stranded = delivery.stranded(), "Fallback started: {cause}");
     } else {
         tracing::info!(component = "delivery", "Fallback ended: no alert is stranded");
     }

@@ -399,6 +399,9 @@ impl std::str::FromStr for PageMode {
 fn parse_trigger(text: &str) -> Result<Matchers, String> {
     let example = "write AlertName, label=value or 'AlertName{label=\"value\"}'";
     let matchers = parse_selector(text.trim(), true).map_err(|error| format!("{error}; {example}"))?;
+    if text.contains(',') && !text.contains('{') {
+        return Err(format!("a comma does not separate selectors; repeat the flag, or {example}"));
+    }
     if matchers.iter().all(|matcher| matcher.matches_value("")) {
         return Err(format!(
             "it matches alerts without any of its labels, so the fallback might never end; {example}"

@@ -25,6 +25,8 @@ pub(super) struct ForwardingView {
     pub(super) unheard: Unheard,
     /// How many alerts are stranded.
     pub(super) stranded: usize,
+    /// Whether an alert that matches `--delivery.fallback-on` fires.
+    pub(super) is_fallback_forced: bool,
 }
 
 /// Alerts that people could not hear of.
@@ -111,11 +113,12 @@ impl ForwardingView {
     /// The state of the fallback for `/-/ready?verbose`; `None` unless tocsin is one.
     pub(super) fn fallback(&self, is_active: bool) -> Option<String> {
         let name = self.plan.as_ref()?.options().fallback_name.as_ref()?;
+        let cause = if self.is_fallback_forced { " by --delivery.fallback-on" } else { "" };
         Some(match self.stranded {
             0 if is_active => format!("active as {name}: all Alertmanagers are down; no alert is stranded"),
             0 => "idle: no alert is stranded".to_owned(),
-            1 => format!("active as {name}: 1 alert is stranded"),
-            count => format!("active as {name}: {count} alerts are stranded"),
+            1 => format!("active as {name}: 1 alert is stranded{cause}"),
+            count => format!("active as {name}: {count} alerts are stranded{cause}"),
         })
     }
 

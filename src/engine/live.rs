@@ -171,6 +171,12 @@ impl LocalDelivery {
         self.coverage.as_ref().is_some_and(|coverage| !coverage.is_stranded(id))
     }
 
+    /// Returns true while an alert that matches `--delivery.fallback-on` fires.
+    #[must_use]
+    pub fn is_fallback_forced(&self) -> bool {
+        self.coverage.as_ref().is_some_and(|coverage| coverage.forced_until.is_some())
+    }
+
     /// How many alerts are stranded.
     #[must_use]
     pub fn stranded(&self) -> usize {

@@ -31,7 +31,7 @@ pub(crate) struct Coverage {
     /// For each stranded alert: when a cut-off Alertmanager has timed it out.
     stranded: BTreeMap<AlertId, Timestamp>,
     /// When the last alert that matches `--delivery.fallback-on` times out.
-    pub(super) forced_until: Option<Timestamp>,
+    pub(crate) forced_until: Option<Timestamp>,
     /// Until when notifications wait for the first request to each Alertmanager.
     held_until: Option<Timestamp>,
 }
@@ -108,7 +108,7 @@ impl Coverage {
     }
 
     /// Returns true if the end of a request would change anything that is worth a journal record.
-    pub(super) fn is_news(&self, index: usize, down_at: Option<Timestamp>) -> bool {
+    pub(super) fn would_change(&self, index: usize, down_at: Option<Timestamp>) -> bool {
         self.alertmanagers.get(index).is_some_and(|health| !health.is_tried || down_at > health.down_at)
     }
 

@@ -88,7 +88,7 @@ impl Engine {
     ) -> bool {
         let Some((index, down_at)) = self.alertmanager(now, to) else { return false };
         let Some(coverage) = &mut self.delivery.coverage else { return false };
-        if !coverage.is_news(index, accepted.then_some(down_at)) {
+        if !coverage.would_change(index, accepted.then_some(down_at)) {
             return false;
         }
         coverage.set_tried(index);

@@ -38,6 +38,7 @@ async fn invalid_values_are_rejected_with_the_flag_and_a_hint() {
         ("--delivery.fallback-on", "Down{job=\"shop", SELECTOR_HINT),
         ("--delivery.fallback-on", "{job=~\"(\"}", SELECTOR_HINT),
         ("--delivery.fallback-on", "{job=~\".*\"}", TOO_WIDE),
+        ("--delivery.fallback-on", "First,Second", "repeat the flag"),
         ("--delivery.fallback-on", "job!=shop", TOO_WIDE),
     ] {
         let tocsin = unnamed_sidecar(&dead, &alertmanager_yml(&pager), "1s");
