@@ -4,9 +4,10 @@
 
 #![no_main]
 
+use std::time::Duration;
+
 use libfuzzer_sys::fuzz_target;
 use tocsin::engine::{Engine, StoreLimits};
-use tocsin::model::Timestamp;
 
 fuzz_target!(|data: &[u8]| {
     let Some((length, data)) = data.split_first_chunk() else { return };
@@ -14,7 +15,7 @@ fuzz_target!(|data: &[u8]| {
     let mut engine = Engine::restore(StoreLimits::default(), snapshot)
         .unwrap_or_else(|_refused| Engine::new(StoreLimits::default()));
     if engine.replay(record).is_ok() {
-        engine.poll(Timestamp::from_unix(4_000_000_000, 0));
+        engine.poll(engine.ran_until() + Duration::from_hours(1));
     }
     assert!(engine.ledger().balance().holds());
     let bytes = engine.snapshot().into_bytes();
