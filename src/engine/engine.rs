@@ -480,7 +480,6 @@ impl Engine {
             times: 1,
         };
         self.ledger.reject(rejected, slot);
-        self.decide(now, [slot]);
         true
     }
 

@@ -109,9 +109,9 @@ impl DestinationState {
         self.flags(slot) & ACKNOWLEDGED != 0
     }
 
-    /// Returns true if it has accepted the alert's latest push, be it a resend.
+    /// Returns true if it has accepted a firing alert's latest push, be it a resend.
     pub(super) fn has_latest_push(&self, slot: Slot) -> bool {
-        self.flags(slot) & (ACKNOWLEDGED | UNACCEPTED) == ACKNOWLEDGED
+        self.flags(slot) & (NOTICED | UNACCEPTED) == NOTICED
     }
 
     /// Whether it is owed a change of the alert.

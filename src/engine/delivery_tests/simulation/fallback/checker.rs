@@ -226,11 +226,8 @@ impl<'a> Checker<'a> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::{Alertmanagers, Push};
+    use super::super::{Push, SINGLE};
     use super::*;
-
-    const SINGLE: Deployment =
-        Deployment { sidecars: Sidecars::One, alertmanagers: Alertmanagers::One, has_trigger: false };
 
     /// Checks these notifications of `a`, which is pushed at startup and never accepted: it is stranded at 20s.
     fn violation(notifications: &[(u64, Option<usize>, bool)]) -> Option<String> {

@@ -54,6 +54,9 @@ struct Deployment {
     has_trigger: bool,
 }
 
+const SINGLE: Deployment =
+    Deployment { sidecars: Sidecars::One, alertmanagers: Alertmanagers::One, has_trigger: false };
+
 impl Deployment {
     fn sidecar_count(self) -> usize {
         if self.sidecars == Sidecars::One { 1 } else { 2 }
@@ -262,8 +265,6 @@ fn simulate(runs: u32) {
 /// These requests are irregular and can be less than a second apart.
 #[test]
 fn every_accepted_request_keeps_an_alertmanager_up() {
-    let deployment =
-        Deployment { sidecars: Sidecars::One, alertmanagers: Alertmanagers::One, has_trigger: false };
     for cut_at in 6..16 {
         let scenario = vec![
             (0, Step::Fire(0)),
@@ -274,8 +275,20 @@ fn every_accepted_request_keeps_an_alertmanager_up() {
                 Step::Link { sidecar: None, alertmanager: None, condition: Condition::Cut, seconds: 40 },
             ),
         ];
-        run(deployment, &scenario).unwrap_or_else(|violation| panic!("{violation}"));
+        run(SINGLE, &scenario).unwrap_or_else(|violation| panic!("{violation}"));
     }
+}
+
+/// The Alertmanager restarts and rejects an alert that it had accepted. No rule engine resends it.
+#[test]
+fn only_a_push_can_be_unaccepted() {
+    let scenario = vec![
+        (0, Step::Fire(3)),
+        (16, Step::Reject { alert: 3, status: 400, seconds: 60 }),
+        (0, Step::RuleEngineDown { group: 1, seconds: 60 }),
+        (0, Step::AlertmanagerDown { alertmanager: None, seconds: 2 }),
+    ];
+    run(SINGLE, &scenario).unwrap_or_else(|violation| panic!("{violation}"));
 }
 
 #[test]
