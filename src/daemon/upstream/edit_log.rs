@@ -115,3 +115,24 @@ fn replace(path: &Path, bytes: &[u8]) -> io::Result<()> {
     fs::rename(&partial, path)?;
     path.parent().map_or(Ok(()), |directory| fs::File::open(directory)?.sync_all())
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A file as 0.2.0 writes it. Every later release must read it.
+    const STORED: &str = r#"[{"old":null,"new":{"id":"1","status":{"state":"active"},
+        "updatedAt":"2026-01-06T12:00:00.000Z","comment":"disk swap","createdBy":"ops",
+        "startsAt":"2026-01-06T12:00:01.000Z","endsAt":"2026-01-06T13:00:00.000Z",
+        "matchers":[{"name":"host","value":"db.*","isRegex":true,"isEqual":false}]}}]"#;
+
+    #[test]
+    fn every_stored_field_is_read_and_written_again() {
+        let stored: serde_json::Value = serde_json::from_str(STORED).unwrap();
+        let written = serde_json::to_value(serde_json::from_str::<Vec<Edit>>(STORED).unwrap()).unwrap();
+        assert_eq!(written[0].get("old"), Some(&serde_json::Value::Null));
+        for (name, value) in stored[0]["new"].as_object().unwrap() {
+            assert_eq!(&written[0]["new"][name], value, "{name}");
+        }
+    }
+}
