@@ -18,7 +18,10 @@ mod labels;
 mod log_entry;
 #[cfg_attr(not(feature = "internals"), expect(unnameable_types, reason = "reachable only through `From`"))]
 mod matcher;
-#[cfg_attr(not(feature = "internals"), expect(unnameable_types, reason = "reachable only through `From`"))]
+#[cfg_attr(
+    all(feature = "sidecar", not(feature = "internals")),
+    expect(unnameable_types, reason = "reachable only through `From`")
+)]
 mod matcher_sets;
 mod notification;
 mod printable;
