@@ -37,8 +37,9 @@ async fn live(api: &Api, directory: &Path) {
     silence(json!({ "matchers": matching("instance", "2|3"), "startsAt": ago(0), "endsAt": ends_at,
         "createdBy": "ops", "comment": "moving" }))
     .await;
-    let unused = json!({ "matchers": matching("instance", "x.*"), "startsAt": ago(0), "endsAt": ends_at,
-        "createdBy": "ops", "comment": "once" });
+    // Pending, because a start in the past is moved to now, and an edit with another start replaces an active silence.
+    let unused = json!({ "matchers": matching("instance", "x.*"), "startsAt": "2098-01-01T00:00:00Z",
+        "endsAt": ends_at, "createdBy": "ops", "comment": "once" });
     let id = silence(unused.clone()).await;
     let mut changed = unused;
     changed["id"] = id;
