@@ -21,7 +21,7 @@ pub(super) struct Behind {
     started_at: Timestamp,
     pub(super) away: Option<(Absence, Timestamp)>,
     pub(super) answer: Answer,
-    /// The last that it has taken of each alert, whoever sent it: whether it fires.
+    /// Whether each alert fires, by the last state that it accepted from any sender.
     pub(super) taken: BTreeMap<String, bool>,
     /// How many alerts it took that had timed out on the way.
     pub(super) timeouts: usize,
