@@ -161,7 +161,8 @@ async fn queues_shows_what_waits_and_why() {
         let page = eventually("the failure is shown", || async {
             let (code, page, errors) = run(&here, &["queues", url]).await;
             assert_eq!((code, errors.as_str()), (Some(0), ""));
-            page.contains("503").then_some(page)
+            // Alerts in flight do not count as queued.
+            (page.contains("503") && page.contains("queued     3 ")).then_some(page)
         })
         .await;
         let lines: Vec<_> = page.lines().map(str::trim).collect();
@@ -173,8 +174,12 @@ async fn queues_shows_what_waits_and_why() {
         );
         assert!(page.contains("oldest     2"), "{page}");
     }
-    let (code, json, _) = run(&here, &["queues", &by_tcp, "--json"]).await;
-    let json: Value = serde_json::from_str(&json).expect("JSON");
+    let (code, json) = eventually("no request in flight", || async {
+        let (code, json, _) = run(&here, &["queues", &by_tcp, "--json"]).await;
+        let json: Value = serde_json::from_str(&json).expect("JSON");
+        (json["alertmanagers"][0]["inFlight"] == 0).then_some((code, json))
+    })
+    .await;
     assert_eq!((code, &json["alertmanagers"][0]["length"]), (Some(0), &Value::from(3)));
 
     sink.set_reply(Reply::Ok);

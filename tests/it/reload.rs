@@ -284,10 +284,15 @@ fn alerting(entries: &[String]) -> String {
     format!("alerting:\n  alertmanagers:\n{}", entries.concat())
 }
 
+/// The queue between two attempts: `length` and `oldest` leave out the alerts in flight.
 async fn queue(tocsin: &Tocsin, url: &str) -> Option<Value> {
-    let queues = tocsin.json("/api/v1/queues").await;
-    let queues = queues["data"]["alertmanagers"].as_array()?.clone();
-    queues.into_iter().find(|queue| queue["alertmanager"] == url)
+    eventually("no request in flight", || async {
+        let queues = tocsin.json("/api/v1/queues").await;
+        let mut queues = queues["data"]["alertmanagers"].as_array()?.iter();
+        let queue = queues.find(|queue| queue["alertmanager"] == url);
+        queue.is_none_or(|queue| queue["inFlight"] == 0).then(|| queue.cloned())
+    })
+    .await
 }
 
 #[tokio::test]
