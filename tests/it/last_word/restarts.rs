@@ -63,6 +63,8 @@ async fn a_timeout_while_we_were_suspended_is_not_notified() {
     let tocsin = notifying(&alertmanager_yml(&hook)).start().await;
     push(&tocsin, &[fires("shop", "Down", 4.0)]).await;
     heard(&hook, 1).await;
+    // A request that is still open would time out during the suspension, and be repeated.
+    tocsin.wait_for_metric("tocsin_changes_pending", 0.0).await;
     tocsin.signal("STOP").await;
     let late = [fires("shop", "Down", 4.0), fires("shop", "New", 4.0)];
     let waiting = tokio::spawn({
