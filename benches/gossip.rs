@@ -36,8 +36,10 @@ fn silence(number: usize) -> Entry {
         ..Silence::default()
     };
     let silence = silence.upgraded().for_the_wire();
-    let mesh =
-        MeshSilence { silence: Some(silence), expires_at: Some((now() + Duration::from_hours(122)).into()) };
+    let mesh = MeshSilence {
+        silence: Some(silence),
+        expires_at: Some((now() + Duration::from_hours(122)).into()),
+    };
     Entry::decode(StateKey::Silences, mesh.encode_to_vec().into()).expect("a silence")
 }
 
@@ -54,7 +56,10 @@ fn log_entry(number: usize) -> Entry {
         firing_alerts: vec![(number as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15)],
         ..nflogpb::Entry::default()
     };
-    let mesh = MeshEntry { entry: Some(entry), expires_at: Some((now() + Duration::from_hours(8)).into()) };
+    let mesh = MeshEntry {
+        entry: Some(entry),
+        expires_at: Some((now() + Duration::from_hours(8)).into()),
+    };
     Entry::decode(StateKey::Log, mesh.encode_to_vec().into()).expect("a log entry")
 }
 
@@ -93,7 +98,8 @@ async fn rest(time: Duration) {
 }
 
 async fn join(silences: usize, log: usize) {
-    let known = node("a", &[], (0..silences).map(silence).chain((0..log).map(log_entry)).collect()).await;
+    let known =
+        node("a", &[], (0..silences).map(silence).chain((0..log).map(log_entry)).collect()).await;
     let start = Instant::now();
     let comes = node("b", &[known.listening()], Vec::new()).await;
     loop {
@@ -102,7 +108,10 @@ async fn join(silences: usize, log: usize) {
         if (got, silenced) == (log, silences) {
             break;
         }
-        assert!(start.elapsed() < Duration::from_secs(30), "{got} of {log}, {silenced} of {silences}");
+        assert!(
+            start.elapsed() < Duration::from_secs(30),
+            "{got} of {log}, {silenced} of {silences}"
+        );
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
     println!("gossip/join: {silences} silences and {log} log entries in {:?}", start.elapsed());
@@ -110,7 +119,8 @@ async fn join(silences: usize, log: usize) {
 
 fn main() {
     let is_short = std::env::args().any(|argument| argument == "--test");
-    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build();
+    let runtime =
+        tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build();
     runtime.expect("a runtime").block_on(async {
         if is_short {
             rest(Duration::from_secs(1)).await;

@@ -18,8 +18,8 @@ use support::Server;
 use tocsin::engine::{GroupOrigin, NotifyAnswer, NotifyRequest, Report};
 use tocsin::history::{Copied, Fact, History, Rules, Settings, recorded_until};
 use tocsin::model::{
-    Alert, Change, DeliveryId, Destination, IntegrationId, LabelSet, NotificationReason, Outcome, Receipt,
-    Timestamp, hash_labels,
+    Alert, Change, DeliveryId, Destination, IntegrationId, LabelSet, NotificationReason, Outcome,
+    Receipt, Timestamp, hash_labels,
 };
 use tokio::time::Instant;
 
@@ -65,8 +65,8 @@ fn main() {
     copied.finish().expect("a copy");
     println!("{:<28} {:>8.1?}", "export", began.elapsed());
     let copy = rusqlite::Connection::open(copy).expect("the copy");
-    let page =
-        std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/history.md")).expect("a page");
+    let page = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/history.md"))
+        .expect("a page");
     for text in page.split("```sql\n").skip(1).filter_map(|rest| rest.split("```").next()) {
         let began = Instant::now();
         let mut query = copy.prepare(text).expect("a query");
@@ -78,12 +78,15 @@ fn main() {
 
 /// `tocsin replay` of five days, which are 100,000 changes, and `tocsin test` of 200 cases.
 fn commands(server: &Server, count: u64) {
-    let write = |name: &str, text: &str| std::fs::write(server.directory.join(name), text).expect("a file");
+    let write =
+        |name: &str, text: &str| std::fs::write(server.directory.join(name), text).expect("a file");
     let receivers = "receivers: [{name: team, webhook_configs: [url: 'http://team/']}]";
     for (name, wait) in [("old.yml", "30s"), ("new.yml", "1m")] {
         write(
             name,
-            &format!("route: {{receiver: team, group_by: [alertname], group_wait: {wait}}}\n{receivers}"),
+            &format!(
+                "route: {{receiver: team, group_by: [alertname], group_wait: {wait}}}\n{receivers}"
+            ),
         );
     }
     let case = |number| {
@@ -93,7 +96,10 @@ fn commands(server: &Server, count: u64) {
              - {{at: 1h30s, receiver: team, resolved: [alertname: A]}}\n"
         )
     };
-    write("cases.yml", &format!("config_file: old.yml\ntests:\n{}", (0..200).map(case).collect::<String>()));
+    write(
+        "cases.yml",
+        &format!("config_file: old.yml\ntests:\n{}", (0..200).map(case).collect::<String>()),
+    );
     for (name, arguments) in [
         (
             &*format!("replay of {} changes", count / DAYS * 5 * 2),
@@ -114,11 +120,13 @@ fn commands(server: &Server, count: u64) {
 /// How long an answer takes.
 fn ask(server: &Server, path: &str, count: u64) -> Duration {
     let began = Instant::now();
-    let answer =
-        String::from_utf8(server.ask(&format!("/api/v1/{path}")).expect("an answer")).expect("a text");
+    let answer = String::from_utf8(server.ask(&format!("/api/v1/{path}")).expect("an answer"))
+        .expect("a text");
     let took = began.elapsed();
     let is_right = match path {
-        "history" => answer.contains(&format!(r#""counts":{{"notified":{count},"resolved":{count}}}"#)),
+        "history" => {
+            answer.contains(&format!(r#""counts":{{"notified":{count},"resolved":{count}}}"#))
+        }
         _ if path.contains("Never") => answer.starts_with("HTTP/1.1 404"),
         _ => answer.starts_with("HTTP/1.1 200"),
     };
@@ -128,16 +136,23 @@ fn ask(server: &Server, path: &str, count: u64) -> Duration {
 
 fn record(directory: &Path, count: u64, instances: u64) -> History {
     let clock = || Timestamp::from_unix_millis(jiff::Timestamp::now().as_millisecond());
-    let settings =
-        Settings { directory: directory.to_owned(), time: Duration::MAX, bytes: u64::MAX, memory: 0, clock };
+    let settings = Settings {
+        directory: directory.to_owned(),
+        time: Duration::MAX,
+        bytes: u64::MAX,
+        memory: 0,
+        clock,
+    };
     let history = History::start(&settings, Rules::default(), false).expect("a thread");
     let begin = clock() - Duration::from_hours(24 * DAYS);
     for number in 0..count {
-        let at = begin + Duration::from_hours(24 * DAYS) * u32::try_from(number).unwrap_or(0) / count as u32;
+        let at = begin
+            + Duration::from_hours(24 * DAYS) * u32::try_from(number).unwrap_or(0) / count as u32;
         history.record(facts(number, at, instances));
         // No faster than it is written. The server's own start is of now.
         let (before, after) = (at - Duration::from_hours(1), at + Duration::from_hours(24));
-        let is_written = || recorded_until(directory).is_some_and(|until| (before..after).contains(&until));
+        let is_written =
+            || recorded_until(directory).is_some_and(|until| (before..after).contains(&until));
         while number % 2000 == 0 && !is_written() {
             thread::sleep(Duration::from_millis(10));
         }
@@ -162,14 +177,16 @@ fn facts(number: u64, at: Timestamp, instances: u64) -> [Fact; 6] {
         ("prometheus", "monitoring/k8s"),
         ("severity", severity),
     ];
-    let text = format!("{instance} has been at {number} of what it can bear for more than five minutes.");
+    let text =
+        format!("{instance} has been at {number} of what it can bear for more than five minutes.");
     let firing = Alert {
         labels: labels.into_iter().collect(),
         annotations: [("description", &*text), ("summary", &name)].into_iter().collect(),
         starts_at: at,
         ends_at: at + Duration::from_hours(1),
         updated_at: at,
-        generator_url: format!("http://prometheus:9090/graph?g0.expr={name}+%3D%3D+0&g0.tab=1").into(),
+        generator_url: format!("http://prometheus:9090/graph?g0.expr={name}+%3D%3D+0&g0.tab=1")
+            .into(),
         timeout: false,
     };
     let resolved = Alert { ends_at: at + Duration::from_mins(9), ..firing.clone() };
@@ -200,7 +217,11 @@ fn facts(number: u64, at: Timestamp, instances: u64) -> [Fact; 6] {
                 receiver: Arc::clone(&receiver),
                 route: None,
             },
-            integration: IntegrationId { receiver: Arc::clone(&receiver), kind: "webhook".into(), index: 0 },
+            integration: IntegrationId {
+                receiver: Arc::clone(&receiver),
+                kind: "webhook".into(),
+                index: 0,
+            },
             reason: NotificationReason::FirstNotification,
             fallback: false,
             attempts: 1,

@@ -14,15 +14,20 @@ const BATCH: u64 = 256;
 const SIZES: [(&str, usize); 2] = [("new", 200_000), ("repeat", 2_000)];
 
 fn journal(criterion: &mut Criterion) {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
+    let runtime =
+        tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
     let mut group = criterion.benchmark_group("journal");
-    group.sample_size(20).warm_up_time(Duration::from_millis(500)).measurement_time(Duration::from_secs(2));
+    group
+        .sample_size(20)
+        .warm_up_time(Duration::from_millis(500))
+        .measurement_time(Duration::from_secs(2));
     group.throughput(Throughput::Elements(BATCH));
     for (name, bytes) in SIZES {
         let directory =
             tempfile::tempdir_in(std::env::var("JOURNAL_BENCH_DIR").unwrap_or_else(|_| ".".into()))
                 .expect("a directory on a disk");
-        let recovery = Journal::recover(Disk::new(directory.path()), Options::default()).expect("a journal");
+        let recovery =
+            Journal::recover(Disk::new(directory.path()), Options::default()).expect("a journal");
         let (journal, _) = recovery.finish().expect("a journal");
         let record = vec![0x61; bytes];
         let commit = || {
@@ -44,7 +49,8 @@ fn journal(criterion: &mut Criterion) {
 
 /// How long a push waits for a disk that hangs. `cargo bench` fails at two seconds; `cargo test` does not check the time.
 fn hanging_disk(_criterion: &mut Criterion) {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
+    let runtime =
+        tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
     let disk = SimulatedDisk::new();
     let recovery = Journal::recover(disk.clone(), Options::default()).expect("a journal");
     let (journal, _) = recovery.finish().expect("a journal");
@@ -64,7 +70,8 @@ fn hanging_disk(_criterion: &mut Criterion) {
 fn cpu_time() -> Duration {
     let stat = fs::read_to_string("/proc/self/stat").unwrap_or_default();
     let fields = stat.rsplit(") ").next().unwrap_or_default().split(' ').collect::<Vec<_>>();
-    let ticks: u64 = [11, 12].iter().filter_map(|index| fields.get(*index)?.parse::<u64>().ok()).sum();
+    let ticks: u64 =
+        [11, 12].iter().filter_map(|index| fields.get(*index)?.parse::<u64>().ok()).sum();
     Duration::from_millis(ticks * 10)
 }
 

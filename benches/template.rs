@@ -59,7 +59,10 @@ fn environment() -> Environment {
 
 fn templates() -> [(&'static str, Template); 2] {
     let set = TemplateSet::with_defaults().expect("the default templates");
-    [("slack", set.text(SLACK).expect("a template")), ("email", set.html(MAIL).expect("a template"))]
+    [
+        ("slack", set.text(SLACK).expect("a template")),
+        ("email", set.html(MAIL).expect("a template")),
+    ]
 }
 
 fn render(criterion: &mut Criterion) {
@@ -96,7 +99,8 @@ fn against_go(_: &mut Criterion) {
     for (name, template) in templates() {
         for count in COUNTS {
             let ours = nanoseconds(&template, count);
-            let (once, anew) = (measured(name, count, "parsed-once"), measured(name, count, "parsed-anew"));
+            let (once, anew) =
+                (measured(name, count, "parsed-once"), measured(name, count, "parsed-anew"));
             println!(
                 "{name} {count:3} alerts: {:7.1}   Go {:7.1} and {:7.1}, {:.1} and {:.1} times as long",
                 ours / 1e3,

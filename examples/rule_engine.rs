@@ -15,8 +15,8 @@ use std::time::{Duration, SystemTime};
 
 use clap::Parser;
 use tocsin::client::{
-    Alert, AlertState, Client, Endpoint, LabelSet, PushOptions, Timestamp, format_label_set, generator_url,
-    parse_duration,
+    Alert, AlertState, Client, Endpoint, LabelSet, PushOptions, Timestamp, format_label_set,
+    generator_url, parse_duration,
 };
 
 #[derive(Parser)]
@@ -86,14 +86,17 @@ impl Rule {
     fn evaluate(&mut self, free: u64, at: Timestamp) {
         let holds = free < 10;
         if holds && self.alerts.iter().all(|alert| alert.state == AlertState::Inactive) {
-            let labels = [("alertname", "DiskAlmostFull"), ("instance", "db1:9100"), ("severity", "page")];
+            let labels =
+                [("alertname", "DiskAlmostFull"), ("instance", "db1:9100"), ("severity", "page")];
             let summary = format!("db1:9100 has {free} % of its disk left");
             let annotations = LabelSet::from_iter([("summary", summary)]);
             self.alerts = vec![Alert::pending(labels.into_iter().collect(), annotations, at)];
         }
         for alert in &mut self.alerts {
             match alert.state {
-                AlertState::Pending if holds && at.since(alert.active_at) >= self.hold => alert.fire(at),
+                AlertState::Pending if holds && at.since(alert.active_at) >= self.hold => {
+                    alert.fire(at)
+                }
                 AlertState::Firing if !holds => alert.resolve(at),
                 AlertState::Pending | AlertState::Firing | AlertState::Inactive => {}
             }

@@ -29,7 +29,8 @@ mod tests {
 
     #[test]
     fn pauses_grow_to_the_longest_and_scatter_by_half() {
-        let backoff = Backoff { first: Duration::from_millis(100), longest: Duration::from_secs(5) };
+        let backoff =
+            Backoff { first: Duration::from_millis(100), longest: Duration::from_secs(5) };
         let millis = |failures, random| backoff.pause(failures, random).as_millis();
         assert_eq!([0, 1, 2].map(|failures| millis(failures, 0.5)), [100, 150, 225]);
         assert_eq!([0.0, 0.5, 1.0].map(|random| millis(u32::MAX, random)), [2500, 5000, 7500]);

@@ -45,7 +45,9 @@ fn read(server: &Server) -> Instructions {
     let status = monitor(server, "status internal");
     let mut counted = Instructions { history_writer: 0, other_threads: 0 };
     // One line for each thread, such as "events-2: 4051725".
-    for (thread, count) in status.lines().filter_map(|line| line.strip_prefix("events-")?.split_once(": ")) {
+    for (thread, count) in
+        status.lines().filter_map(|line| line.strip_prefix("events-")?.split_once(": "))
+    {
         // "events-2-0" is a stack frame.
         let Ok(thread) = thread.parse::<u32>() else { continue };
         let count: u64 = count.trim().parse().expect("an instruction count");
@@ -64,10 +66,13 @@ fn history_writer(server: &Server) -> u32 {
     let found = threads.lines().find_map(|line| {
         let number = line.strip_prefix("Thread ")?.split_once(':')?.0.parse().ok()?;
         let task = line.split_once("(lwpid ")?.1.split_once(')')?.0;
-        let name = std::fs::read_to_string(format!("/proc/{}/task/{task}/comm", server.child.id())).ok()?;
+        let name = std::fs::read_to_string(format!("/proc/{}/task/{task}/comm", server.child.id()))
+            .ok()?;
         (name.trim() == "history").then_some(number)
     });
-    found.unwrap_or_else(|| panic!("tocsin has no thread named history:\n{threads}\n{}", server.log()))
+    found.unwrap_or_else(|| {
+        panic!("tocsin has no thread named history:\n{threads}\n{}", server.log())
+    })
 }
 
 fn monitor(server: &Server, command: &str) -> String {

@@ -37,7 +37,8 @@ struct Floor {
 /// Serves at `address` until it is killed.
 pub(super) fn serve(address: &str) {
     let configuration = std::fs::read_to_string("config-0.yml").expect("a configuration");
-    let webhook = configuration.split('\'').nth(1).and_then(|url| url.parse().ok()).expect("a webhook");
+    let webhook =
+        configuration.split('\'').nth(1).and_then(|url| url.parse().ok()).expect("a webhook");
     let client = reqwest::Client::builder().no_proxy().build().expect("a client");
     let floor = Floor { disk: disk(), client, webhook, turns: Arc::new(Semaphore::new(64)) };
     tokio::runtime::Runtime::new().expect("a runtime").block_on(async {
@@ -73,7 +74,10 @@ fn disk() -> mpsc::Sender<(Bytes, oneshot::Sender<()>)> {
 }
 
 impl Floor {
-    async fn answer(self, request: Request<Incoming>) -> Result<Response<Empty<Bytes>>, Infallible> {
+    async fn answer(
+        self,
+        request: Request<Incoming>,
+    ) -> Result<Response<Empty<Bytes>>, Infallible> {
         let body = request.into_body().collect().await.expect("a body").to_bytes();
         let (synced, is_synced) = oneshot::channel();
         self.disk.send((body.clone(), synced)).expect("a disk");

@@ -49,11 +49,15 @@ const TIMEOUT: Duration = Duration::from_mins(5);
 type Counts = [f64; LIMITS.len()];
 
 pub(super) fn gate() {
-    let program = std::env::var("TOCSIN_BINARY").expect("TOCSIN_BINARY must name the binary to measure");
+    let program =
+        std::env::var("TOCSIN_BINARY").expect("TOCSIN_BINARY must name the binary to measure");
     let baseline = std::env::var("TOCSIN_BEFORE").ok().map(|before| measure(&before));
     let counts = measure(&program);
 
-    println!("{:<28}{:>10}{:>10}{:>12}", "thousands of instructions", "count", "limit", "new limit");
+    println!(
+        "{:<28}{:>10}{:>10}{:>12}",
+        "thousands of instructions", "count", "limit", "new limit"
+    );
     let mut exceeded = Vec::new();
     for (index, (name, limit, headroom)) in LIMITS.into_iter().enumerate() {
         let count = counts[index];
@@ -96,8 +100,9 @@ fn standalone(program: &str) -> Vec<f64> {
     );
     let server = callgrind::start(program, &[&configuration(&sink, &route, "")], &[]);
     let mix = Mix::firing();
-    let push =
-        |mix: &Mix, first: usize| server.connect().post_alerts(BATCH, |number| mix.alert(first + number));
+    let push = |mix: &Mix, first: usize| {
+        server.connect().post_alerts(BATCH, |number| mix.alert(first + number))
+    };
     // One at a time, because the cost depends on how many are in flight.
     let notify = |numbers: Range<usize>| {
         let mut connection = server.connect();
@@ -136,7 +141,8 @@ fn standalone(program: &str) -> Vec<f64> {
 /// tocsin forwarding to a healthy Alertmanager, ready to notify if that fails.
 fn fallback(program: &str) -> Vec<f64> {
     let alertmanager = MockAlertmanager::start();
-    let local = configuration(&Sink::start(|_request| {}), &format!("{ONE_ROUTE}, group_wait: 10h"), "");
+    let local =
+        configuration(&Sink::start(|_request| {}), &format!("{ONE_ROUTE}, group_wait: 10h"), "");
     let server = callgrind::start(
         program,
         &[&local, &alertmanager.prometheus_config()],
@@ -178,7 +184,8 @@ fn intake(server: &Server, mix: &Mix, push: impl Fn(&Mix, usize)) -> [f64; 2] {
 /// Thousands of instructions of the history writer for work that fits into one transaction. A stall can split it into two,
 /// which only adds instructions, so the lowest count is used.
 fn transaction(server: &Server, work: impl Fn(usize)) -> f64 {
-    let counts = (0..TRANSACTIONS).map(|round| callgrind::count(server, || work(round)).history_writer);
+    let counts =
+        (0..TRANSACTIONS).map(|round| callgrind::count(server, || work(round)).history_writer);
     counts.min().unwrap_or_default() as f64 / 1e3
 }
 
@@ -194,7 +201,12 @@ fn check(server: &Server, alerts: usize, journal_failures: f64) {
         ("tocsin_journal_durable", 1.0),
         ("tocsin_history_dropped_total", 0.0),
     ] {
-        assert_eq!(server.metric(metric), expected, "The counts are invalid: {metric}\n{}", server.log());
+        assert_eq!(
+            server.metric(metric),
+            expected,
+            "The counts are invalid: {metric}\n{}",
+            server.log()
+        );
     }
 }
 

@@ -56,7 +56,9 @@ fn main() {
     if has("instructions") {
         return instructions::gate();
     }
-    if let Some(address) = arguments.last().and_then(|last| last.strip_prefix("--web.listen-address=")) {
+    if let Some(address) =
+        arguments.last().and_then(|last| last.strip_prefix("--web.listen-address="))
+    {
         return floor::serve(address);
     }
     let size = if has("--test") {
@@ -126,7 +128,11 @@ fn gate(ours: &[Figure], theirs: &[Figure]) {
     }
     for (ours, theirs) in ours.iter().zip(theirs) {
         let Some(share) = ours.share else { continue };
-        assert!(ours.value <= share * theirs.value, "{}: more than {share} of Alertmanager's", ours.name);
+        assert!(
+            ours.value <= share * theirs.value,
+            "{}: more than {share} of Alertmanager's",
+            ours.name
+        );
     }
 }
 
@@ -182,9 +188,13 @@ impl Program {
             ("tocsin", Self::Tocsin(support::program(), &[])),
             ("no-history", Self::Tocsin(support::program(), &["--history.enabled=false"])),
         ];
-        all.extend(std::env::var("TOCSIN_BEFORE").map(|program| ("before", Self::Tocsin(program, &[]))));
+        all.extend(
+            std::env::var("TOCSIN_BEFORE").map(|program| ("before", Self::Tocsin(program, &[]))),
+        );
         all.push(("floor", Self::Floor));
-        all.extend(real_alertmanager().map(|program| ("alertmanager", Self::Alertmanager(program))));
+        all.extend(
+            real_alertmanager().map(|program| ("alertmanager", Self::Alertmanager(program))),
+        );
         all
     }
 
@@ -198,17 +208,25 @@ impl Program {
 
     fn start(&self, configuration: &str) -> Server {
         match self {
-            Self::Tocsin(program, flags) => Server::start(Command::new(program), configuration, flags),
-            Self::Floor => {
-                Server::start(Command::new(std::env::current_exe().expect("this bench")), configuration, &[])
+            Self::Tocsin(program, flags) => {
+                Server::start(Command::new(program), configuration, flags)
             }
+            Self::Floor => Server::start(
+                Command::new(std::env::current_exe().expect("this bench")),
+                configuration,
+                &[],
+            ),
             Self::Alertmanager(program) => Server::alertmanager(program, configuration),
         }
     }
 
     /// With this in the root route, and `more` beside it. No group is ever due.
     fn start_quiet(&self, route: &str, more: &str) -> Server {
-        self.start(&configuration(&Sink::start(|_request| {}), &format!("group_wait: 10h, {route}"), more))
+        self.start(&configuration(
+            &Sink::start(|_request| {}),
+            &format!("group_wait: 10h, {route}"),
+            more,
+        ))
     }
 }
 

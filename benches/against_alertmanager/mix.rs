@@ -262,7 +262,8 @@ impl Rule {
             ("prometheus", "monitoring/k8s"),
         ]);
 
-        let expression: String = url::form_urlencoded::byte_serialize(self.expression.as_bytes()).collect();
+        let expression: String =
+            url::form_urlencoded::byte_serialize(self.expression.as_bytes()).collect();
         let json = format!(
             "{{\"annotations\":{},\"endsAt\":\"{ends_at:.3}\",\"startsAt\":\"{starts_at:.3}\",\"generatorURL\":\
              \"http://prometheus-0.monitoring.example.net:9090/graph?g0.expr={expression}&g0.tab=1\",\"labels\":{}",
@@ -270,6 +271,9 @@ impl Rule {
             serde_json::json!(labels),
         );
         // Go's JSON encoder escapes these.
-        json.trim_end_matches('}').replace('&', "\\u0026").replace('<', "\\u003c").replace('>', "\\u003e")
+        json.trim_end_matches('}')
+            .replace('&', "\\u0026")
+            .replace('<', "\\u003c")
+            .replace('>', "\\u003e")
     }
 }

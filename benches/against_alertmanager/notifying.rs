@@ -50,7 +50,9 @@ pub(super) fn page(program: &Program, size: Size) -> Vec<Figure> {
     let received = webhook.received();
     let mut latencies: Vec<f64> = received
         .iter()
-        .filter_map(|(number, at)| Some(at.duration_since(*posted.get(number)?).as_secs_f64() * 1000.0))
+        .filter_map(|(number, at)| {
+            Some(at.duration_since(*posted.get(number)?).as_secs_f64() * 1000.0)
+        })
         .collect();
     latencies.sort_by(f64::total_cmp);
     let percentile = |share: f64| latencies[((latencies.len() - 1) as f64 * share) as usize];
@@ -103,8 +105,9 @@ pub(super) fn silences(program: &Program, size: Size) -> Vec<Figure> {
     // A hundred groups; the first hundred alerts of each are silenced.
     let mix = Mix::firing();
     let empty = server.cpu_seconds();
-    connection
-        .post_alerts(alerts, |number| mix.labelled(number, &[("zone", &format!("zone-{}", number % 100))]));
+    connection.post_alerts(alerts, |number| {
+        mix.labelled(number, &[("zone", &format!("zone-{}", number % 100))])
+    });
     let flush = server.cost(|| {
         webhook.wait(100);
     });
@@ -128,12 +131,12 @@ pub(super) fn slow_silences(program: &Program, size: Size) -> Vec<Figure> {
         ("[abc]?".repeat(1000) + "x", 450),
     ];
     let (webhook, sink) = Webhook::start();
-    let route =
-        "group_wait: 10h, routes: [{matchers: ['value!=\"\"'], group_by: [instance], group_wait: 0s}]";
+    let route = "group_wait: 10h, routes: [{matchers: ['value!=\"\"'], group_by: [instance], group_wait: 0s}]";
     let server = program.start(&configuration(&sink, route, ""));
     let mut connection = server.connect();
     for (pattern, _) in &worst {
-        let matcher = format!(r#"{{"name":"value","value":"{pattern}","isRegex":true,"isEqual":true}}"#);
+        let matcher =
+            format!(r#"{{"name":"value","value":"{pattern}","isRegex":true,"isEqual":true}}"#);
         connection.post("/api/v2/silences", &silence(&matcher));
     }
     let mix = Mix::firing();
@@ -179,14 +182,21 @@ pub(super) fn inhibition(program: &Program, size: Size) -> Vec<Figure> {
         )
         .expect("a text takes it");
     }
-    let route = format!("group_by: [cluster], group_wait: {interval}s, group_interval: {interval}s");
+    let route =
+        format!("group_by: [cluster], group_wait: {interval}s, group_interval: {interval}s");
     let server = program.start(&configuration(&sink, &route, &more));
     let mix = Mix::firing();
     server.connect().post_alerts(sources + targets, |number| {
         let (rule, turn) = (number % rules, number / rules);
-        let (role, zone) =
-            if number < sources { ("source", turn) } else { ("target", turn % (sources / rules).max(1) * 2) };
-        mix.labelled(number, &[("unit", &format!("{role}-{rule}")), ("zone", &format!("zone-{zone}"))])
+        let (role, zone) = if number < sources {
+            ("source", turn)
+        } else {
+            ("target", turn % (sources / rules).max(1) * 2)
+        };
+        mix.labelled(
+            number,
+            &[("unit", &format!("{role}-{rule}")), ("zone", &format!("zone-{zone}"))],
+        )
     });
     webhook.wait(1);
     thread::sleep(Duration::from_millis(interval * 1500));

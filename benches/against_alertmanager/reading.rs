@@ -9,7 +9,8 @@ pub(super) fn list(program: &Program, size: Size) -> Vec<Figure> {
     let server = filled(program, size, "");
     // Each takes Alertmanager seconds.
     let times = if program.is_tocsin() { 5 } else { 1 };
-    let cost = |path| server.cost(|| (0..times).for_each(|_| server.get(path))) * 1e3 / f64::from(times);
+    let cost =
+        |path| server.cost(|| (0..times).for_each(|_| server.get(path))) * 1e3 / f64::from(times);
     vec![
         Figure::new("as alerts, CPU-ms", cost("/api/v2/alerts")).at_most(0.5),
         Figure::new("as groups, CPU-ms", cost("/api/v2/alerts/groups")).at_most(0.5),
@@ -22,7 +23,8 @@ pub(super) fn gzip(program: &Program, size: Size) -> Vec<Figure> {
         return Vec::new();
     }
     let server = filled(program, size, "");
-    let cost = |path| changed_and_not(&server, 5, || server.get_with(path, "Accept-Encoding: gzip\r\n"));
+    let cost =
+        |path| changed_and_not(&server, 5, || server.get_with(path, "Accept-Encoding: gzip\r\n"));
     let ([alerts, alerts_again], [groups, groups_again]) =
         (cost("/api/v2/alerts"), cost("/api/v2/alerts/groups"));
     vec![
@@ -38,8 +40,7 @@ pub(super) fn refresh(program: &Program, size: Size) -> Vec<Figure> {
     if !program.is_tocsin() {
         return Vec::new();
     }
-    let rule =
-        "inhibit_rules: [{source_matchers: [zone=all], target_matchers: [prometheus=monitoring/k8s]}]\n";
+    let rule = "inhibit_rules: [{source_matchers: [zone=all], target_matchers: [prometheus=monitoring/k8s]}]\n";
     let server = filled(program, size, rule);
     let ask = || server.get("/api/v1/groups");
     let first = server.cost(ask);

@@ -41,16 +41,18 @@ pub(super) fn forwarding(program: &Program, size: Size) -> Vec<Figure> {
     if !program.is_tocsin() {
         return Vec::new();
     }
-    let targets = [(); 3].map(|()| format!("'127.0.0.1:{}'", Sink::start(|_request| {}).port)).join(", ");
-    let server =
-        program.start(&format!("alerting: {{alertmanagers: [static_configs: [targets: [{targets}]]]}}\n"));
+    let targets =
+        [(); 3].map(|()| format!("'127.0.0.1:{}'", Sink::start(|_request| {}).port)).join(", ");
+    let server = program
+        .start(&format!("alerting: {{alertmanagers: [static_configs: [targets: [{targets}]]]}}\n"));
     receive(&server, size.of(100_000), 3)
 }
 
 /// As [`intake`], in fallback mode with a healthy Alertmanager.
 pub(super) fn fallback(program: &Program, size: Size) -> Vec<Figure> {
     let Program::Tocsin(binary, flags) = program else { return Vec::new() };
-    let local = configuration(&Sink::start(|_request| {}), &format!("{ONE_ROUTE}, group_wait: 10h"), "");
+    let local =
+        configuration(&Sink::start(|_request| {}), &format!("{ONE_ROUTE}, group_wait: 10h"), "");
     let configurations = [local.as_str(), &MockAlertmanager::start().prometheus_config()];
     let flags = [*flags, &["--delivery.local=fallback"][..]].concat();
     let server = Server::start_in(Path::new(DISK), Command::new(binary), &configurations, &flags);
@@ -65,8 +67,9 @@ pub(super) fn routes(program: &Program, size: Size) -> Vec<Figure> {
             (0..routes).map(|team| format!("{{matchers: ['unit=\"team-{team}\"']}}")).collect();
         let server = program.start_quiet(&format!("routes: [{}]", list.join(", ")), "");
         let mix = Mix::firing();
-        let alert =
-            |number: usize| mix.labelled(number, &[("unit", &format!("team-{}", number % 5 * (routes / 5)))]);
+        let alert = |number: usize| {
+            mix.labelled(number, &[("unit", &format!("team-{}", number % 5 * (routes / 5)))])
+        };
         let push = || server.connect().post_alerts(alerts, alert);
         server.cost(push) * 1e6 / alerts as f64
     };
@@ -89,7 +92,8 @@ fn receive(server: &Server, alerts: usize, repeats: usize) -> Vec<Figure> {
     let repeated = server.cost(|| (1..=repeats).for_each(push));
     vec![
         Figure::new("new alerts, CPU-s per million", new * 1e6 / alerts as f64).at_most(0.4),
-        Figure::new("repeats, CPU-s per million", repeated * 1e6 / (alerts * repeats) as f64).at_most(0.3),
+        Figure::new("repeats, CPU-s per million", repeated * 1e6 / (alerts * repeats) as f64)
+            .at_most(0.3),
         Figure::new("resident bytes an alert", bytes as f64 / alerts as f64).at_most(0.7),
     ]
 }

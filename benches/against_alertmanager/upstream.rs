@@ -22,8 +22,10 @@ impl MockAlertmanager {
             } else if request.starts_with(b"GET ") {
                 "[]"
             } else {
-                counter
-                    .fetch_add(memchr::memmem::find_iter(request, b"\"labels\":").count(), Ordering::Relaxed);
+                counter.fetch_add(
+                    memchr::memmem::find_iter(request, b"\"labels\":").count(),
+                    Ordering::Relaxed,
+                );
                 ""
             }
         });
@@ -37,6 +39,9 @@ impl MockAlertmanager {
 
     /// A `prometheus.yml` that lists it.
     pub(super) fn prometheus_config(&self) -> String {
-        format!("alerting: {{alertmanagers: [static_configs: [targets: ['127.0.0.1:{}']]]}}\n", self.port)
+        format!(
+            "alerting: {{alertmanagers: [static_configs: [targets: ['127.0.0.1:{}']]]}}\n",
+            self.port
+        )
     }
 }

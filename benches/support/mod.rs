@@ -126,7 +126,8 @@ impl Server {
         let mut stream = TcpStream::connect(("127.0.0.1", self.port))?;
         stream.set_read_timeout(Some(TIMEOUT))?;
         stream.write_all(
-            format!("GET {path} HTTP/1.1\r\nHost: bench\r\n{headers}Connection: close\r\n\r\n").as_bytes(),
+            format!("GET {path} HTTP/1.1\r\nHost: bench\r\n{headers}Connection: close\r\n\r\n")
+                .as_bytes(),
         )?;
         let mut answer = Vec::new();
         stream.read_to_end(&mut answer)?;
@@ -176,7 +177,8 @@ impl Server {
 
     /// Returns true if a thread waits for a core or the disk. On a loaded machine, a busy process may get no CPU time.
     fn is_runnable(&self) -> bool {
-        let threads = std::fs::read_dir(format!("/proc/{}/task", self.child.id())).expect("its threads");
+        let threads =
+            std::fs::read_dir(format!("/proc/{}/task", self.child.id())).expect("its threads");
         threads
             .filter_map(|thread| std::fs::read_to_string(thread.ok()?.path().join("stat")).ok())
             .any(|stat| stat.rsplit(") ").next().is_some_and(|state| state.starts_with(['R', 'D'])))
@@ -184,17 +186,18 @@ impl Server {
 
     /// What the process has used so far.
     pub(crate) fn cpu_seconds(&self) -> f64 {
-        let stat =
-            std::fs::read_to_string(format!("/proc/{}/stat", self.child.id())).expect("its statistics");
-        let fields: Vec<&str> = stat.rsplit(')').next().unwrap_or_default().split_whitespace().collect();
+        let stat = std::fs::read_to_string(format!("/proc/{}/stat", self.child.id()))
+            .expect("its statistics");
+        let fields: Vec<&str> =
+            stat.rsplit(')').next().unwrap_or_default().split_whitespace().collect();
         let ticks: u64 = fields[11..13].iter().filter_map(|field| field.parse::<u64>().ok()).sum();
         ticks as f64 / 100.0
     }
 
     /// What the process holds in memory.
     pub(crate) fn resident_kib(&self) -> u64 {
-        let status =
-            std::fs::read_to_string(format!("/proc/{}/status", self.child.id())).expect("its status");
+        let status = std::fs::read_to_string(format!("/proc/{}/status", self.child.id()))
+            .expect("its status");
         let line = status.lines().find(|line| line.starts_with("VmRSS:")).unwrap_or_default();
         line.split_whitespace().nth(1).and_then(|kib| kib.parse().ok()).unwrap_or_default()
     }
@@ -208,10 +211,14 @@ pub(crate) fn program() -> String {
 /// Runs a program. Debian's builds read their templates from `/usr/share/prometheus`; where the package is only
 /// unpacked, its own folder is put there, in a mount namespace that ends with the process.
 fn command(program: &Path) -> Command {
-    let share =
-        program.ancestors().nth(2).map(|usr| usr.join("share/prometheus")).filter(|share| share.is_dir());
+    let share = program
+        .ancestors()
+        .nth(2)
+        .map(|usr| usr.join("share/prometheus"))
+        .filter(|share| share.is_dir());
     let Some(share) = share else { return Command::new(program) };
-    let script = r#"mkdir -p /usr/share/prometheus && mount --bind "$0" /usr/share/prometheus && exec "$@""#;
+    let script =
+        r#"mkdir -p /usr/share/prometheus && mount --bind "$0" /usr/share/prometheus && exec "$@""#;
     let mut command = Command::new("unshare");
     command.args(["--mount", "sh", "-c", script]).arg(share).arg(program);
     command
@@ -247,7 +254,11 @@ impl Connection {
         loop {
             if let Some(end) = message_end(&self.pending) {
                 let answer: Vec<u8> = self.pending.drain(..end).collect();
-                assert!(answer.starts_with(b"HTTP/1.1 200"), "{:?}", String::from_utf8_lossy(&answer));
+                assert!(
+                    answer.starts_with(b"HTTP/1.1 200"),
+                    "{:?}",
+                    String::from_utf8_lossy(&answer)
+                );
                 return;
             }
             let length = self.stream.read(&mut piece).expect("an answer");
@@ -269,7 +280,8 @@ impl Connection {
 fn message_end(bytes: &[u8]) -> Option<usize> {
     let head = bytes.windows(4).position(|window| window == b"\r\n\r\n")? + 4;
     let text = String::from_utf8_lossy(&bytes[..head]).to_ascii_lowercase();
-    let length = text.lines().find_map(|line| line.strip_prefix("content-length:")?.trim().parse().ok());
+    let length =
+        text.lines().find_map(|line| line.strip_prefix("content-length:")?.trim().parse().ok());
     Some(head + length.unwrap_or(0)).filter(|end| *end <= bytes.len())
 }
 
@@ -288,7 +300,9 @@ impl Sink {
     }
 
     /// `on_request` returns the body of the response.
-    pub(crate) fn responding(on_request: impl Fn(&[u8]) -> &'static str + Clone + Send + 'static) -> Self {
+    pub(crate) fn responding(
+        on_request: impl Fn(&[u8]) -> &'static str + Clone + Send + 'static,
+    ) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
         listener.set_nonblocking(true).expect("a listener");
         let port = listener.local_addr().expect("its address").port();
@@ -316,7 +330,8 @@ async fn answer_all(
         while let Some(end) = message_end(&pending) {
             let body = on_request(&pending[..end]);
             pending.drain(..end);
-            let response = format!("HTTP/1.1 200 OK\r\ncontent-length: {}\r\n\r\n{body}", body.len());
+            let response =
+                format!("HTTP/1.1 200 OK\r\ncontent-length: {}\r\n\r\n{body}", body.len());
             stream.write_all(response.as_bytes()).await?;
         }
         if stream.read_buf(&mut pending).await? == 0 {

@@ -19,7 +19,9 @@ fuzz_target!(|body: &[u8]| {
     let now = Timestamp::from_unix(1_766_000_000, 0);
     let alerts: Vec<Alert> = posted
         .into_iter()
-        .filter_map(|alert| alert.validate(now, Duration::from_secs(300), MatcherMode::Fallback).ok())
+        .filter_map(|alert| {
+            alert.validate(now, Duration::from_secs(300), MatcherMode::Fallback).ok()
+        })
         .collect();
     let mut json = Vec::new();
     push_alerts(&alerts, &mut json);

@@ -25,8 +25,10 @@ fuzz_target!(|data: &[u8]| {
         }
         assert!(replica.len() <= taken);
         let runs = replica.encode(100, 50);
-        let shared: usize =
-            runs.into_iter().map(|run| decode_entries(key, run).filter(Result::is_ok).count()).sum();
+        let shared: usize = runs
+            .into_iter()
+            .map(|run| decode_entries(key, run).filter(Result::is_ok).count())
+            .sum();
         assert_eq!(shared, replica.len());
         replica.collect_garbage(Timestamp::MAX);
         assert!(replica.is_empty());

@@ -11,7 +11,8 @@ use tocsin::engine::{Engine, StoreLimits};
 
 fuzz_target!(|data: &[u8]| {
     let Some((length, data)) = data.split_first_chunk() else { return };
-    let (record, snapshot) = data.split_at(usize::from(u16::from_le_bytes(*length)).min(data.len()));
+    let (record, snapshot) =
+        data.split_at(usize::from(u16::from_le_bytes(*length)).min(data.len()));
     let mut engine = Engine::restore(StoreLimits::default(), snapshot)
         .unwrap_or_else(|_refused| Engine::new(StoreLimits::default()));
     if engine.replay(record).is_ok() {

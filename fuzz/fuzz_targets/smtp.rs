@@ -26,7 +26,8 @@ fuzz_target!(|input: (u8, &[u8])| {
     };
     let to = ["a@example.org".to_owned()];
     let envelope = Envelope { from: "us@example.org", to: &to, message: b"x\r\n" };
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().expect("a runtime");
+    let runtime =
+        tokio::runtime::Builder::new_current_thread().enable_time().build().expect("a runtime");
     let connection = tokio::io::join(Cursor::new(said.to_vec()), tokio::io::sink());
     let ended = runtime.block_on(deliver_over(connection, &server, Some(&credentials), envelope));
     if let Err(error) = ended {

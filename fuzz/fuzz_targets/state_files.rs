@@ -7,7 +7,9 @@
 use bytes::Bytes;
 use libfuzzer_sys::fuzz_target;
 use tocsin::engine::{DeliveryEvent, Engine, Event, StoreLimits};
-use tocsin::model::statepb::{decode_log_entry, decode_silence, encode_log_entry, encode_silence, entries};
+use tocsin::model::statepb::{
+    decode_log_entry, decode_silence, encode_log_entry, encode_silence, entries,
+};
 use tocsin::model::{NotifiedBy, Silence, Timestamp};
 
 fuzz_target!(|data: &[u8]| {
@@ -28,7 +30,8 @@ fuzz_target!(|data: &[u8]| {
     replayed.poll(now);
     let snapshot = engine.snapshot().into_bytes();
     assert_eq!(replayed.snapshot().into_bytes(), snapshot);
-    let restored = Engine::restore(StoreLimits::default(), &snapshot[..]).expect("our own snapshot");
+    let restored =
+        Engine::restore(StoreLimits::default(), &snapshot[..]).expect("our own snapshot");
     assert_eq!(restored.snapshot().into_bytes(), snapshot);
 });
 
@@ -44,7 +47,8 @@ fn events(bytes: &Bytes) -> Vec<DeliveryEvent> {
     }
     if let Ok((key, entry)) = decode_log_entry(bytes, NotifiedBy::Peer) {
         let encoded = encode_log_entry(&key, &entry);
-        let (again_key, again) = decode_log_entry(&encoded, NotifiedBy::Peer).expect("our own entry");
+        let (again_key, again) =
+            decode_log_entry(&encoded, NotifiedBy::Peer).expect("our own entry");
         // In bytes: a number that is none differs from itself.
         assert_eq!(encode_log_entry(&again_key, &again), encoded);
         events.push(DeliveryEvent::PeerEntry { key, entry });

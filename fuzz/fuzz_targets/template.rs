@@ -8,7 +8,9 @@
 use std::sync::{Arc, LazyLock};
 
 use libfuzzer_sys::fuzz_target;
-use tocsin::template::{Alert, Data, Environment, Error, Kv, Limits, Template, TemplateSet, Time, Zone};
+use tocsin::template::{
+    Alert, Data, Environment, Error, Kv, Limits, Template, TemplateSet, Time, Zone,
+};
 
 /// Small enough that an input at the limits takes a few milliseconds.
 const LIMITS: Limits = Limits { depth: 200, output: 1 << 16, steps: 100_000 };

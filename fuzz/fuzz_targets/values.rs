@@ -8,7 +8,9 @@ use std::time::Duration;
 use libfuzzer_sys::fuzz_target;
 use tocsin::client::{ApiTime, Endpoint};
 use tocsin::config::Url;
-use tocsin::model::{Timestamp, format_duration, parse_duration, parse_go_duration, quote, unquote};
+use tocsin::model::{
+    Timestamp, format_duration, parse_duration, parse_go_duration, quote, unquote,
+};
 use tocsin::net::ListenAddress;
 use tocsin::template::{Time, Zone};
 
@@ -23,10 +25,13 @@ fuzz_target!(|text: &str| {
         assert!(duration <= Duration::from_nanos(i64::MAX as u64));
     }
     // An offset leads out of the years that have four digits; Go prints such times too, and does not read them.
-    if let Some(time) = Timestamp::parse(text).ok().filter(|time| YEARS.contains(&time.unix_seconds())) {
+    if let Some(time) =
+        Timestamp::parse(text).ok().filter(|time| YEARS.contains(&time.unix_seconds()))
+    {
         assert_eq!(Timestamp::parse(&time.to_string()), Ok(time));
     }
-    for time in [ApiTime::parse(text).ok(), ApiTime::parse_rfc3339(text).ok()].into_iter().flatten() {
+    for time in [ApiTime::parse(text).ok(), ApiTime::parse_rfc3339(text).ok()].into_iter().flatten()
+    {
         assert!(!time.local().is_empty());
     }
     if let Some(time) = Time::parse_rfc3339(text) {
@@ -34,7 +39,9 @@ fuzz_target!(|text: &str| {
     }
     // Two slashes before a path are part of a URL.
     let no_slashes = text.replace("//", "/");
-    if let Some(address) = no_slashes.parse::<ListenAddress>().ok().filter(|_| !no_slashes.contains("//")) {
+    if let Some(address) =
+        no_slashes.parse::<ListenAddress>().ok().filter(|_| !no_slashes.contains("//"))
+    {
         assert_eq!(address.to_string().parse().ok(), Some(address));
     }
     if let Ok(endpoint) = Endpoint::parse(text) {

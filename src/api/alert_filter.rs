@@ -42,21 +42,24 @@ impl AlertFilter {
         file: Option<&AlertmanagerFile>,
     ) -> Result<Self, Box<Answer>> {
         let mut allowance = Allowance::default();
-        let labels = query.matchers("filter", mode, &mut allowance).map_err(|error| refuse(&error))?;
+        let labels =
+            query.matchers("filter", mode, &mut allowance).map_err(|error| refuse(&error))?;
         let receiver = query
             .regex("receiver", &mut allowance)
             .map_err(|error| refuse(&format!("failed to parse receiver param: {error}")))?;
-        let matchers = query
-            .matchers("receiver_matchers", mode, &mut allowance)
-            .map_err(|error| refuse(&format!("failed to parse receiver_matchers param: {error}")))?;
+        let matchers =
+            query.matchers("receiver_matchers", mode, &mut allowance).map_err(|error| {
+                refuse(&format!("failed to parse receiver_matchers param: {error}"))
+            })?;
         let all = file.map(|file| file.receivers.as_slice()).unwrap_or_default().iter();
         let named = receiver.map(|receiver| {
             let names = all.clone().map(|receiver| receiver.name.clone());
             names.filter(|name| receiver.is_match(name)).collect()
         });
         let labelled = (!matchers.is_empty()).then(|| {
-            let wanted =
-                all.filter(|receiver| matchers.passes_filter(&receiver.labels.iter().collect::<LabelSet>()));
+            let wanted = all.filter(|receiver| {
+                matchers.passes_filter(&receiver.labels.iter().collect::<LabelSet>())
+            });
             wanted.map(|receiver| receiver.name.clone()).collect()
         });
         Ok(Self {
@@ -112,7 +115,8 @@ impl AlertFilter {
             return true;
         }
         let status = status();
-        let (silenced, inhibited) = (!status.silenced_by.is_empty(), !status.inhibited_by.is_empty());
+        let (silenced, inhibited) =
+            (!status.silenced_by.is_empty(), !status.inhibited_by.is_empty());
         (self.active || silenced || inhibited)
             && (self.silenced || !silenced)
             && (self.inhibited || !inhibited)

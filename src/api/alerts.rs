@@ -9,7 +9,9 @@ use super::query::{Query, matching};
 use crate::config::AlertmanagerFile;
 use crate::daemon::{Handle, clock};
 use crate::engine::{AlertStatus, AlertView, DeliveryView};
-use crate::model::{Fingerprint, MatcherMode, Timestamp, push_alert_end, push_json, push_labels, read_ahead};
+use crate::model::{
+    Fingerprint, MatcherMode, Timestamp, push_alert_end, push_json, push_labels, read_ahead,
+};
 
 /// The alerts that are not resolved and pass the filters, sorted by fingerprint. Receivers and status are those of the
 /// moment of the request. Without an `alertmanager.yml` none is silenced, inhibited or has a receiver.
@@ -40,7 +42,8 @@ pub async fn list_from(
     };
     let mut alerts = alerts.into_iter();
     pieces::list(std::iter::from_fn(move || ShownAlert::next(&mut alerts)), move |shown, json| {
-        let receivers = delivery.as_ref().map(|delivery| delivery.receivers(&shown.view.alert.labels));
+        let receivers =
+            delivery.as_ref().map(|delivery| delivery.receivers(&shown.view.alert.labels));
         let receivers = receivers.unwrap_or_default();
         if filter.wants_receivers(&receivers) {
             shown.push(&shown.view.status(delivery.as_ref(), now), &receivers, &[], json);
@@ -95,7 +98,11 @@ impl ShownAlert {
         json.extend_from_slice(br#","silencedBy":"#);
         push_json(silenced_by, json);
         let is_active = silenced_by.is_empty() && inhibited_by.is_empty() && muted_by.is_empty();
-        json.extend_from_slice(if is_active { br#","state":"active""# } else { br#","state":"suppressed""# });
+        json.extend_from_slice(if is_active {
+            br#","state":"active""#
+        } else {
+            br#","state":"suppressed""#
+        });
         json.extend_from_slice(br#"},"updatedAt":""#);
         json.extend_from_slice(&alert.updated_at.rfc3339_millis());
         json.push(b'"');

@@ -5,7 +5,9 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 
 use bytes::Bytes;
-use http::header::{ACCEPT, ALLOW, CACHE_CONTROL, CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue};
+use http::header::{
+    ACCEPT, ALLOW, CACHE_CONTROL, CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue,
+};
 use http::{Response, StatusCode};
 use http_body_util::combinators::UnsyncBoxBody;
 use http_body_util::{BodyExt as _, Full};
@@ -20,7 +22,11 @@ pub type Answer = Response<Body>;
 
 /// An answer with a body that is there as a whole.
 #[must_use]
-pub fn whole(status: StatusCode, content_type: Option<&'static str>, body: impl Into<Bytes>) -> Answer {
+pub fn whole(
+    status: StatusCode,
+    content_type: Option<&'static str>,
+    body: impl Into<Bytes>,
+) -> Answer {
     let mut answer = Response::new(Full::new(body.into()).boxed_unsync());
     *answer.status_mut() = status;
     if let Some(content_type) = content_type {
@@ -67,12 +73,15 @@ pub fn framework_error(status: StatusCode, code: u16, message: &str) -> Answer {
 /// What go-openapi answers to a request without a body whose `Accept` header leaves JSON out.
 #[must_use]
 pub fn refuse_accept(headers: &HeaderMap) -> Option<Answer> {
-    let accept = headers.get(ACCEPT).and_then(|value| value.to_str().ok()).unwrap_or_default().trim();
+    let accept =
+        headers.get(ACCEPT).and_then(|value| value.to_str().ok()).unwrap_or_default().trim();
     let takes_json = |range: &str| {
         let mut parts = range.split(';').map(str::trim);
         let media = parts.next().unwrap_or_default();
         let quality = parts.find_map(|parameter| parameter.strip_prefix("q=")).unwrap_or("1");
-        ["*/*", "application/*", "application/json"].iter().any(|known| media.eq_ignore_ascii_case(known))
+        ["*/*", "application/*", "application/json"]
+            .iter()
+            .any(|known| media.eq_ignore_ascii_case(known))
             && quality.parse::<f64>().is_ok_and(|quality| quality > 0.0)
     };
     (!accept.is_empty() && !accept.split(',').any(takes_json)).then(|| {
@@ -88,7 +97,8 @@ pub fn refuse_content_type(headers: &HeaderMap) -> Option<Answer> {
     let content_type = given.unwrap_or("application/octet-stream");
     let media = content_type.split(';').next().unwrap_or_default().trim();
     (!media.eq_ignore_ascii_case("application/json")).then(|| {
-        let message = format!("unsupported media type {content_type:?}, only [application/json] are allowed");
+        let message =
+            format!("unsupported media type {content_type:?}, only [application/json] are allowed");
         framework_error(StatusCode::UNSUPPORTED_MEDIA_TYPE, 415, &message)
     })
 }

@@ -39,10 +39,12 @@ pub(super) fn gzip(answer: Answer) -> Answer {
         return answer;
     }
     // What a browser keeps for good is worth more time.
-    let is_kept = headers.get(CACHE_CONTROL).is_some_and(|how| how.as_bytes().ends_with(b"immutable"));
+    let is_kept =
+        headers.get(CACHE_CONTROL).is_some_and(|how| how.as_bytes().ends_with(b"immutable"));
     let level = if is_kept { Compression::best() } else { Compression::fast() };
     let encoder = GzEncoder::new(Vec::new(), level);
-    marked(answer).map(|body| Compressed { body, encoder: Some(encoder), rest: Bytes::new() }.boxed_unsync())
+    marked(answer)
+        .map(|body| Compressed { body, encoder: Some(encoder), rest: Bytes::new() }.boxed_unsync())
 }
 
 /// The answer with the headers of one in gzip.
@@ -74,7 +76,9 @@ impl Body for Compressed {
         while let Some(encoder) = &mut this.encoder {
             if this.rest.is_empty() {
                 match ready!(Pin::new(&mut this.body).poll_frame(context)) {
-                    Some(frame) => this.rest = frame.map(|frame| frame.into_data().unwrap_or_default())?,
+                    Some(frame) => {
+                        this.rest = frame.map(|frame| frame.into_data().unwrap_or_default())?
+                    }
                     None => {
                         // A `Vec` takes everything.
                         let end = this.encoder.take().and_then(|encoder| encoder.finish().ok());
@@ -87,7 +91,9 @@ impl Body for Compressed {
             if encoder.write_all(&piece).is_err() {
                 this.encoder = None;
             } else if encoder.get_ref().len() >= PIECE {
-                return Poll::Ready(Some(Ok(Frame::data(std::mem::take(encoder.get_mut()).into()))));
+                return Poll::Ready(Some(Ok(Frame::data(
+                    std::mem::take(encoder.get_mut()).into(),
+                ))));
             }
         }
         Poll::Ready(None)
@@ -121,10 +127,15 @@ mod tests {
 
     #[test]
     fn the_client_says_what_it_takes() {
-        for (codings, accepted) in
-            [("gzip", true), ("deflate, GZIP;q=0.5", true), ("gzip;q=0", false), ("br", false), ("", false)]
-        {
-            let headers = HeaderMap::from_iter([(ACCEPT_ENCODING, HeaderValue::from_static(codings))]);
+        for (codings, accepted) in [
+            ("gzip", true),
+            ("deflate, GZIP;q=0.5", true),
+            ("gzip;q=0", false),
+            ("br", false),
+            ("", false),
+        ] {
+            let headers =
+                HeaderMap::from_iter([(ACCEPT_ENCODING, HeaderValue::from_static(codings))]);
             assert_eq!(is_accepted(&headers), accepted, "{codings}");
         }
     }

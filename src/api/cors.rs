@@ -8,8 +8,8 @@
 
 use http::header::{
     ACCESS_CONTROL_ALLOW_CREDENTIALS, ACCESS_CONTROL_ALLOW_HEADERS, ACCESS_CONTROL_ALLOW_METHODS,
-    ACCESS_CONTROL_ALLOW_ORIGIN, ACCESS_CONTROL_REQUEST_HEADERS, ACCESS_CONTROL_REQUEST_METHOD, CONTENT_TYPE,
-    HOST, HeaderMap, HeaderValue, ORIGIN, VARY,
+    ACCESS_CONTROL_ALLOW_ORIGIN, ACCESS_CONTROL_REQUEST_HEADERS, ACCESS_CONTROL_REQUEST_METHOD,
+    CONTENT_TYPE, HOST, HeaderMap, HeaderValue, ORIGIN, VARY,
 };
 use http::{Method, Request, StatusCode};
 
@@ -45,7 +45,8 @@ impl Origins {
     /// Why the request is refused: it changes something, and a page of another site has sent it.
     pub(super) fn refuse<B>(&self, request: &Request<B>) -> Option<String> {
         let headers = request.headers();
-        let text = |name| headers.get(name).map(|value: &HeaderValue| value.to_str().unwrap_or("?"));
+        let text =
+            |name| headers.get(name).map(|value: &HeaderValue| value.to_str().unwrap_or("?"));
         let is_read = matches!(*request.method(), Method::GET | Method::HEAD | Method::OPTIONS);
         let (site, origin) = (text("sec-fetch-site"), text(ORIGIN.as_str()));
         if is_read || (site.is_none() && origin.is_none()) || self.allows(headers.get(ORIGIN)) {
@@ -77,7 +78,9 @@ impl Origins {
                 }
             }
         }
-        Some(format!("pages of {origin:?} may not change anything here: allow them by --web.cors.origin"))
+        Some(format!(
+            "pages of {origin:?} may not change anything here: allow them by --web.cors.origin"
+        ))
     }
 
     fn refuse_own_page(&self) -> Option<String> {
@@ -92,7 +95,9 @@ impl Origins {
             _ => host,
         };
         let is_address = name.starts_with('[') || name.parse::<std::net::Ipv4Addr>().is_ok();
-        is_address || !name.contains('.') || self.own_names.iter().any(|own| own.eq_ignore_ascii_case(name))
+        is_address
+            || !name.contains('.')
+            || self.own_names.iter().any(|own| own.eq_ignore_ascii_case(name))
     }
 
     /// The answer to a browser that asks what a page may do.
@@ -100,9 +105,10 @@ impl Origins {
         let mut answer = answer::empty(StatusCode::NO_CONTENT);
         let origin = headers.get(ORIGIN);
         if self.allows(origin) {
-            answer
-                .headers_mut()
-                .insert(ACCESS_CONTROL_ALLOW_METHODS, HeaderValue::from_static("GET, POST, DELETE, OPTIONS"));
+            answer.headers_mut().insert(
+                ACCESS_CONTROL_ALLOW_METHODS,
+                HeaderValue::from_static("GET, POST, DELETE, OPTIONS"),
+            );
             if let Some(wanted) = headers.get(ACCESS_CONTROL_REQUEST_HEADERS) {
                 answer.headers_mut().insert(ACCESS_CONTROL_ALLOW_HEADERS, wanted.clone());
             }
@@ -134,8 +140,9 @@ pub(super) fn is_preflight(method: &Method, headers: &HeaderMap) -> bool {
 /// have had to ask first.
 fn came_by_proxy<B>(request: &Request<B>) -> bool {
     let headers = request.headers();
-    let is_json =
-        headers.get(CONTENT_TYPE).is_some_and(|kind| kind.as_bytes().starts_with(b"application/json"));
+    let is_json = headers
+        .get(CONTENT_TYPE)
+        .is_some_and(|kind| kind.as_bytes().starts_with(b"application/json"));
     headers.contains_key("x-forwarded-for") && (is_json || *request.method() == Method::DELETE)
 }
 
@@ -149,8 +156,9 @@ mod tests {
     }
 
     fn post(headers: &[(&str, &str)]) -> Request<()> {
-        let request =
-            headers.iter().fold(Request::post("/"), |request, (name, value)| request.header(*name, *value));
+        let request = headers
+            .iter()
+            .fold(Request::post("/"), |request, (name, value)| request.header(*name, *value));
         request.body(()).unwrap()
     }
 
@@ -190,7 +198,11 @@ mod tests {
             // The page's own name leads to us.
             &[("host", "evil.example:9093"), ("origin", "http://evil.example:9093")],
             // A proxy before us, and a form.
-            &[("host", "mon01:9093"), ("origin", "http://evil.example"), ("x-forwarded-for", "10.0.0.1")],
+            &[
+                ("host", "mon01:9093"),
+                ("origin", "http://evil.example"),
+                ("x-forwarded-for", "10.0.0.1"),
+            ],
         ] {
             let why = none.refuse(&post(refused)).unwrap_or_default();
             assert!(why.contains("--web.cors.origin"), "{refused:?}: {why}");
@@ -203,7 +215,10 @@ mod tests {
     fn a_page_that_is_read_only_changes_nothing() {
         let none = Origins { is_page_read_only: true, ..origins(None) };
         let page = [("host", "mon01"), ("origin", "http://mon01")];
-        for own in [&page[..], &[("host", "x"), ("origin", "https://y"), ("sec-fetch-site", "same-origin")]] {
+        for own in [
+            &page[..],
+            &[("host", "x"), ("origin", "https://y"), ("sec-fetch-site", "same-origin")],
+        ] {
             assert!(none.refuse(&post(own)).unwrap_or_default().contains("--web.page"), "{own:?}");
         }
         assert_eq!(none.refuse(&post(&[("host", "mon01")])), None, "amtool");
@@ -212,15 +227,19 @@ mod tests {
     #[test]
     fn allowed_pages_may_do_everything() {
         let some = origins(Some("https?://karma\\.example(:\\d+)?"));
-        let headers =
-            |origin: &'static str| HeaderMap::from_iter([(ORIGIN, HeaderValue::from_static(origin))]);
+        let headers = |origin: &'static str| {
+            HeaderMap::from_iter([(ORIGIN, HeaderValue::from_static(origin))])
+        };
         let karma = some.preflight(&headers("http://karma.example:8080"));
         assert_eq!(karma.headers()[ACCESS_CONTROL_ALLOW_ORIGIN], "http://karma.example:8080");
         assert!(karma.headers().contains_key(ACCESS_CONTROL_ALLOW_METHODS));
         let evil = some.preflight(&headers("http://karma.example.evil"));
         assert!(!evil.headers().contains_key(ACCESS_CONTROL_ALLOW_ORIGIN));
         assert_eq!(
-            some.refuse(&post(&[("origin", "http://karma.example"), ("sec-fetch-site", "cross-site")])),
+            some.refuse(&post(&[
+                ("origin", "http://karma.example"),
+                ("sec-fetch-site", "cross-site")
+            ])),
             None
         );
     }

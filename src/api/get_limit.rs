@@ -38,7 +38,10 @@ impl GetLimit {
 
     /// What is answered without a place.
     pub(super) fn refusal(&self) -> Answer {
-        let text = format!("Limit of concurrent GET requests reached ({}), try again later.\n\n", self.most);
+        let text = format!(
+            "Limit of concurrent GET requests reached ({}), try again later.\n\n",
+            self.most
+        );
         let answer = answer::text(StatusCode::SERVICE_UNAVAILABLE, text);
         answer::with_header(answer, HeaderName::from_static("x-content-type-options"), "nosniff")
     }
@@ -61,7 +64,9 @@ impl Drop for Place {
 pub(super) fn timed_out(after: std::time::Duration) -> Answer {
     let text = format!("Exceeded configured timeout of {}.", crate::model::format_duration(after));
     let mut answer = answer::whole(StatusCode::SERVICE_UNAVAILABLE, None, text);
-    answer.headers_mut().insert("content-type", HeaderValue::from_static("text/html; charset=utf-8"));
+    answer
+        .headers_mut()
+        .insert("content-type", HeaderValue::from_static("text/html; charset=utf-8"));
     answer
 }
 

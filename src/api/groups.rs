@@ -12,7 +12,9 @@ use super::query::{Query, matching};
 use crate::config::AlertmanagerFile;
 use crate::daemon::{Handle, clock};
 use crate::engine::{AlertView, DeliveryView, GroupView, sort_alerts};
-use crate::model::{Fingerprint, HashedMap, MatcherMode, Timestamp, push_json, push_labels, read_ahead};
+use crate::model::{
+    Fingerprint, HashedMap, MatcherMode, Timestamp, push_json, push_labels, read_ahead,
+};
 
 /// A group with those of its alerts that are asked for, and not written yet.
 struct Shown {
@@ -29,7 +31,16 @@ pub(super) async fn list(daemon: &Arc<Handle>, query: Option<&str>, mode: Matche
     let (groups, daemon) = (daemon.groups().await, Arc::clone(daemon));
     let Some(view) = daemon.delivery().await else { return super::operations::local_delivery() };
     let file = daemon.alertmanager_config();
-    list_from(groups, view, file, move |group| daemon.route_labels(group), query, mode, clock::now()).await
+    list_from(
+        groups,
+        view,
+        file,
+        move |group| daemon.route_labels(group),
+        query,
+        mode,
+        clock::now(),
+    )
+    .await
 }
 
 /// The same list from a given engine state and time.

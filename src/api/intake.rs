@@ -167,7 +167,11 @@ impl Intake {
 
 /// `Prometheus/3.5.3 at 127.0.0.1`
 fn sender<B>(request: &Request<B>) -> String {
-    let agent = request.headers().get(USER_AGENT).and_then(|agent| agent.to_str().ok()).unwrap_or("a client");
+    let agent = request
+        .headers()
+        .get(USER_AGENT)
+        .and_then(|agent| agent.to_str().ok())
+        .unwrap_or("a client");
     // However long its name is, the address is shown.
     match request.extensions().get() {
         Some(Peer::Tcp(address)) => format!("{agent:.100} at {}", address.ip().to_canonical()),

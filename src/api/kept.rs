@@ -32,7 +32,8 @@ impl Answers {
 
     pub(super) fn keep(&self, question: String, answer: Bytes) {
         let mut answers = self.lock();
-        let bytes: usize = answers.iter().map(|(question, answer)| question.len() + answer.len()).sum();
+        let bytes: usize =
+            answers.iter().map(|(question, answer)| question.len() + answer.len()).sum();
         if answers.len() >= MOST || bytes > MOST_BYTES {
             answers.clear();
         }
@@ -114,7 +115,8 @@ impl Body for Keeping {
             keeper.bytes.extend_from_slice(data);
         }
         self.keeper.take_if(|keeper| keeper.bytes.len() > MOST_BYTES);
-        if let Some(Keeper { answers, question, bytes }) = self.keeper.take_if(|_| frame.is_none()) {
+        if let Some(Keeper { answers, question, bytes }) = self.keeper.take_if(|_| frame.is_none())
+        {
             answers.keep(question, bytes.into_boxed_slice().into());
         }
         Poll::Ready(frame)

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use http::{Method, StatusCode};
 use prometheus::{
-    DEFAULT_BUCKETS, Encoder as _, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge, Opts,
-    Registry, TextEncoder, exponential_buckets,
+    DEFAULT_BUCKETS, Encoder as _, HistogramOpts, HistogramVec, IntCounter, IntCounterVec,
+    IntGauge, Opts, Registry, TextEncoder, exponential_buckets,
 };
 
 use super::Route;
@@ -47,24 +47,37 @@ struct AlertmanagerMetrics {
 
 impl AlertmanagerMetrics {
     fn new(registry: &Registry) -> Result<Self, prometheus::Error> {
-        let durations =
-            HistogramOpts::new("alertmanager_http_request_duration_seconds", "How long HTTP requests took.");
+        let durations = HistogramOpts::new(
+            "alertmanager_http_request_duration_seconds",
+            "How long HTTP requests took.",
+        );
         let durations = durations.buckets(DEFAULT_BUCKETS.to_vec());
-        let sizes =
-            HistogramOpts::new("alertmanager_http_response_size_bytes", "How large HTTP answers were.");
+        let sizes = HistogramOpts::new(
+            "alertmanager_http_response_size_bytes",
+            "How large HTTP answers were.",
+        );
         let sizes = sizes.buckets(exponential_buckets(100.0, 10.0, 7)?);
-        let received =
-            Opts::new("alertmanager_alerts_received_total", "Alerts received, invalid ones included.");
+        let received = Opts::new(
+            "alertmanager_alerts_received_total",
+            "Alerts received, invalid ones included.",
+        );
         let received = IntCounterVec::new(received.const_label("version", "v2"), &["status"])?;
         for status in ["firing", "resolved"] {
             received.with_label_values(&[status]);
         }
-        let invalid = Opts::new("alertmanager_alerts_invalid_total", "Received alerts that were invalid.");
+        let invalid =
+            Opts::new("alertmanager_alerts_invalid_total", "Received alerts that were invalid.");
         Ok(Self {
-            durations: register(registry, HistogramVec::new(durations, &["handler", "method", "code"])?)?,
+            durations: register(
+                registry,
+                HistogramVec::new(durations, &["handler", "method", "code"])?,
+            )?,
             sizes: register(registry, HistogramVec::new(sizes, &["handler", "method"])?)?,
             received: register(registry, received)?,
-            invalid: register(registry, IntCounter::with_opts(invalid.const_label("version", "v2"))?)?,
+            invalid: register(
+                registry,
+                IntCounter::with_opts(invalid.const_label("version", "v2"))?,
+            )?,
         })
     }
 }
@@ -88,15 +101,20 @@ impl ApiMetrics {
         for status in ["firing", "resolved"] {
             received.with_label_values(&[status]);
         }
-        let in_flight =
-            Opts::new("alertmanager_http_requests_in_flight", "GET requests that are being answered.");
+        let in_flight = Opts::new(
+            "alertmanager_http_requests_in_flight",
+            "GET requests that are being answered.",
+        );
         let over_limit = Opts::new(
             "alertmanager_http_concurrency_limit_exceeded_total",
             "GET requests refused because of too many others.",
         );
         Ok(Self {
             alertmanager: AlertmanagerMetrics::new(registry)?,
-            connections: register(registry, IntGauge::new("tocsin_http_connections", "Open connections.")?)?,
+            connections: register(
+                registry,
+                IntGauge::new("tocsin_http_connections", "Open connections.")?,
+            )?,
             displaced: register(
                 registry,
                 IntCounter::new(
@@ -104,18 +122,30 @@ impl ApiMetrics {
                     "Connections that kept us waiting and were closed for new ones at --web.max-connections.",
                 )?,
             )?,
-            in_flight: register(registry, IntGauge::with_opts(in_flight.const_label("method", "get"))?)?,
-            over_limit: register(registry, IntCounter::with_opts(over_limit.const_label("method", "get"))?)?,
+            in_flight: register(
+                registry,
+                IntGauge::with_opts(in_flight.const_label("method", "get"))?,
+            )?,
+            over_limit: register(
+                registry,
+                IntCounter::with_opts(over_limit.const_label("method", "get"))?,
+            )?,
             requests: counters(
                 "tocsin_http_requests_total",
                 "HTTP requests.",
                 &["handler", "method", "code"],
             )?,
-            durations: register(registry, HistogramVec::new(durations.buckets(buckets), &["handler"])?)?,
+            durations: register(
+                registry,
+                HistogramVec::new(durations.buckets(buckets), &["handler"])?,
+            )?,
             received,
             invalid: register(
                 registry,
-                IntCounter::new("tocsin_alerts_invalid_total", "Received alerts that failed validation.")?,
+                IntCounter::new(
+                    "tocsin_alerts_invalid_total",
+                    "Received alerts that failed validation.",
+                )?,
             )?,
             relabel_dropped: counters(
                 "tocsin_alerts_relabel_dropped_total",
@@ -177,9 +207,12 @@ impl ApiMetrics {
 pub(super) fn page(registry: &Registry) -> Answer {
     let mut body = Vec::with_capacity(16 << 10);
     match TextEncoder::new().encode(&registry.gather(), &mut body) {
-        Ok(()) => answer::whole(StatusCode::OK, Some("text/plain; version=0.0.4; charset=utf-8"), body),
-        Err(error) => {
-            answer::text(StatusCode::INTERNAL_SERVER_ERROR, format!("cannot encode the metrics: {error}\n"))
+        Ok(()) => {
+            answer::whole(StatusCode::OK, Some("text/plain; version=0.0.4; charset=utf-8"), body)
         }
+        Err(error) => answer::text(
+            StatusCode::INTERNAL_SERVER_ERROR,
+            format!("cannot encode the metrics: {error}\n"),
+        ),
     }
 }

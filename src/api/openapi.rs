@@ -31,7 +31,10 @@ mod tests {
             for method in methods.as_object().unwrap().keys().filter(|key| *key != "parameters") {
                 let method = method.to_ascii_uppercase().parse().unwrap();
                 let path = format!("/api/v2{}", path.replace("{silenceID}", "some-id"));
-                assert!(route(&method, &path).is_ok_and(|route| route != Route::OpenApi), "{method} {path}");
+                assert!(
+                    route(&method, &path).is_ok_and(|route| route != Route::OpenApi),
+                    "{method} {path}"
+                );
                 operations += 1;
             }
         }

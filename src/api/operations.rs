@@ -51,16 +51,18 @@ pub(super) async fn ready(daemon: &Handle, query: Option<&str>) -> Answer {
 pub(super) async fn reload(daemon: &Handle) -> Answer {
     match daemon.reload().await {
         Ok(()) => answer::empty(StatusCode::OK),
-        Err(error) => {
-            answer::text(StatusCode::INTERNAL_SERVER_ERROR, format!("failed to reload config: {error}\n"))
-        }
+        Err(error) => answer::text(
+            StatusCode::INTERNAL_SERVER_ERROR,
+            format!("failed to reload config: {error}\n"),
+        ),
     }
 }
 
 /// `GET /api/v1/alertmanagers`, in Prometheus's form.
 pub(super) fn alertmanagers(daemon: &Handle) -> Answer {
     let (active, dropped) = daemon.alertmanagers();
-    let list = |urls: Vec<String>| urls.into_iter().map(|url| json!({ "url": url })).collect::<Vec<_>>();
+    let list =
+        |urls: Vec<String>| urls.into_iter().map(|url| json!({ "url": url })).collect::<Vec<_>>();
     let body = json!({
         "status": "success",
         "data": {
@@ -80,7 +82,11 @@ pub(super) async fn queues(daemon: &Handle, drops: &RelabelDrops) -> Answer {
 }
 
 /// `POST /api/v1/rejected/retry`: sends what is true now of the rejected alerts that match `filter`.
-pub(super) async fn retry_rejected(daemon: &Handle, query: Option<&str>, mode: MatcherMode) -> Answer {
+pub(super) async fn retry_rejected(
+    daemon: &Handle,
+    query: Option<&str>,
+    mode: MatcherMode,
+) -> Answer {
     let (query, mut wanted) = (Query::new(query), daemon.rejected().await);
     let chosen = matching(move || {
         let matchers = filter(&query, mode)?;
@@ -112,5 +118,8 @@ pub(super) fn removed_v1() -> Answer {
 
 /// The answer of everything that an `alertmanager.yml` would bring.
 pub(super) fn local_delivery() -> Answer {
-    answer::json_string(StatusCode::NOT_FOUND, "no alertmanager.yml is loaded: silences have no effect here")
+    answer::json_string(
+        StatusCode::NOT_FOUND,
+        "no alertmanager.yml is loaded: silences have no effect here",
+    )
 }

@@ -25,7 +25,9 @@ const KEPT: usize = 3;
 const AT_ONCE: Duration = Duration::from_millis(10);
 
 /// JSON of which `write` appends a little each time, until it breaks off.
-pub(super) fn json(write: impl FnMut(&mut Vec<u8>) -> ControlFlow<()> + Send + Unpin + 'static) -> Answer {
+pub(super) fn json(
+    write: impl FnMut(&mut Vec<u8>) -> ControlFlow<()> + Send + Unpin + 'static,
+) -> Answer {
     let body = Pieces { write, has_ended: false, sent: VecDeque::new() };
     answer::with_header(Response::new(body.boxed_unsync()), CONTENT_TYPE, "application/json")
 }
@@ -71,7 +73,8 @@ impl<W: FnMut(&mut Vec<u8>) -> ControlFlow<()> + Unpin> Body for Pieces<W> {
         if self.has_ended {
             return Poll::Ready(None);
         }
-        let mut piece = self.sent.pop_front_if(|sent| sent.is_unique()).map(Vec::from).unwrap_or_default();
+        let mut piece =
+            self.sent.pop_front_if(|sent| sent.is_unique()).map(Vec::from).unwrap_or_default();
         piece.clear();
         piece.reserve(PIECE + 4096);
         in_place(|| {

@@ -47,7 +47,8 @@ async fn in_line<T: Send + 'static>(
         let _ = rustix::process::setpriority_process(None, NICENESS);
         let _ = answer.send(work());
     };
-    let failed = |why: &str| Err(Box::new(answer::json_string(StatusCode::INTERNAL_SERVER_ERROR, why)));
+    let failed =
+        |why: &str| Err(Box::new(answer::json_string(StatusCode::INTERNAL_SERVER_ERROR, why)));
     if let Err(error) = thread::Builder::new().name("matching".to_owned()).spawn(in_turn) {
         return failed(&format!("no thread for the answer: {error}"));
     }
@@ -60,11 +61,18 @@ pub(super) struct Query(Vec<(String, String)>);
 
 impl Query {
     pub(super) fn new(query: Option<&str>) -> Self {
-        Self(url::form_urlencoded::parse(query.unwrap_or_default().as_bytes()).into_owned().collect())
+        Self(
+            url::form_urlencoded::parse(query.unwrap_or_default().as_bytes())
+                .into_owned()
+                .collect(),
+        )
     }
 
     fn values<'a>(&'a self, name: &'a str) -> impl DoubleEndedIterator<Item = &'a str> {
-        self.0.iter().filter(move |(parameter, _)| parameter == name).map(|(_, value)| value.as_str())
+        self.0
+            .iter()
+            .filter(move |(parameter, _)| parameter == name)
+            .map(|(_, value)| value.as_str())
     }
 
     /// The last value of a parameter.
@@ -74,7 +82,8 @@ impl Query {
 
     /// The last value of a switch; an empty or absent one is `default`, and any other text is false.
     pub(super) fn switch(&self, name: &str, default: bool) -> bool {
-        const TRUE: [&str; 10] = ["true", "1", "yes", "ok", "y", "on", "selected", "checked", "t", "enabled"];
+        const TRUE: [&str; 10] =
+            ["true", "1", "yes", "ok", "y", "on", "selected", "checked", "t", "enabled"];
         match self.last(name) {
             None | Some("") => default,
             Some(value) => TRUE.iter().any(|word| word.eq_ignore_ascii_case(value)),
@@ -88,12 +97,17 @@ impl Query {
         mode: MatcherMode,
         allowance: &mut Allowance,
     ) -> Result<Matchers, String> {
-        let parse = |text: &str| mode.parse_filter(text, allowance).map_err(|error| error.to_string());
+        let parse =
+            |text: &str| mode.parse_filter(text, allowance).map_err(|error| error.to_string());
         self.values(name).map(parse).collect()
     }
 
     /// A regular expression that a whole name has to match; an empty one is none.
-    pub(super) fn regex(&self, name: &str, allowance: &mut Allowance) -> Result<Option<Regex>, RegexError> {
+    pub(super) fn regex(
+        &self,
+        name: &str,
+        allowance: &mut Allowance,
+    ) -> Result<Option<Regex>, RegexError> {
         match self.last(name) {
             None | Some("") => Ok(None),
             Some(text) => Regex::from_outside(text, allowance).map(Some),

@@ -19,18 +19,22 @@ pub(super) async fn list(daemon: &Handle, query: Option<&str>, mode: MatcherMode
 }
 
 /// The same list from a given configuration.
-pub async fn list_from(file: Arc<AlertmanagerFile>, query: Option<&str>, mode: MatcherMode) -> Answer {
+pub async fn list_from(
+    file: Arc<AlertmanagerFile>,
+    query: Option<&str>,
+    mode: MatcherMode,
+) -> Answer {
     let query = Query::new(query);
     let list = matching(move || {
-        let matchers =
-            query.matchers("receiver_matchers", mode, &mut Allowance::default()).map_err(|error| {
+        let matchers = query
+            .matchers("receiver_matchers", mode, &mut Allowance::default())
+            .map_err(|error| {
                 let message = format!("failed to parse receiver_matchers param: {error}");
                 Box::new(answer::json_string(StatusCode::BAD_REQUEST, &message))
             })?;
-        let wanted = file
-            .receivers
-            .iter()
-            .filter(|receiver| matchers.passes_filter(&receiver.labels.iter().collect::<LabelSet>()));
+        let wanted = file.receivers.iter().filter(|receiver| {
+            matchers.passes_filter(&receiver.labels.iter().collect::<LabelSet>())
+        });
         Ok(wanted
             .map(|receiver| json!({ "labels": receiver.labels, "name": receiver.name }))
             .collect::<Vec<_>>())

@@ -180,8 +180,10 @@ impl Bodies {
         let most = if is_large { LARGE_BODIES } else { ALL_BODIES };
         while self.used + more > most {
             // A large body takes nothing from small ones.
-            let mut others =
-                self.arriving.iter().filter(|(_, body)| body.size > if is_large { SMALL } else { 0 });
+            let mut others = self
+                .arriving
+                .iter()
+                .filter(|(_, body)| body.size > if is_large { SMALL } else { 0 });
             let Some((&oldest, _)) = others.next().filter(|(oldest, _)| **oldest != id) else {
                 return Err(BodyError::Busy);
             };
@@ -265,7 +267,8 @@ mod tests {
     #[tokio::test]
     async fn reads_a_body_and_gives_its_share_back() {
         let limits = limits();
-        let body = limits.read(Request::new(Full::new(Bytes::from(vec![b'x'; 70_000])))).await.unwrap();
+        let body =
+            limits.read(Request::new(Full::new(Bytes::from(vec![b'x'; 70_000])))).await.unwrap();
         assert_eq!(body.as_ref().len(), 70_000);
         assert_eq!(used(&limits), 70_000);
         drop(body);
@@ -301,7 +304,10 @@ mod tests {
         assert!(large.iter().all(is_there), "there is a part for small ones");
         let another = room.enter();
         another.grow(2 * SMALL).unwrap();
-        assert!(!is_there(&large[0]) && matches!(large[0].grow(1), Err(BodyError::Busy)), "the oldest went");
+        assert!(
+            !is_there(&large[0]) && matches!(large[0].grow(1), Err(BodyError::Busy)),
+            "the oldest went"
+        );
         assert!(is_there(&small) && is_there(&large[1]));
 
         for share in &mut large[1..] {

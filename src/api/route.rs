@@ -122,7 +122,11 @@ pub fn route(method: &Method, path: &str) -> Result<Route, NoRoute> {
         return api_v2(method, rest.strip_suffix('/').unwrap_or(rest));
     }
     let read = |route| {
-        if matches!(*method, Method::GET | Method::HEAD) { Ok(route) } else { Err(NoRoute::Method("GET")) }
+        if matches!(*method, Method::GET | Method::HEAD) {
+            Ok(route)
+        } else {
+            Err(NoRoute::Method("GET"))
+        }
     };
     match path {
         "/" => read(Route::Root),

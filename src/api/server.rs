@@ -27,8 +27,8 @@ use super::pace::Outflow;
 use super::page::{self, Boards};
 use super::web::Web;
 use super::{
-    ApiMetrics, BodyLimits, NoRoute, PageFiles, Route, alerts, below_prefix, compress, groups, metrics,
-    openapi, operations, past, receivers, route, silence, silences, status,
+    ApiMetrics, BodyLimits, NoRoute, PageFiles, Route, alerts, below_prefix, compress, groups,
+    metrics, openapi, operations, past, receivers, route, silence, silences, status,
 };
 use crate::daemon::Handle;
 use crate::forward::{TOCSIN_ID, TOCSIN_PATH, tocsin_path};
@@ -78,7 +78,8 @@ impl Api {
     /// A server made of `config`.
     #[must_use]
     pub fn new(config: ApiConfig) -> Self {
-        let id = HeaderValue::from_str(config.intake.id()).unwrap_or(HeaderValue::from_static("tocsin"));
+        let id =
+            HeaderValue::from_str(config.intake.id()).unwrap_or(HeaderValue::from_static("tocsin"));
         Self { config, id, boards: Arc::default(), lists: Lists::default() }
     }
 
@@ -105,14 +106,18 @@ impl Api {
                 answer::json_string(StatusCode::FORBIDDEN, &refusal.unwrap_or_default())
             }
             Ok(route) => self.answer(route, request).await,
-            Err(NoRoute::Method(allowed)) if in_api_v2 => answer::method_not_allowed(&method, allowed),
+            Err(NoRoute::Method(allowed)) if in_api_v2 => {
+                answer::method_not_allowed(&method, allowed)
+            }
             Err(NoRoute::Method(allowed)) => {
                 let answer = answer::text(StatusCode::METHOD_NOT_ALLOWED, "Method Not Allowed\n");
                 answer::with_header(answer, ALLOW, allowed)
             }
-            Err(NoRoute::NotFound) if in_api_v2 => {
-                answer::framework_error(StatusCode::NOT_FOUND, 404, &format!("path {path} was not found"))
-            }
+            Err(NoRoute::NotFound) if in_api_v2 => answer::framework_error(
+                StatusCode::NOT_FOUND,
+                404,
+                &format!("path {path} was not found"),
+            ),
             Err(NoRoute::NotFound) => answer::text(StatusCode::NOT_FOUND, "404 page not found\n"),
         };
         if in_api_v2 {
@@ -137,7 +142,8 @@ impl Api {
         B::Error: std::fmt::Display,
     {
         let ApiConfig { get_limit, metrics, timeout, .. } = &self.config;
-        let place = if matches!(*request.method(), Method::GET | Method::HEAD) && !route.is_always_answered()
+        let place = if matches!(*request.method(), Method::GET | Method::HEAD)
+            && !route.is_always_answered()
         {
             let Some(place) = get_limit.enter(&metrics.in_flight) else {
                 metrics.over_limit.inc();
@@ -190,7 +196,10 @@ impl Api {
                 ];
                 let settings: Vec<&str> =
                     has.into_iter().filter(|(is_so, _)| *is_so).map(|(_, word)| word).collect();
-                self.config.page.page(request.uri().path(), request.headers(), &settings.join(" ")).await
+                self.config
+                    .page
+                    .page(request.uri().path(), request.headers(), &settings.join(" "))
+                    .await
             }
             Route::Root => operations::root(),
             Route::PageFile => self.config.page.file(request.uri().path(), request.headers()).await,
@@ -203,8 +212,12 @@ impl Api {
             }
             Route::Alertmanagers => operations::alertmanagers(daemon),
             Route::Queues => operations::queues(daemon, self.config.intake.drops()).await,
-            Route::RetryRejected => operations::retry_rejected(daemon, request.uri().query(), mode).await,
-            Route::History => past::history(daemon, request.uri().query(), request.headers(), mode).await,
+            Route::RetryRejected => {
+                operations::retry_rejected(daemon, request.uri().query(), mode).await
+            }
+            Route::History => {
+                past::history(daemon, request.uri().query(), request.headers(), mode).await
+            }
             Route::HistoryCopy => past::copy(daemon),
             Route::HistoryNotification => {
                 past::notification(daemon, request.uri().path(), request.headers()).await
@@ -220,14 +233,20 @@ impl Api {
                 .await
             }
             Route::PageGroups => {
-                page::groups(daemon, &self.boards, request.uri().query(), request.headers(), mode).await
+                page::groups(daemon, &self.boards, request.uri().query(), request.headers(), mode)
+                    .await
             }
             Route::Silenced => page::silenced(daemon, &self.boards, request.headers()).await,
             Route::PreviewSilence => {
-                page::preview(daemon, &self.boards, request.uri().query(), request.headers(), mode).await
+                page::preview(daemon, &self.boards, request.uri().query(), request.headers(), mode)
+                    .await
             }
-            Route::PreviewConfig => page::preview_config(daemon, &self.config.limits, request, mode).await,
-            Route::Routes => page::routes(daemon, request.uri().query(), request.headers(), mode).await,
+            Route::PreviewConfig => {
+                page::preview_config(daemon, &self.config.limits, request, mode).await
+            }
+            Route::Routes => {
+                page::routes(daemon, request.uri().query(), request.headers(), mode).await
+            }
             Route::Status => status::show(daemon),
             Route::Receivers => receivers::list(daemon, request.uri().query(), mode).await,
             Route::GetAlerts => {
@@ -244,7 +263,10 @@ impl Api {
             Route::DeleteSilence => silence::delete(daemon, silence_id(request.uri().path())).await,
             Route::OpenApi => openapi::document(&self.config.route_prefix),
             Route::PostAlerts => {
-                self.config.intake.post(daemon, &self.config.limits, &self.config.metrics, request).await
+                self.config
+                    .intake
+                    .post(daemon, &self.config.limits, &self.config.metrics, request)
+                    .await
             }
             Route::RemovedV1 => operations::removed_v1(),
         }
@@ -286,7 +308,12 @@ pub async fn serve(mut listener: Listener, api: Arc<Api>, web: Arc<Web>, stop: C
 }
 
 /// Serves one connection until either side ends it, or until it has kept us waiting for too long.
-async fn serve_connection(connection: Connection, api: Arc<Api>, web: Arc<Web>, stop: CancellationToken) {
+async fn serve_connection(
+    connection: Connection,
+    api: Arc<Api>,
+    web: Arc<Web>,
+    stop: CancellationToken,
+) {
     let (peer, activity, outflow) = (connection.peer(), connection.activity(), Outflow::default());
     let (metrics, get_limit) = (api.config.metrics.clone(), api.config.get_limit.clone());
     let silent = async {
@@ -347,7 +374,10 @@ async fn serve_requests(
     let mut builder = auto::Builder::new(TokioExecutor::new());
     builder.http1().timer(TokioTimer::new()).header_read_timeout(IDLE_PATIENCE);
     let http2 = &mut builder.http2();
-    http2.timer(TokioTimer::new()).keep_alive_interval(Some(HEADER_PATIENCE)).max_concurrent_streams(STREAMS);
+    http2
+        .timer(TokioTimer::new())
+        .keep_alive_interval(Some(HEADER_PATIENCE))
+        .max_concurrent_streams(STREAMS);
     let serving = builder.serve_connection(TokioIo::new(outflow.over(connection)), service);
     let mut serving = pin!(serving);
     tokio::select! {

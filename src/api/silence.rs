@@ -16,7 +16,9 @@ pub(super) async fn get(daemon: &Handle, id: &str) -> Answer {
         return refusal;
     }
     let Some(view) = daemon.delivery().await else { return operations::local_delivery() };
-    let Some(silence) = view.silences().get(id) else { return answer::empty(StatusCode::NOT_FOUND) };
+    let Some(silence) = view.silences().get(id) else {
+        return answer::empty(StatusCode::NOT_FOUND);
+    };
     if let Some(refusal) = refuse_sets(silence) {
         return refusal;
     }

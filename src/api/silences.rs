@@ -27,7 +27,12 @@ pub(super) async fn list(daemon: &Handle, query: Option<&str>, mode: MatcherMode
 }
 
 /// The same list from a given engine state and time.
-pub async fn list_from(view: DeliveryView, query: Option<&str>, mode: MatcherMode, now: Timestamp) -> Answer {
+pub async fn list_from(
+    view: DeliveryView,
+    query: Option<&str>,
+    mode: MatcherMode,
+    now: Timestamp,
+) -> Answer {
     let query = Query::new(query);
     let (query, matchers) = match matching(move || {
         let matchers = query.matchers("filter", mode, &mut Allowance::default());
@@ -39,15 +44,19 @@ pub async fn list_from(view: DeliveryView, query: Option<&str>, mode: MatcherMod
         Ok(read) => read,
         Err(refusal) => return *refusal,
     };
-    let states: Vec<SilenceState> = [SilenceState::Active, SilenceState::Pending, SilenceState::Expired]
-        .into_iter()
-        .filter(|state| query.switch(state.as_str(), true))
-        .collect();
+    let states: Vec<SilenceState> =
+        [SilenceState::Active, SilenceState::Pending, SilenceState::Expired]
+            .into_iter()
+            .filter(|state| query.switch(state.as_str(), true))
+            .collect();
     if states.is_empty() {
         return answer::json(StatusCode::OK, "[]\n");
     }
-    let wanted =
-        SilenceQuery { ids: None, matchers: matchers.iter().map(SilenceMatcher::from).collect(), states };
+    let wanted = SilenceQuery {
+        ids: None,
+        matchers: matchers.iter().map(SilenceMatcher::from).collect(),
+        states,
+    };
     let silences = view.silences().query(&wanted, now);
     if let Some(refusal) = silences.iter().find_map(|silence| refuse_sets(silence)) {
         return refusal;
@@ -82,18 +91,21 @@ where
     if daemon.alertmanager_config().is_none() {
         return operations::local_delivery();
     }
-    let silence = match in_place_if_large(body.as_ref().len(), async { decode_silence(body.as_ref()) }).await
-    {
-        Ok(silence) => silence,
-        Err(error) => return answer::undecodable(&error),
-    };
+    let silence =
+        match in_place_if_large(body.as_ref().len(), async { decode_silence(body.as_ref()) }).await
+        {
+            Ok(silence) => silence,
+            Err(error) => return answer::undecodable(&error),
+        };
     answer_set(daemon.set_silence(silence).await)
 }
 
 /// The response to a request that sets a silence.
 pub fn answer_set(result: Result<SmolStr, SilenceRefusal>) -> Answer {
     match result {
-        Ok(id) => answer::json(StatusCode::OK, format!("{}\n", json!({ "silenceID": id.as_str() }))),
+        Ok(id) => {
+            answer::json(StatusCode::OK, format!("{}\n", json!({ "silenceID": id.as_str() })))
+        }
         Err(SilenceRefusal::Refused(error @ SilenceError::NotFound)) => {
             answer::json_string(StatusCode::NOT_FOUND, &error.to_string())
         }

@@ -27,6 +27,9 @@ pub(super) fn show(daemon: &Handle) -> Answer {
 
 fn cluster(view: Option<ClusterView>) -> Value {
     let Some(view) = view else { return json!({ "peers": [], "status": "disabled" }) };
-    let peers = view.members.iter().map(|(name, addr)| json!({ "address": addr.to_string(), "name": name }));
+    let peers = view
+        .members
+        .iter()
+        .map(|(name, addr)| json!({ "address": addr.to_string(), "name": name }));
     json!({ "name": view.name, "peers": peers.collect::<Vec<_>>(), "status": view.status.as_str() })
 }

@@ -47,9 +47,13 @@ impl Web {
     ///
     /// The file or something that it names cannot be used.
     pub fn load(file: Option<&Path>) -> Result<Self, WebError> {
-        let version = file.and_then(|file| std::fs::metadata(file).ok()).map(|metadata| version(&metadata));
+        let version =
+            file.and_then(|file| std::fs::metadata(file).ok()).map(|metadata| version(&metadata));
         let settings = Arc::new(WebSettings::read(file)?);
-        Ok(Self { file: file.map(Path::to_owned), current: Mutex::new(Current { settings, version }) })
+        Ok(Self {
+            file: file.map(Path::to_owned),
+            current: Mutex::new(Current { settings, version }),
+        })
     }
 
     /// Whether connections are under TLS.
@@ -75,7 +79,9 @@ impl Web {
             let before = Arc::clone(&current().settings);
             if settings.asks_for_less_than(&before) {
                 tokio::time::sleep(SETTLED).await;
-                if version != tokio::fs::metadata(file).await.ok().map(|metadata| self::version(&metadata)) {
+                if version
+                    != tokio::fs::metadata(file).await.ok().map(|metadata| self::version(&metadata))
+                {
                     return before;
                 }
             }
@@ -119,14 +125,15 @@ impl Web {
             Peer::Tcp(address) => address.ip().to_string(),
             Peer::Unix { uid, .. } => uid.to_string(),
         };
-        let mut answer = match settings.auth.check(request.headers().get(AUTHORIZATION), &from).await {
-            Ok(()) => api.handle(request).await,
-            Err(error) => answer::with_header(
-                answer::text(StatusCode::UNAUTHORIZED, format!("{error}\n")),
-                WWW_AUTHENTICATE,
-                "Basic",
-            ),
-        };
+        let mut answer =
+            match settings.auth.check(request.headers().get(AUTHORIZATION), &from).await {
+                Ok(()) => api.handle(request).await,
+                Err(error) => answer::with_header(
+                    answer::text(StatusCode::UNAUTHORIZED, format!("{error}\n")),
+                    WWW_AUTHENTICATE,
+                    "Basic",
+                ),
+            };
         for (name, value) in &settings.headers {
             answer.headers_mut().insert(name, value.clone());
         }
@@ -135,6 +142,7 @@ impl Web {
 }
 
 fn version(metadata: &std::fs::Metadata) -> Version {
-    let times = ((metadata.mtime(), metadata.mtime_nsec()), (metadata.ctime(), metadata.ctime_nsec()));
+    let times =
+        ((metadata.mtime(), metadata.mtime_nsec()), (metadata.ctime(), metadata.ctime_nsec()));
     (metadata.dev(), metadata.ino(), metadata.size(), times.0, times.1)
 }

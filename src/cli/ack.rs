@@ -66,7 +66,9 @@ impl Ack {
         }
         let author = self.author.unwrap_or_else(user);
         let acknowledgement = PostableSilence {
-            annotations: Some([(ACKNOWLEDGEMENT.to_owned(), "true".to_owned())].into_iter().collect()),
+            annotations: Some(
+                [(ACKNOWLEDGEMENT.to_owned(), "true".to_owned())].into_iter().collect(),
+            ),
             comment: Some(self.comment),
             created_by: Some(author.clone()),
             ends_at: Some(ends_at),
@@ -78,7 +80,8 @@ impl Ack {
         let Some(id) = made["silenceID"].as_str() else {
             bail!("{} answered {status}: {made}", self.running.shown());
         };
-        let (alerts, they) = if count == 1 { ("alert", "it resolves") } else { ("alerts", "they resolve") };
+        let (alerts, they) =
+            if count == 1 { ("alert", "it resolves") } else { ("alerts", "they resolve") };
         let latest = local(&ends_at.at.to_rfc3339_millis());
         let text = format!(
             "{count} {alerts} acknowledged by {author} until {they}, {latest} at the latest.\n\

@@ -101,7 +101,8 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let file = directory.path().join("a.yml");
         std::fs::write(&file, text).unwrap();
-        std::fs::write(directory.path().join("good.tmpl"), "{{ define \"mine\" }}x{{ end }}").unwrap();
+        std::fs::write(directory.path().join("good.tmpl"), "{{ define \"mine\" }}x{{ end }}")
+            .unwrap();
         std::fs::write(directory.path().join("bad.tmpl"), "{{ if }}").unwrap();
         let (report, is_good) = check(&file, MatcherMode::Fallback);
         (report.replace(&format!("{}/", directory.path().display()), ""), is_good)
@@ -117,18 +118,18 @@ mod tests {
                         - 2 templates\n  SUCCESS\n";
         assert_eq!((said.as_str(), is_good), (expected, true));
         let (said, is_good) = report("route: {receiver: b}\nreceivers: [{name: a}]\n");
-        let expected = "  FAILED: a.yml:1:19: route.receiver: undefined receiver \"b\" used in route\n";
-        assert_eq!((said.as_str(), is_good), (expected, false));
-        let (said, is_good) = report("route: {receiver: a}\nreceivers: [{name: a}]\ntemplates: ['*.tmpl']\n");
         let expected =
-            "  FAILED: failed to parse templates: bad.tmpl: template: bad.tmpl:1: missing value for if\n";
+            "  FAILED: a.yml:1:19: route.receiver: undefined receiver \"b\" used in route\n";
+        assert_eq!((said.as_str(), is_good), (expected, false));
+        let (said, is_good) =
+            report("route: {receiver: a}\nreceivers: [{name: a}]\ntemplates: ['*.tmpl']\n");
+        let expected = "  FAILED: failed to parse templates: bad.tmpl: template: bad.tmpl:1: missing value for if\n";
         assert_eq!((said.as_str(), is_good), (expected, false));
     }
 
     #[test]
     fn texts_that_are_no_templates_are_warned_of_without_secrets() {
-        let webhook =
-            "{url: 'http://x/{{ hunter2', headers: {X-A: '{{ hunter2'}, payload: {a: ['{{ .B.. }}']}}";
+        let webhook = "{url: 'http://x/{{ hunter2', headers: {X-A: '{{ hunter2'}, payload: {a: ['{{ .B.. }}']}}";
         let others = "discord_configs: [{webhook_url: 'http://x/', username: '{{', title: '{{ template \"mine\" . }}'}], \
                       hipchat_configs: [{room_id: '{{ x }}', auth_token: x, from: '{{ template \"none\" }}'}], \
                       email_configs: [{to: a, from: b, smarthost: 'c:1', html: '{{ template \"none\" }}'}]";

@@ -35,7 +35,8 @@ fn shown(cluster: ClusterStatus, output: Output) -> anyhow::Result<String> {
     if output == Output::Json {
         return Ok(json_line(&cluster)? + "\n");
     }
-    let mut text = format!("Cluster Status:  {}\nNode Name:       {}\n", cluster.status, cluster.name);
+    let mut text =
+        format!("Cluster Status:  {}\nNode Name:       {}\n", cluster.status, cluster.name);
     if output == Output::Extended {
         let mut peers = cluster.peers.unwrap_or_default();
         peers.sort_by_key(place);

@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use crate::config::AlertmanagerFile;
 use crate::engine::{
-    Action, Cluster, DeliveryEvent, Detail, Engine, Event, Options, Plan, PlanDefinition, Report, StoreLimits,
+    Action, Cluster, DeliveryEvent, Detail, Engine, Event, Options, Plan, PlanDefinition, Report,
+    StoreLimits,
 };
 use crate::model::{Alert, DeliveryOutcome, LabelSet, MatcherMode, Silence, Timestamp};
 
@@ -66,7 +67,10 @@ impl Day {
     /// A silence may be given before it begins.
     pub(super) fn silence(&mut self, silence: Silence) {
         let expires_at = silence.ends_at + KEPT;
-        self.handle(Event::Delivery(DeliveryEvent::PeerSilence { silence: Box::new(silence), expires_at }));
+        self.handle(Event::Delivery(DeliveryEvent::PeerSilence {
+            silence: Box::new(silence),
+            expires_at,
+        }));
     }
 
     /// Goes on to `end`, with all that is due until then.
@@ -97,7 +101,10 @@ impl Day {
         while let Some(action) = self.engine.next_action() {
             if let Action::Deliver(notification) = action {
                 let (delivery, outcome) = (notification.delivery, DeliveryOutcome::Delivered(None));
-                self.engine.handle(self.now, Event::Delivery(DeliveryEvent::Finished { delivery, outcome }));
+                self.engine.handle(
+                    self.now,
+                    Event::Delivery(DeliveryEvent::Finished { delivery, outcome }),
+                );
             }
         }
     }

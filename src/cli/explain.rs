@@ -51,7 +51,8 @@ impl Explain {
         if self.json {
             println!("{}", printable(&answer.to_string()));
         } else if status == StatusCode::NOT_FOUND {
-            let first = if answer["verdict"]["answer"] == "dropped" { "DROPPED" } else { "UNKNOWN" };
+            let first =
+                if answer["verdict"]["answer"] == "dropped" { "DROPPED" } else { "UNKNOWN" };
             println!("{first}   {}", printable_line(text(&answer["error"])));
         } else {
             print!("{}", page(&answer, self.at.is_some()));
@@ -112,7 +113,10 @@ fn page(answer: &Value, is_past: bool) -> String {
         }
     }
     for rule in list(&answer["unmatched"]) {
-        fact("passes by", placed(&format!("{}: {}", text(&rule["kind"]), text(&rule["why"])), rule));
+        fact(
+            "passes by",
+            placed(&format!("{}: {}", text(&rule["kind"]), text(&rule["why"])), rule),
+        );
     }
     for next in list(&answer["next"]) {
         fact("next", format!("{}  {}", local(text(&next["at"])), text(&next["text"])));
@@ -192,7 +196,10 @@ mod tests {
             }),
             false,
         );
-        assert!(shown.starts_with("FAILED   team is failing: 500: no\\u000aNOTIFIED\n\n"), "{shown}");
+        assert!(
+            shown.starts_with("FAILED   team is failing: 500: no\\u000aNOTIFIED\n\n"),
+            "{shown}"
+        );
         assert!(shown.contains("  alert      Disk\\u000aFull{} firing\n"), "{shown}");
     }
 }

@@ -44,9 +44,10 @@ fn default_addresses(config_files: &[PathBuf]) -> Vec<ListenAddress> {
     if is_alertmanager(config_files) {
         return vec![ListenAddress::Tcp { host: String::new(), port: 9093 }];
     }
-    let mut addresses = vec![ListenAddress::Tcp { host: SIDECAR.ip().to_string(), port: SIDECAR.port() }];
-    let directory =
-        std::env::var_os("RUNTIME_DIRECTORY").map_or_else(|| PathBuf::from("/run/tocsin"), PathBuf::from);
+    let mut addresses =
+        vec![ListenAddress::Tcp { host: SIDECAR.ip().to_string(), port: SIDECAR.port() }];
+    let directory = std::env::var_os("RUNTIME_DIRECTORY")
+        .map_or_else(|| PathBuf::from("/run/tocsin"), PathBuf::from);
     let writable = std::fs::create_dir_all(&directory).is_ok()
         && tempfile_in(&directory).is_ok_and(|probe| std::fs::remove_file(probe).is_ok());
     if writable {
@@ -69,7 +70,8 @@ fn host_name() -> String {
 
 /// The names under which browsers find us, for all we know.
 pub(super) fn own_names(external_url: &str) -> Vec<String> {
-    let external = url::Url::parse(external_url).ok().and_then(|url| url.host_str().map(str::to_owned));
+    let external =
+        url::Url::parse(external_url).ok().and_then(|url| url.host_str().map(str::to_owned));
     external.into_iter().chain([host_name()]).collect()
 }
 
@@ -90,8 +92,8 @@ pub(super) fn route_prefix(options: &Options) -> anyhow::Result<String> {
     let prefix = match (&options.route_prefix, &options.external_url) {
         (Some(prefix), _) => prefix.clone(),
         (None, Some(external)) => {
-            let url =
-                url::Url::parse(external).with_context(|| format!("--web.external-url {external:?}"))?;
+            let url = url::Url::parse(external)
+                .with_context(|| format!("--web.external-url {external:?}"))?;
             url.path().to_owned()
         }
         (None, None) => String::new(),

@@ -58,7 +58,12 @@ Examples:
 /// A Prometheus-side notifier sidecar: takes alerts from rule engines, keeps them on disk, and delivers them to
 /// every Alertmanager.
 #[derive(Debug, Parser)]
-#[command(name = "tocsin", version, args_conflicts_with_subcommands = true, disable_help_subcommand = true)]
+#[command(
+    name = "tocsin",
+    version,
+    args_conflicts_with_subcommands = true,
+    disable_help_subcommand = true
+)]
 #[command(after_help = EXAMPLES)]
 pub struct CommandLine {
     #[command(flatten)]
@@ -171,7 +176,9 @@ const NOBODY_READS: i32 = 141;
 fn print(text: fmt::Arguments<'_>) {
     match std::io::stdout().write_fmt(text) {
         Ok(()) => {}
-        Err(error) if error.kind() == std::io::ErrorKind::BrokenPipe => std::process::exit(NOBODY_READS),
+        Err(error) if error.kind() == std::io::ErrorKind::BrokenPipe => {
+            std::process::exit(NOBODY_READS)
+        }
         Err(error) => {
             eprintln!("tocsin: cannot write to standard output: {error}");
             std::process::exit(1);
@@ -190,7 +197,8 @@ fn parse(arguments: Vec<OsString>) -> Result<CommandLine, clap::Error> {
 fn refuse_unread(command: &mut clap::Command, matches: &ArgMatches) -> Result<(), clap::Error> {
     let Some((name, below)) = matches.subcommand() else { return Ok(()) };
     let is_given = |id: &str| matches.value_source(id) == Some(ValueSource::CommandLine);
-    let is_unread = |argument: &&Arg| !argument.is_global_set() && is_given(argument.get_id().as_str());
+    let is_unread =
+        |argument: &&Arg| !argument.is_global_set() && is_given(argument.get_id().as_str());
     let unread = command.get_arguments().find(is_unread).map(ToString::to_string);
     if let Some(unread) = unread {
         let message = format!("{name} does not read '{unread}'");
@@ -212,10 +220,14 @@ fn with_causes(error: &anyhow::Error) -> String {
 }
 
 /// Kingpin's negation of switches: `--no-some.switch` means `--some.switch=false`.
-fn spell_out_negations(arguments: impl IntoIterator<Item = OsString>) -> impl Iterator<Item = OsString> {
+fn spell_out_negations(
+    arguments: impl IntoIterator<Item = OsString>,
+) -> impl Iterator<Item = OsString> {
     arguments.into_iter().map(|argument| {
         match argument.to_str().and_then(|text| text.strip_prefix("--no-")) {
-            Some(switch) if daemon::SWITCHES.contains(&switch) || amtool::SWITCHES.contains(&switch) => {
+            Some(switch)
+                if daemon::SWITCHES.contains(&switch) || amtool::SWITCHES.contains(&switch) =>
+            {
                 format!("--{switch}=false").into()
             }
             _ => argument,
@@ -240,12 +252,16 @@ mod tests {
             format!("{retry:?}").contains(r#"Retry(Wanted { running: Running { url: "http://a""#),
             "{retry:?}"
         );
-        let show = format!("{:?}", parse(&["history", "--tocsin.url=http://a", "show", "57"]).unwrap());
+        let show =
+            format!("{:?}", parse(&["history", "--tocsin.url=http://a", "show", "57"]).unwrap());
         assert!(show.contains(r#"Show { running: Running { url: "http://a""#), "{show}");
-        for unread in [["rejected", "--json", "retry", "Disk"], ["history", "--since=1h", "show", "57"]] {
+        for unread in
+            [["rejected", "--json", "retry", "Disk"], ["history", "--since=1h", "show", "57"]]
+        {
             let error = parse(&unread).unwrap_err().to_string();
             assert!(
-                error.contains("does not read") && error.contains(unread[1].split('=').next().unwrap()),
+                error.contains("does not read")
+                    && error.contains(unread[1].split('=').next().unwrap()),
                 "{error}"
             );
         }
@@ -257,7 +273,10 @@ mod tests {
         let missing = || std::io::Error::other("no such file");
         let message = TemplateFileError::Read { path: "a.tmpl".into(), source: missing() };
         assert_eq!(with_causes(&message.into()), "a.tmpl: no such file");
-        assert_eq!(with_causes(&anyhow::Error::new(missing()).context("b.tmpl")), "b.tmpl: no such file");
+        assert_eq!(
+            with_causes(&anyhow::Error::new(missing()).context("b.tmpl")),
+            "b.tmpl: no such file"
+        );
     }
 
     #[test]
@@ -265,7 +284,9 @@ mod tests {
         CommandLine::command().debug_assert();
         for switch in daemon::SWITCHES {
             assert!(
-                CommandLine::command().get_arguments().any(|argument| argument.get_long() == Some(switch)),
+                CommandLine::command()
+                    .get_arguments()
+                    .any(|argument| argument.get_long() == Some(switch)),
                 "{switch} is no flag"
             );
         }

@@ -16,7 +16,8 @@ use crate::config::{AlertmanagerFile, Config};
 use crate::daemon::{load_templates, matcher_mode};
 use crate::model::{MatcherMode, Timestamp, printable};
 use crate::notify::{
-    Context, Delivered, Failure, Integration, Metrics, Sample, SeriesLabels, build_receiver_integrations,
+    Context, Delivered, Failure, Integration, Metrics, Sample, SeriesLabels,
+    build_receiver_integrations,
 };
 use crate::template::Zone;
 
@@ -122,7 +123,8 @@ impl Test {
     fn find<'a>(&self, file: &'a AlertmanagerFile) -> anyhow::Result<&'a ReceiverConfig> {
         let wanted = file.receivers.iter().find(|receiver| receiver.name == self.receiver);
         let Some(receiver) = wanted else {
-            let names: Vec<_> = file.receivers.iter().map(|receiver| receiver.name.as_str()).collect();
+            let names: Vec<_> =
+                file.receivers.iter().map(|receiver| receiver.name.as_str()).collect();
             bail!("there is no receiver {:?}; there are: {}", self.receiver, names.join(", "));
         };
         Ok(receiver)
@@ -140,7 +142,8 @@ impl Test {
             let Some(sample) = self.state.sample(integration.send_resolved()) else { continue };
             let notification = sample.notification(integration.id().clone(), now());
             let (integration, metrics) = (Arc::clone(integration), Arc::clone(&metrics));
-            running.spawn(async move { (place, integration.attempt(notification, &metrics).await) });
+            running
+                .spawn(async move { (place, integration.attempt(notification, &metrics).await) });
         }
         while let Some(ended) = running.join_next().await {
             let (place, result) = ended?;
@@ -189,7 +192,10 @@ impl Tested {
 
 fn now() -> Timestamp {
     let now = jiff::Timestamp::now();
-    Timestamp::from_unix(now.as_second(), u32::try_from(now.subsec_nanosecond()).unwrap_or_default())
+    Timestamp::from_unix(
+        now.as_second(),
+        u32::try_from(now.subsec_nanosecond()).unwrap_or_default(),
+    )
 }
 
 #[cfg(test)]

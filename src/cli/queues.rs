@@ -48,7 +48,8 @@ fn page(queues: &Value) -> String {
         );
     } else if queues["forwards"] == false {
         lines.push(
-            "Nothing is forwarded: people are notified from here. `tocsin history` says of what.".to_owned(),
+            "Nothing is forwarded: people are notified from here. `tocsin history` says of what."
+                .to_owned(),
         );
     } else if alertmanagers.is_empty() || waiting > 0 {
         let is_one = if alertmanagers.is_empty() {
@@ -79,8 +80,12 @@ fn page(queues: &Value) -> String {
         if let Some(until) = queue["backOffUntil"].as_str() {
             lines.push(format!("  next try   {until}"));
         }
-        if let Some(dropped) = queue["outcomes"]["suppressed"].as_u64().filter(|dropped| *dropped > 0) {
-            lines.push(format!("  dropped    {dropped} changes, by the alert_relabel_configs of its entry"));
+        if let Some(dropped) =
+            queue["outcomes"]["suppressed"].as_u64().filter(|dropped| *dropped > 0)
+        {
+            lines.push(format!(
+                "  dropped    {dropped} changes, by the alert_relabel_configs of its entry"
+            ));
         }
         for rejected in queue["rejected"].as_array().unwrap_or(&none) {
             lines.push(format!(
@@ -138,6 +143,9 @@ mod tests {
              dropped by alert_relabel_configs[1]: {a=\"b\"} (4 times, last at then)\n"
         );
         assert!(page(&json!({ "forwards": false })).contains("people are notified from here"));
-        assert_eq!(page(&json!({})), "No Alertmanager is discovered. 0 changes of alerts wait for it.\n");
+        assert_eq!(
+            page(&json!({})),
+            "No Alertmanager is discovered. 0 changes of alerts wait for it.\n"
+        );
     }
 }

@@ -66,7 +66,8 @@ impl Rejected {
 fn retry(wanted: &Wanted) -> anyhow::Result<ExitCode> {
     let matchers = selector(&wanted.matchers)?;
     let filter = if matchers.is_empty() { String::new() } else { matchers.to_string() };
-    let (status, answer) = wanted.running.post("/api/v1/rejected/retry", &[("filter", filter)], &())?;
+    let (status, answer) =
+        wanted.running.post("/api/v1/rejected/retry", &[("filter", filter)], &())?;
     if !status.is_success() {
         bail!("{} answered {status}: {}", wanted.running.shown(), answer["error"]);
     }
@@ -106,7 +107,8 @@ fn page(rejected: &[Value]) -> String {
         return "No Alertmanager refuses an alert.\n".to_owned();
     }
     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-    let mut table = Table::new(&[&format!("Last ({})", zone()), "Times", "By", "Alert", "Now", "Why"]);
+    let mut table =
+        Table::new(&[&format!("Last ({})", zone()), "Times", "By", "Alert", "Now", "Why"]);
     for alert in rejected {
         let cells = [
             local(&text(&alert["at"])),

@@ -35,7 +35,11 @@ pub(super) struct Running {
 
 impl Running {
     /// The answer to a GET request: its status, and its body as JSON.
-    pub(super) fn get(&self, path: &str, query: &[(&str, String)]) -> anyhow::Result<(StatusCode, Value)> {
+    pub(super) fn get(
+        &self,
+        path: &str,
+        query: &[(&str, String)],
+    ) -> anyhow::Result<(StatusCode, Value)> {
         self.ask(Method::GET, path, query, None)
     }
 
@@ -78,7 +82,8 @@ impl Running {
             let mut answer = client.stream(request).await.with_context(|| self.no_answer())?;
             if answer.status() != StatusCode::OK {
                 let answer = answer.whole().await.with_context(|| self.no_answer())?;
-                let error = self.read(&answer, path)?["error"].as_str().unwrap_or_default().to_owned();
+                let error =
+                    self.read(&answer, path)?["error"].as_str().unwrap_or_default().to_owned();
                 bail!("{} answered {}: {error}", self.shown(), answer.status);
             }
             loop {
@@ -100,8 +105,10 @@ impl Running {
     ) -> anyhow::Result<(HttpClient, Request)> {
         let _entered = runtime.enter();
         let endpoint = Endpoint::parse(&self.url)?;
-        let options =
-            ClientOptions { unix_socket: endpoint.unix_socket().map(Into::into), ..ClientOptions::default() };
+        let options = ClientOptions {
+            unix_socket: endpoint.unix_socket().map(Into::into),
+            ..ClientOptions::default()
+        };
         let client = HttpClient::new(&HttpClientConfig::default(), options)?;
         let mut target = endpoint.url(path);
         if !query.is_empty() {
@@ -113,7 +120,12 @@ impl Running {
 
     fn read(&self, answer: &Response, path: &str) -> anyhow::Result<Value> {
         serde_json::from_slice(&answer.body).with_context(|| {
-            format!("{} answered {}{}", self.shown(), answer.status_text(), meaning(answer.status, path))
+            format!(
+                "{} answered {}{}",
+                self.shown(),
+                answer.status_text(),
+                meaning(answer.status, path)
+            )
         })
     }
 

@@ -10,7 +10,9 @@ pub(super) fn selector(arguments: &[String]) -> anyhow::Result<Matchers> {
     for (place, text) in arguments.iter().enumerate() {
         let read = parse_selector(text.trim(), place == 0);
         matchers.extend(read.with_context(|| {
-            format!("{text:?} names no alerts: write DiskFull, team=db or 'DiskFull{{team=\"db\"}}'")
+            format!(
+                "{text:?} names no alerts: write DiskFull, team=db or 'DiskFull{{team=\"db\"}}'"
+            )
         })?);
     }
     Ok(matchers.into_iter().collect())
@@ -30,7 +32,10 @@ mod tests {
         for (arguments, expected) in [
             (&["Disk full"][..], r#"{alertname="Disk full"}"#),
             (&["DiskFull", "team=db"], r#"{alertname="DiskFull",team="db"}"#),
-            (&["DiskFull{team=\"db\", job!=\"x\"}"], r#"{alertname="DiskFull",team="db",job!="x"}"#),
+            (
+                &["DiskFull{team=\"db\", job!=\"x\"}"],
+                r#"{alertname="DiskFull",team="db",job!="x"}"#,
+            ),
             (&["DiskFull{}"], r#"{alertname="DiskFull"}"#),
             (&["{team=~\"d{2}b\"}"], r#"{team=~"d{2}b"}"#),
             (&["team=~d{2}b"], r#"{team=~"d{2}b"}"#),

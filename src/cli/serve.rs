@@ -12,7 +12,9 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use super::listen::{bind, external_url, is_alertmanager, own_names, route_prefix};
-use crate::api::{Api, ApiConfig, ApiMetrics, BodyLimits, GetLimit, Intake, Origins, PageFiles, Web, serve};
+use crate::api::{
+    Api, ApiConfig, ApiMetrics, BodyLimits, GetLimit, Intake, Origins, PageFiles, Web, serve,
+};
 use crate::daemon::{Daemon, Options, start_logging, systemd};
 use crate::journal::{Disk, Files};
 use crate::net::Listener;
@@ -73,7 +75,11 @@ async fn signalled(stop: CancellationToken) {
 /// # Errors
 ///
 /// It cannot start: a bad configuration, a socket that cannot be bound, a storage directory that another process uses.
-pub async fn serve_until(options: Options, files: impl Files, stop: CancellationToken) -> anyhow::Result<()> {
+pub async fn serve_until(
+    options: Options,
+    files: impl Files,
+    stop: CancellationToken,
+) -> anyhow::Result<()> {
     let listeners = bind(&options).await?;
     serve_on(listeners, options, files, stop).await
 }
@@ -119,7 +125,12 @@ pub(super) async fn serve_on(
     Ok(())
 }
 
-fn api(options: &Options, daemon: &Daemon, external_url: &str, registry: Registry) -> anyhow::Result<Api> {
+fn api(
+    options: &Options,
+    daemon: &Daemon,
+    external_url: &str,
+    registry: Registry,
+) -> anyhow::Result<Api> {
     let daemon = Arc::clone(daemon.handle());
     Ok(Api::new(ApiConfig {
         intake: Intake::new(&daemon),

@@ -22,16 +22,24 @@ fn moment(text: &str, now: &Zoned) -> Result<Timestamp, String> {
     if let Ok(at) = text.parse::<Timestamp>() {
         return Ok(at);
     }
-    let rest =
-        if text.matches(':').count() == 1 { SignedDuration::from_secs(59) } else { SignedDuration::ZERO };
+    let rest = if text.matches(':').count() == 1 {
+        SignedDuration::from_secs(59)
+    } else {
+        SignedDuration::ZERO
+    };
     if let Ok(time) = text.parse::<civil::DateTime>() {
         let at = time.to_zoned(now.time_zone().clone()).map_err(|_error| wrong())?;
         return at.timestamp().checked_add(rest).map_err(|_error| wrong());
     }
     if let Ok(time) = text.parse::<civil::Time>() {
         let today = now.with().time(time).build().map_err(|_error| wrong())?;
-        let day = if today <= *now { today } else { today.yesterday().map_err(|_error| wrong())? };
-        return Ok(day.timestamp().saturating_add(rest).map_err(|_error| wrong())?.min(now.timestamp()));
+        let day =
+            if today <= *now { today } else { today.yesterday().map_err(|_error| wrong())? };
+        return Ok(day
+            .timestamp()
+            .saturating_add(rest)
+            .map_err(|_error| wrong())?
+            .min(now.timestamp()));
     }
     Err(wrong())
 }
@@ -73,7 +81,11 @@ mod tests {
         assert_eq!(read("-1h30m").unwrap(), "2026-12-17T06:30:00Z");
         assert_eq!(read("2026-12-01T00:00:00Z").unwrap(), "2026-12-01T00:00:00Z");
         assert_eq!(parse_ago("-1h").unwrap(), parse_ago("1h").unwrap());
-        assert_eq!(read("2026-12-16 03:12").unwrap(), "2026-12-16T02:12:59Z", "as times are printed");
+        assert_eq!(
+            read("2026-12-16 03:12").unwrap(),
+            "2026-12-16T02:12:59Z",
+            "as times are printed"
+        );
         assert_eq!(read("2026-12-16T03:12:00+05:00").unwrap(), "2026-12-15T22:12:00Z");
         assert!(read("noon").unwrap_err().contains("03:12"));
     }

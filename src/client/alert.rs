@@ -110,7 +110,8 @@ pub fn generator_url(external_url: &str, expression: &str) -> String {
             b'-' | b'_' | b'.' | b'~' => url.push(char::from(byte)),
             _ if byte.is_ascii_alphanumeric() => url.push(char::from(byte)),
             _ => {
-                let digits = [byte >> 4, byte & 0xf].map(|digit| char::from(HEX[usize::from(digit)]));
+                let digits =
+                    [byte >> 4, byte & 0xf].map(|digit| char::from(HEX[usize::from(digit)]));
                 url.push('%');
                 url.extend(digits);
             }

@@ -8,7 +8,9 @@ use tokio::time::Instant;
 use url::Url;
 
 use super::{Endpoint, HttpClient};
-use crate::model::{AlertmanagerStatus, GettableAlert, GettableSilence, PostableAlert, PostableSilence};
+use crate::model::{
+    AlertmanagerStatus, GettableAlert, GettableSilence, PostableAlert, PostableSilence,
+};
 use crate::net::{Request, SendError};
 
 /// How large an answer may be, in bytes: some hundred thousand alerts.
@@ -27,9 +29,12 @@ struct Operation {
 
 const GET_STATUS: Operation = Operation { method: Method::GET, path: "/status", id: "getStatus" };
 const GET_ALERTS: Operation = Operation { method: Method::GET, path: "/alerts", id: "getAlerts" };
-const POST_ALERTS: Operation = Operation { method: Method::POST, path: "/alerts", id: "postAlerts" };
-const GET_SILENCES: Operation = Operation { method: Method::GET, path: "/silences", id: "getSilences" };
-const POST_SILENCES: Operation = Operation { method: Method::POST, path: "/silences", id: "postSilences" };
+const POST_ALERTS: Operation =
+    Operation { method: Method::POST, path: "/alerts", id: "postAlerts" };
+const GET_SILENCES: Operation =
+    Operation { method: Method::GET, path: "/silences", id: "getSilences" };
+const POST_SILENCES: Operation =
+    Operation { method: Method::POST, path: "/silences", id: "postSilences" };
 const GET_SILENCE: Operation =
     Operation { method: Method::GET, path: "/silence/{silenceID}", id: "getSilence" };
 const DELETE_SILENCE: Operation =
@@ -230,23 +235,37 @@ impl ApiV2 {
         url
     }
 
-    async fn query<T: DeserializeOwned>(&self, operation: &Operation, url: Url) -> Result<T, ApiError> {
+    async fn query<T: DeserializeOwned>(
+        &self,
+        operation: &Operation,
+        url: Url,
+    ) -> Result<T, ApiError> {
         read(operation, &self.exchange(operation, url, Bytes::new()).await?)
     }
 
     /// One request; gives the body of its answer if that is a success.
-    async fn exchange(&self, operation: &Operation, url: Url, body: Bytes) -> Result<Bytes, ApiError> {
+    async fn exchange(
+        &self,
+        operation: &Operation,
+        url: Url,
+        body: Bytes,
+    ) -> Result<Bytes, ApiError> {
         let timeout = self.deadline.saturating_duration_since(Instant::now());
         let mut request = Request::new(operation.method.clone(), url, timeout);
         request.max_answer = MAX_ANSWER;
         request.headers.insert(header::ACCEPT, HeaderValue::from_static("application/json"));
         if !body.is_empty() {
-            request.headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
+            request
+                .headers
+                .insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
         }
         request.body = body;
         let (method, url) = (request.method.clone(), Box::new(without_credentials(&request.url)));
-        let answer =
-            self.http.0.send(request).await.map_err(|source| ApiError::Send { method, url, source })?;
+        let answer = self.http.0.send(request).await.map_err(|source| ApiError::Send {
+            method,
+            url,
+            source,
+        })?;
         if answer.truncated {
             return Err(unexpected(
                 operation,
@@ -282,7 +301,11 @@ fn json(operation: &Operation, value: &(impl Serialize + ?Sized)) -> Result<Byte
 
 fn read<T: DeserializeOwned>(operation: &Operation, body: &[u8]) -> Result<T, ApiError> {
     serde_json::from_slice(body).map_err(|error| {
-        unexpected(operation, StatusCode::OK, format!("the answer is none of Alertmanager's API v2: {error}"))
+        unexpected(
+            operation,
+            StatusCode::OK,
+            format!("the answer is none of Alertmanager's API v2: {error}"),
+        )
     })
 }
 
@@ -298,8 +321,10 @@ fn refusal(operation: &Operation, status: StatusCode, body: &[u8]) -> ApiError {
     struct Framework {
         message: String,
     }
-    let declared =
-        matches!(status, StatusCode::BAD_REQUEST | StatusCode::NOT_FOUND | StatusCode::INTERNAL_SERVER_ERROR);
+    let declared = matches!(
+        status,
+        StatusCode::BAD_REQUEST | StatusCode::NOT_FOUND | StatusCode::INTERNAL_SERVER_ERROR
+    );
     let text = String::from_utf8_lossy(body).trim().to_owned();
     if declared && (text.is_empty() || serde_json::from_slice::<String>(body).is_ok()) {
         let Operation { method, path, id } = operation.clone();
@@ -368,6 +393,9 @@ mod tests {
         let client = ApiV2::new(HttpClient::new(&endpoint).unwrap(), endpoint, Instant::now());
         let url = client.silence_url("a/b?c");
         assert_eq!(url.path(), "/prefix/api/v2/silence/a%2Fb%3Fc");
-        assert_eq!(without_credentials(&url).as_str(), "http://am:9093/prefix/api/v2/silence/a%2Fb%3Fc");
+        assert_eq!(
+            without_credentials(&url).as_str(),
+            "http://am:9093/prefix/api/v2/silence/a%2Fb%3Fc"
+        );
     }
 }

@@ -20,8 +20,10 @@ impl HttpClient {
     ///
     /// The system's certificates cannot be used.
     pub fn new(endpoint: &Endpoint) -> Result<Self, HttpClientError> {
-        let options =
-            ClientOptions { unix_socket: endpoint.unix_socket().map(Into::into), ..ClientOptions::default() };
+        let options = ClientOptions {
+            unix_socket: endpoint.unix_socket().map(Into::into),
+            ..ClientOptions::default()
+        };
         net::HttpClient::plain(options).map(Self).map_err(HttpClientError)
     }
 }

@@ -22,7 +22,9 @@ mod tests;
 pub use reqwest::Error as ReqwestError;
 pub use url::Url;
 
-pub use crate::model::internal::{DurationError, Endpoint, EndpointError, Fingerprint, LabelIter, TimeError};
+pub use crate::model::internal::{
+    DurationError, Endpoint, EndpointError, Fingerprint, LabelIter, TimeError,
+};
 pub use crate::model::{Alert as RawAlert, LabelSet, Timestamp, format_label_set, parse_duration};
 pub use alert::{Alert, AlertState, generator_url};
 pub use push::{Client, PushError, PushOptions};

@@ -42,7 +42,8 @@ impl Default for PushOptions {
 
 /// How much of an answer's text an error shows, in bytes.
 const MAX_ANSWER: usize = 4096;
-const BACKOFF: Backoff = Backoff { first: Duration::from_millis(50), longest: Duration::from_secs(5) };
+const BACKOFF: Backoff =
+    Backoff { first: Duration::from_millis(50), longest: Duration::from_secs(5) };
 
 /// Why alerts were not accepted.
 #[derive(Debug, thiserror::Error)]
@@ -162,7 +163,8 @@ impl Client {
 
     /// One request: `None` if it was accepted, else why it should be tried again.
     async fn attempt(&self, body: Bytes) -> Result<Option<String>, PushError> {
-        let request = self.http.post(self.url.clone()).header(CONTENT_TYPE, "application/json").body(body);
+        let request =
+            self.http.post(self.url.clone()).header(CONTENT_TYPE, "application/json").body(body);
         let (status, message) = match answer(request).await {
             Ok(answer) => answer,
             Err(error) => return Ok(Some(cause(&error))),
@@ -171,7 +173,11 @@ impl Client {
             return Ok(None);
         }
         if matches!(status.as_u16(), 400 | 413 | 422) {
-            return Err(PushError::Refused { url: self.url.clone(), status: status.as_u16(), message });
+            return Err(PushError::Refused {
+                url: self.url.clone(),
+                status: status.as_u16(),
+                message,
+            });
         }
         Ok(Some(format!("status {status}: {message}")))
     }

@@ -163,7 +163,8 @@ async fn sends_large_rules_in_batches_over_a_socket() {
     let client = client(&endpoint, PushOptions::default());
     let mut alerts: Vec<Alert> = (0..513).map(|number| firing(&format!("a{number}"), 10)).collect();
     assert_eq!(client.send_alerts(at(10), MINUTE, "", &mut alerts).await.unwrap(), 513);
-    let sizes: Vec<usize> = receiver.bodies().iter().map(|body| body.matches("alertname").count()).collect();
+    let sizes: Vec<usize> =
+        receiver.bodies().iter().map(|body| body.matches("alertname").count()).collect();
     assert_eq!(sizes, [256, 256, 1]);
 }
 
@@ -181,9 +182,11 @@ async fn tries_again_while_the_receiver_cannot_answer() {
 async fn what_did_not_arrive_stays_due() {
     let nobody = crate::net::testing::Nobody::new();
     let gone = Endpoint::parse(&nobody.url()).unwrap();
-    let options = PushOptions { give_up_after: Duration::from_millis(200), ..PushOptions::default() };
+    let options =
+        PushOptions { give_up_after: Duration::from_millis(200), ..PushOptions::default() };
     let mut alerts = [firing("a", 10)];
-    let error = client(&gone, options).send_alerts(at(10), MINUTE, "", &mut alerts).await.unwrap_err();
+    let error =
+        client(&gone, options).send_alerts(at(10), MINUTE, "", &mut alerts).await.unwrap_err();
     assert!(matches!(error, PushError::Unavailable { attempts: 2.., .. }), "{error}");
     assert!(alerts[0].is_due(at(10), MINUTE));
 }
@@ -194,7 +197,8 @@ async fn what_is_refused_is_not_repeated() {
     let options = PushOptions { batch_size: 1, ..PushOptions::default() };
     let endpoint = receiver.on_tcp().await;
     let mut alerts = [firing("a", 10), firing("b", 10)];
-    let error = client(&endpoint, options).send_alerts(at(10), MINUTE, "", &mut alerts).await.unwrap_err();
+    let error =
+        client(&endpoint, options).send_alerts(at(10), MINUTE, "", &mut alerts).await.unwrap_err();
     assert_eq!(
         error.to_string(),
         format!("{}: refused with status 400: \"why\"", endpoint.url("/api/v2/alerts"))

@@ -98,7 +98,8 @@ impl AlertmanagerConfig {
             position: fields.position(),
         };
         if config.sigv4.is_some() && config.http_client.authentication.is_some() {
-            let message = "at most one of basic_auth, authorization, oauth2, & sigv4 must be configured";
+            let message =
+                "at most one of basic_auth, authorization, oauth2, & sigv4 must be configured";
             fields.fault_at(&["sigv4"], message);
         }
         if fields.items("relabel_configs").is_empty() {
@@ -110,7 +111,9 @@ impl AlertmanagerConfig {
 
 /// Alertmanager's API v2 is the only one there is.
 fn check_api_version(fields: &mut Fields<'_>) {
-    let Some(version) = fields.value_of("api_version").filter(|version| !version.is_null()) else { return };
+    let Some(version) = fields.value_of("api_version").filter(|version| !version.is_null()) else {
+        return;
+    };
     match version.scalar().map_or("", |scalar| scalar.text.as_str()) {
         "v2" => {}
         "v1" => version.fault_with_help(

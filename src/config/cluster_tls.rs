@@ -55,7 +55,8 @@ impl ClusterTls {
 
 /// Unlike a web server's, this block may not be empty: without a certificate there is no TLS.
 fn decode_server(fields: &mut Fields<'_>) -> Option<ServerTls> {
-    let parts = ["cert_file", "cert", "key_file", "key", "client_ca_file", "client_ca", "client_auth_type"];
+    let parts =
+        ["cert_file", "cert", "key_file", "key", "client_ca_file", "client_ca", "client_auth_type"];
     if fields.present(&parts).is_empty() {
         fields.value().fault("missing one of cert or cert_file");
     }
@@ -88,8 +89,9 @@ mod tests {
 
     #[test]
     fn errors_of_bad_files() {
-        let faults =
-            faults(&cases(include_str!("testdata/cluster-tls-bad.txt")), |text| parse(text).expect_err(text));
+        let faults = faults(&cases(include_str!("testdata/cluster-tls-bad.txt")), |text| {
+            parse(text).expect_err(text)
+        });
         insta::assert_snapshot!("cluster_tls_bad", faults);
     }
 }

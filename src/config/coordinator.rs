@@ -154,7 +154,8 @@ impl Config {
     pub fn delivers(&self) -> bool {
         let notifies = |file: &Arc<AlertmanagerFile>| {
             let receivers = &mut file.receivers.iter();
-            receivers.any(|receiver| !receiver.integrations.is_empty() && file.is_routed(&receiver.name))
+            receivers
+                .any(|receiver| !receiver.integrations.is_empty() && file.is_routed(&receiver.name))
         };
         self.forwards() || self.alertmanager.as_ref().is_some_and(notifies)
     }
@@ -205,7 +206,11 @@ fn load(
             }
             if let Some((_, first)) = seen.iter().find(|(seen, _)| *seen == kind) {
                 let first = first.to_path_buf();
-                return Err(ConfigError::TwoOfOneKind { kind: kind.name(), first, second: path.clone() });
+                return Err(ConfigError::TwoOfOneKind {
+                    kind: kind.name(),
+                    first,
+                    second: path.clone(),
+                });
             }
             seen.push((kind, path));
             config.files.push((kind, path.clone(), format!("{:x}", md5::compute(&text))));
@@ -263,7 +268,8 @@ mod tests {
             let done = Arc::clone(&self.done);
             self.coordinator.subscribe(move |config| {
                 let prometheus = config.prometheus.as_ref().unwrap();
-                let cluster = prometheus.external_labels.get("cluster").unwrap_or_default().to_owned();
+                let cluster =
+                    prometheus.external_labels.get("cluster").unwrap_or_default().to_owned();
                 if prometheus.external_labels.get("bad") == Some(name) {
                     return Err("something happened".into());
                 }
@@ -292,7 +298,10 @@ mod tests {
         bench.subscribe("one");
         bench.subscribe("two");
         bench.coordinator.reload(at(5)).unwrap();
-        assert_eq!(bench.done(), ["one prepares a", "two prepares a", "one commits a", "two commits a"]);
+        assert_eq!(
+            bench.done(),
+            ["one prepares a", "two prepares a", "one commits a", "two commits a"]
+        );
         let status = bench.coordinator.status();
         assert_eq!(status.last_success, Some(at(5)));
         assert!(status.last_error.is_none() && status.hash != 0 && status.hash < 1 << 48);
@@ -304,7 +313,8 @@ mod tests {
         bench.subscribe("one");
         bench.subscribe("two");
         bench.coordinator.reload(at(5)).unwrap();
-        let (before, hash) = (Arc::clone(bench.coordinator.current()), bench.coordinator.status().hash);
+        let (before, hash) =
+            (Arc::clone(bench.coordinator.current()), bench.coordinator.status().hash);
         bench.done();
 
         bench.write("p.yml", &labels("cluster: b, bad: two"));
@@ -324,7 +334,8 @@ mod tests {
 
     #[test]
     fn a_place_that_a_subscriber_names_is_reported_as_it_is() {
-        let mut bench = Bench::new(&[("p.yml", "alerting: {alertmanagers: [{tls_config: {ca_file: x}}]}")]);
+        let mut bench =
+            Bench::new(&[("p.yml", "alerting: {alertmanagers: [{tls_config: {ca_file: x}}]}")]);
         bench.coordinator.subscribe(|config| {
             let prometheus = config.prometheus.as_ref().unwrap();
             let position = &prometheus.alerting.alertmanagers[0].http_client.tls_config.position;
@@ -357,7 +368,8 @@ mod tests {
 
     #[test]
     fn a_file_keeps_its_kind_and_whatever_is_left_of_it_is_refused() {
-        const ROUTING: &str = "global: {resolve_timeout: 5m}\nroute: {receiver: a}\nreceivers: [{name: a}]\n";
+        const ROUTING: &str =
+            "global: {resolve_timeout: 5m}\nroute: {receiver: a}\nreceivers: [{name: a}]\n";
         let mut bench = Bench::new(&[("a.yml", ROUTING)]);
         bench.coordinator.reload(at(1)).unwrap();
         let before = Arc::clone(bench.coordinator.current());
@@ -402,7 +414,9 @@ mod tests {
     #[test]
     fn a_file_of_each_kind_is_one_configuration() {
         let routing = |wait: &str| {
-            format!("route: {{receiver: a, group_wait: {wait}, group_by: ['a b']}}\nreceivers: [{{name: a}}]")
+            format!(
+                "route: {{receiver: a, group_wait: {wait}, group_by: ['a b']}}\nreceivers: [{{name: a}}]"
+            )
         };
         let mut bench = Bench::new(&[("a.yml", &routing("1s")), ("p.yml", &labels("cluster: a"))]);
         bench.subscribe("one");
@@ -415,7 +429,12 @@ mod tests {
         bench.write("a.yml", &routing("1x"));
         bench.write("p.yml", &labels("cluster: b"));
         assert!(
-            bench.coordinator.reload(at(2)).unwrap_err().to_string().contains("a.yml:1:34: route.group_wait")
+            bench
+                .coordinator
+                .reload(at(2))
+                .unwrap_err()
+                .to_string()
+                .contains("a.yml:1:34: route.group_wait")
         );
         bench.write("p.yml", "alertng: {}");
         let error = bench.coordinator.reload(at(2)).unwrap_err();
@@ -425,7 +444,8 @@ mod tests {
         let paths = bench.coordinator.paths().to_vec();
         bench.write("a.yml", &routing("1s"));
         bench.write("p.yml", "alerting:");
-        let classic = Config::load(&paths, &|_| None, MatcherMode::Classic).unwrap_err().to_string();
+        let classic =
+            Config::load(&paths, &|_| None, MatcherMode::Classic).unwrap_err().to_string();
         assert!(classic.contains("invalid label name \"a b\" in group_by list"), "{classic}");
         bench.write("p.yml", &routing("1s"));
         let two = Config::load(&paths, &|_| None, MatcherMode::default()).unwrap_err().to_string();

@@ -156,7 +156,9 @@ impl SdConfig {
         sources.extend(files.into_iter().map(Self::File));
         let servers = section(fields, "http_sd_configs", HttpSdConfig::decode);
         sources.extend(servers.into_iter().map(|config| Self::Http(Box::new(config))));
-        sources.extend(section(fields, "dns_sd_configs", DnsSdConfig::decode).into_iter().map(Self::Dns));
+        sources.extend(
+            section(fields, "dns_sd_configs", DnsSdConfig::decode).into_iter().map(Self::Dns),
+        );
         let clusters = section(fields, "kubernetes_sd_configs", KubernetesSdConfig::decode);
         sources.extend(clusters.into_iter().map(|config| Self::Kubernetes(Box::new(config))));
         let catalogues = section(fields, "consul_sd_configs", ConsulSdConfig::decode);
@@ -194,7 +196,10 @@ impl StaticConfig {
     fn decode(fields: &mut Fields<'_>) -> Option<Self> {
         Some(Self {
             targets: fields.get_or_default("targets"),
-            labels: fields.value_of("labels").map(|labels| decode_labels(&labels)).unwrap_or_default(),
+            labels: fields
+                .value_of("labels")
+                .map(|labels| decode_labels(&labels))
+                .unwrap_or_default(),
             position: fields.position(),
         })
     }
@@ -207,7 +212,9 @@ impl StaticConfig {
             for target in targets.flat_map(|(_, targets)| targets.items()) {
                 if target.scalar().is_some_and(|scalar| scalar.text.contains('@')) {
                     target.secret_fault("not a valid hostname: a login belongs under basic_auth");
-                } else if let Some(scalar) = target.scalar().filter(|scalar| scalar.text.contains('/')) {
+                } else if let Some(scalar) =
+                    target.scalar().filter(|scalar| scalar.text.contains('/'))
+                {
                     let message = format!("{:?} is not a valid hostname", scalar.text);
                     target.fault_with_help(
                         message,
@@ -244,7 +251,9 @@ impl FileSdConfig {
     fn decode(fields: &mut Fields<'_>) -> Option<Self> {
         let patterns = fields.items("files");
         if patterns.is_empty() {
-            fields.value().fault("file service discovery config must contain at least one path name");
+            fields
+                .value()
+                .fault("file service discovery config must contain at least one path name");
         }
         for pattern in &patterns {
             let text = pattern.scalar().map_or("", |scalar| scalar.text.as_str());
@@ -330,7 +339,10 @@ impl Decode for DnsRecordType {
 }
 
 /// Labels as a JSON object in the order of their names.
-fn serialize_labels<S: serde::Serializer>(labels: &LabelSet, serializer: S) -> Result<S::Ok, S::Error> {
+fn serialize_labels<S: serde::Serializer>(
+    labels: &LabelSet,
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
     serializer.collect_map(labels)
 }
 

@@ -106,7 +106,11 @@ pub struct Fault {
 
 impl Fault {
     fn title(&self) -> String {
-        if self.path.is_empty() { self.message.clone() } else { format!("{}: {}", self.path, self.message) }
+        if self.path.is_empty() {
+            self.message.clone()
+        } else {
+            format!("{}: {}", self.path, self.message)
+        }
     }
 
     fn render(&self, renderer: &Renderer) -> String {
@@ -148,7 +152,8 @@ impl ShownLine {
     /// The line of `text` at `position`, of which `width` characters are at fault.
     pub(super) fn new(text: &str, position: &Position, width: u32, secret: bool) -> Option<Self> {
         let line = text.lines().nth(position.line() as usize - 1)?;
-        let byte = |column: usize| line.char_indices().nth(column).map_or(line.len(), |(byte, _)| byte);
+        let byte =
+            |column: usize| line.char_indices().nth(column).map_or(line.len(), |(byte, _)| byte);
         let first = position.column() as usize - 1;
         let (start, end) = (byte(first), byte(first + width as usize));
         let (before, fault, after) = (&line[..start], &line[start..end], &line[end..]);
@@ -171,7 +176,8 @@ fn is_key_prefix(text: &str) -> bool {
     let text = text.trim_start_matches([' ', '\t', '-']);
     let key = text.trim_end();
     let key = key.strip_suffix(':').unwrap_or(key);
-    let plain = key.chars().all(|character| character.is_alphanumeric() || "_-.".contains(character));
+    let plain =
+        key.chars().all(|character| character.is_alphanumeric() || "_-.".contains(character));
     text.is_empty() || (plain && text.contains(':'))
 }
 
@@ -180,8 +186,9 @@ pub(super) fn read_file(path: &Path) -> Result<String, ConfigError> {
     let read = || {
         let mut bytes = Vec::new();
         std::fs::File::open(path)?.take(MOST_BYTES as u64 + 1).read_to_end(&mut bytes)?;
-        String::from_utf8(bytes)
-            .map_err(|_not_text| std::io::Error::new(std::io::ErrorKind::InvalidData, "it is not in UTF-8"))
+        String::from_utf8(bytes).map_err(|_not_text| {
+            std::io::Error::new(std::io::ErrorKind::InvalidData, "it is not in UTF-8")
+        })
     };
     read().map_err(|error| ConfigError::Read { path: path.to_owned(), source: Arc::new(error) })
 }
@@ -215,7 +222,10 @@ mod tests {
             help: Some("did you mean timeout?".to_owned()),
         };
         let error = ConfigError::Faults(vec![fault]);
-        assert_eq!(error.to_string(), "f.yml:3:5: alerting: field tmeout not found (did you mean timeout?)");
+        assert_eq!(
+            error.to_string(),
+            "f.yml:3:5: alerting: field tmeout not found (did you mean timeout?)"
+        );
         insta::assert_snapshot!(error.render(false), @r"
         error: alerting: field tmeout not found
          --> f.yml:3:5

@@ -37,7 +37,8 @@ fn name(text: &str) -> Name<'_> {
             Some(end) => Name::Known { name: &inner[..end], width: end + 2 },
         };
     }
-    let special = text.starts_with(|first: char| first.is_ascii_digit() || "*#$@!?-".contains(first));
+    let special =
+        text.starts_with(|first: char| first.is_ascii_digit() || "*#$@!?-".contains(first));
     let is_word = |byte: &u8| byte.is_ascii_alphanumeric() || *byte == b'_';
     let width = if special { 1 } else { text.bytes().take_while(|byte| is_word(byte)).count() };
     if width == 0 { Name::None } else { Name::Known { name: &text[..width], width } }

@@ -129,7 +129,9 @@ mod tests {
 
     #[test]
     fn broken_patterns_are_known() {
-        for text in ["", "*.tmpl", "a/*.t[a-z]", "a?[b-d]", "[^a]", r"\[", r"[\-]", "]", "a-b", r"[\]-a]"] {
+        for text in
+            ["", "*.tmpl", "a/*.t[a-z]", "a?[b-d]", "[^a]", r"\[", r"[\-]", "]", "a-b", r"[\]-a]"]
+        {
             assert!(is_valid(Path::new(text)), "{text}");
         }
         for text in ["[", "[]", "a/[]x", "[]a]", "[a", "[a-]", "[-a]", r"a\", r"[\", "[^]"] {

@@ -80,7 +80,8 @@ mod tests {
 
     #[test]
     fn prints_as_go_prints() {
-        for text in ["0s", "5ns", "1.5µs", "500ms", "1.5s", "10s", "1m0s", "1h0m0s", "1h1m1.5s", "100h0m0s"]
+        for text in
+            ["0s", "5ns", "1.5µs", "500ms", "1.5s", "10s", "1m0s", "1h0m0s", "1h1m1.5s", "100h0m0s"]
         {
             assert_eq!(print(parse_go_duration(text).unwrap()), text);
         }

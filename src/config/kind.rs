@@ -18,7 +18,8 @@ pub enum FileKind {
     Alertmanager,
 }
 
-const HELP: &str = "an alertmanager.yml has `route` and `receivers`, a prometheus.yml has `alerting`";
+const HELP: &str =
+    "an alertmanager.yml has `route` and `receivers`, a prometheus.yml has `alerting`";
 
 impl FileKind {
     /// Tells the kind of the file `path` by the keys that only one of the two has, first those of the top level, then
@@ -60,14 +61,19 @@ impl FileKind {
 
     /// A mistyped key counts if no other tells.
     fn by_top_level(keys: &[&str]) -> Option<Self> {
-        let alertmanager = known_keys(|fields| AlertmanagerFile::decode(fields, MatcherMode::default()));
+        let alertmanager =
+            known_keys(|fields| AlertmanagerFile::decode(fields, MatcherMode::default()));
         let prometheus = known_keys(|fields| PrometheusConfig::decode(fields, &|_variable| None));
         let (shared, alertmanager): (Vec<_>, Vec<_>) =
             alertmanager.into_iter().partition(|key| prometheus.contains(key));
-        let prometheus: Vec<_> = prometheus.into_iter().filter(|key| !shared.contains(key)).collect();
+        let prometheus: Vec<_> =
+            prometheus.into_iter().filter(|key| !shared.contains(key)).collect();
         let kinds = [(Self::Alertmanager, alertmanager), (Self::Prometheus, prometheus)];
         let having = |is_known: fn(&[&'static str], &str) -> bool| {
-            kinds.iter().find(|(_, known)| keys.iter().any(|key| is_known(known, key))).map(|(kind, _)| *kind)
+            kinds
+                .iter()
+                .find(|(_, known)| keys.iter().any(|key| is_known(known, key)))
+                .map(|(kind, _)| *kind)
         };
         having(|known, key| known.contains(&key))
             .or_else(|| having(|known, key| nearest(key, known.iter().copied()).is_some()))
@@ -78,7 +84,11 @@ impl FileKind {
         let alertmanager = known_keys(GlobalConfig::decode);
         let entries = global.entries();
         let is_alertmanager = entries.iter().any(|(key, _)| alertmanager.contains(key));
-        (!entries.is_empty()).then_some(if is_alertmanager { Self::Alertmanager } else { Self::Prometheus })
+        (!entries.is_empty()).then_some(if is_alertmanager {
+            Self::Alertmanager
+        } else {
+            Self::Prometheus
+        })
     }
 }
 
@@ -119,11 +129,17 @@ mod tests {
     fn a_file_that_says_nothing_of_its_kind_is_an_error() {
         for text in ["", "# route: {}\n", "null"] {
             let error = kind(text).unwrap_err();
-            assert!(error.starts_with("a.yml:1:1: the file is empty (an alertmanager"), "{text}: {error}");
+            assert!(
+                error.starts_with("a.yml:1:1: the file is empty (an alertmanager"),
+                "{text}: {error}"
+            );
         }
         for text in ["{}", "global:", "global: {}", "tracing: {}", "slack_api_url: x"] {
             let error = kind(text).unwrap_err();
-            assert!(error.starts_with("a.yml:1:1: neither a prometheus.yml nor an alert"), "{text}: {error}");
+            assert!(
+                error.starts_with("a.yml:1:1: neither a prometheus.yml nor an alert"),
+                "{text}: {error}"
+            );
         }
         assert_eq!(
             kind("- route").unwrap_err(),

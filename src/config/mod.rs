@@ -32,17 +32,17 @@ pub use alertmanager::AlertmanagerFile;
 pub use cluster_tls::ClusterTls;
 pub use coordinator::{Config, Coordinator, Refusal, ReloadStatus};
 pub use discovery::{
-    AttachMetadata, ConsulSdConfig, DnsRecordType, DnsSdConfig, FileSdConfig, HttpSdConfig, KubernetesAccess,
-    KubernetesRole, KubernetesSdConfig, SdConfig, StaticConfig,
+    AttachMetadata, ConsulSdConfig, DnsRecordType, DnsSdConfig, FileSdConfig, HttpSdConfig,
+    KubernetesAccess, KubernetesRole, KubernetesSdConfig, SdConfig, StaticConfig,
 };
 pub use error::ConfigError;
 pub use hash::ConfigHash;
 #[cfg(test)]
 pub use http::AwsKeys;
 pub use http::{
-    Authentication, Authorization, BasicAuth, ClientCertificate, Grant, HeaderValue, HttpClientConfig,
-    HttpHeader, JwtBearer, OAuth2, Proxy, ProxyAddress, SigV4Config, SignatureAlgorithm, Source, TlsConfig,
-    TlsVersion,
+    Authentication, Authorization, BasicAuth, ClientCertificate, Grant, HeaderValue,
+    HttpClientConfig, HttpHeader, JwtBearer, OAuth2, Proxy, ProxyAddress, SigV4Config,
+    SignatureAlgorithm, Source, TlsConfig, TlsVersion,
 };
 pub use kind::FileKind;
 pub use position::Position;

@@ -42,7 +42,11 @@ mod tests {
             ("conf", "..", "."),
         ];
         for (directory, path, expected) in cases {
-            assert_eq!(join_directory(Path::new(directory), path), Path::new(expected), "{directory} {path}");
+            assert_eq!(
+                join_directory(Path::new(directory), path),
+                Path::new(expected),
+                "{directory} {path}"
+            );
         }
     }
 }

@@ -48,14 +48,18 @@ impl PrometheusConfig {
         read(path, text, |root| root.fields(|fields| Self::decode(fields, environment)))
     }
 
-    pub(super) fn decode(fields: &mut Fields<'_>, environment: &dyn Fn(&str) -> Option<String>) -> Self {
+    pub(super) fn decode(
+        fields: &mut Fields<'_>,
+        environment: &dyn Fn(&str) -> Option<String>,
+    ) -> Self {
         let mut config = Self::default();
         if let Some(global) = fields.value_of("global") {
             config.decode_global(&global, environment);
         }
         let names = config.name_validation;
-        config.alerting =
-            fields.block("alerting", |fields| AlertingConfig::decode(fields, names)).unwrap_or_default();
+        config.alerting = fields
+            .block("alerting", |fields| AlertingConfig::decode(fields, names))
+            .unwrap_or_default();
         fields.ignore(&OTHER_SECTIONS);
         config
     }
@@ -65,7 +69,8 @@ impl PrometheusConfig {
         for (key, value) in global.entries() {
             match (key, nearest(key, known)) {
                 ("metric_name_validation_scheme", _) => {
-                    let scheme = if value.is_null() { None } else { NameValidation::decode(&value) };
+                    let scheme =
+                        if value.is_null() { None } else { NameValidation::decode(&value) };
                     self.name_validation = scheme.unwrap_or_default();
                 }
                 ("external_labels", _) | (_, None) => {}

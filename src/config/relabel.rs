@@ -8,7 +8,9 @@ use smol_str::SmolStr;
 
 use super::Position;
 use super::yaml::{Decode, Fields, Value};
-use crate::model::{NameValidation, Regex, RelabelAction, RelabelConfig, RelabelError, RelabelRule};
+use crate::model::{
+    NameValidation, Regex, RelabelAction, RelabelConfig, RelabelError, RelabelRule,
+};
 
 /// The rules of one list in their order, as written and as compiled.
 #[derive(Clone, Default, PartialEq, Eq)]
@@ -49,7 +51,9 @@ impl RelabelConfigs {
         for item in fields.items(key) {
             if item.is_null() {
                 item.fault(null_rule);
-            } else if let Some((config, rule)) = item.fields(|fields| decode(fields, names)).flatten() {
+            } else if let Some((config, rule)) =
+                item.fields(|fields| decode(fields, names)).flatten()
+            {
                 configs.written.push(config);
                 configs.rules.push(rule);
                 configs.positions.push(item.position());
@@ -82,7 +86,9 @@ fn decode(fields: &mut Fields<'_>, names: NameValidation) -> Option<(RelabelConf
             let key = match error {
                 RelabelError::NoAction => "action",
                 RelabelError::BadTarget { .. } => "target_label",
-                RelabelError::BadReplacement { .. } | RelabelError::NeedlessReplacement(_) => "replacement",
+                RelabelError::BadReplacement { .. } | RelabelError::NeedlessReplacement(_) => {
+                    "replacement"
+                }
                 _ => "",
             };
             fields.fault_at_key(key, &error.to_string());
@@ -129,7 +135,8 @@ impl fmt::Debug for RelabelConfigs {
 
 impl Serialize for RelabelConfigs {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_seq(self.written.iter().map(|config| Written { config, names: self.names }))
+        serializer
+            .collect_seq(self.written.iter().map(|config| Written { config, names: self.names }))
     }
 }
 

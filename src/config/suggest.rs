@@ -2,7 +2,10 @@
 
 /// The candidate that is closest to `word`, if one is close enough to be meant: at most a third of its letters
 /// inserted, left out, replaced or swapped with their neighbour.
-pub(super) fn nearest<'a>(word: &str, candidates: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
+pub(super) fn nearest<'a>(
+    word: &str,
+    candidates: impl IntoIterator<Item = &'a str>,
+) -> Option<&'a str> {
     let most = (word.chars().count() / 3).clamp(1, 4);
     let distances = candidates.into_iter().map(|candidate| (distance(word, candidate), candidate));
     distances
@@ -22,7 +25,8 @@ fn distance(left: &str, right: &str) -> usize {
         for (column, &theirs) in right.iter().enumerate() {
             let replaced = last[column] + usize::from(ours != theirs);
             let mut best = replaced.min(last[column + 1] + 1).min(current[column] + 1);
-            let swapped = row > 0 && column > 0 && ours == right[column - 1] && left[row - 1] == theirs;
+            let swapped =
+                row > 0 && column > 0 && ours == right[column - 1] && left[row - 1] == theirs;
             if swapped {
                 best = best.min(older[column - 1] + 1);
             }

@@ -13,7 +13,10 @@ pub(super) fn cases(fixture: &'static str) -> Vec<(&'static str, &'static str)> 
 }
 
 /// The errors of each case, without the file's name; none may show the secret that the fixtures use.
-pub(super) fn faults(cases: &[(&'static str, &'static str)], error: impl Fn(&str) -> ConfigError) -> String {
+pub(super) fn faults(
+    cases: &[(&'static str, &'static str)],
+    error: impl Fn(&str) -> ConfigError,
+) -> String {
     let mut faults = String::new();
     for (name, text) in cases {
         let error = error(text);
@@ -22,7 +25,8 @@ pub(super) fn faults(cases: &[(&'static str, &'static str)], error: impl Fn(&str
         assert!(error.faults().iter().all(|fault| fault.position.line() > 0));
         writeln!(faults, "=== {name}").unwrap();
         for fault in error.to_string().lines() {
-            writeln!(faults, "{}", fault.split_once(".yml:").map_or(fault, |(_, rest)| rest)).unwrap();
+            writeln!(faults, "{}", fault.split_once(".yml:").map_or(fault, |(_, rest)| rest))
+                .unwrap();
         }
     }
     faults
@@ -46,7 +50,10 @@ fn errors_of_bad_files() {
 #[test]
 fn an_empty_file_has_all_defaults() {
     assert_eq!(parse("").unwrap(), PrometheusConfig::default());
-    assert_eq!(parse("global:\nalerting:\nscrape_configs:\n").unwrap(), PrometheusConfig::default());
+    assert_eq!(
+        parse("global:\nalerting:\nscrape_configs:\n").unwrap(),
+        PrometheusConfig::default()
+    );
 }
 
 #[test]
@@ -99,7 +106,8 @@ fn a_hash_counts_secrets_and_not_places() {
     assert_ne!(one, hash("{basic_auth: {password: b}}"));
     assert_ne!(one, hash("{basic_auth: {password_file: a}}"));
     assert_ne!(hash("{}"), hash("{path_prefix: /x}"));
-    let rule = |rule: &str| hash(&format!("{{alert_relabel_configs: [{{{rule}, target_label: x}}]}}"));
+    let rule =
+        |rule: &str| hash(&format!("{{alert_relabel_configs: [{{{rule}, target_label: x}}]}}"));
     assert_ne!(rule("regex: a"), rule("regex: b"));
     assert_eq!(rule("separator: ;"), rule("action: replace"));
 }
@@ -154,7 +162,8 @@ fn damaged_files_are_read_or_refused_with_a_place() {
         }
         let text: String = text.into_iter().collect();
         let web = super::WebConfig::parse(Path::new("w.yml"), &text).err();
-        let alertmanager = AlertmanagerFile::parse(Path::new("a.yml"), &text, MatcherMode::default());
+        let alertmanager =
+            AlertmanagerFile::parse(Path::new("a.yml"), &text, MatcherMode::default());
         for error in [parse(&text).err(), web, alertmanager.err()] {
             let Some(error) = error else { continue };
             assert!(!error.faults().is_empty(), "{text}");

@@ -56,7 +56,8 @@ impl ServiceUrl {
     /// Checks what Alertmanager checks.
     pub fn new(text: &str) -> Result<Self, UrlError> {
         let Some((scheme, rest)) = text.split_once("://") else {
-            let has_scheme = url::Url::parse(text).is_ok_and(|url| matches!(url.scheme(), "http" | "https"));
+            let has_scheme =
+                url::Url::parse(text).is_ok_and(|url| matches!(url.scheme(), "http" | "https"));
             return Err(if has_scheme { UrlError::Host } else { UrlError::of_no_url(text) });
         };
         if !scheme.eq_ignore_ascii_case("http") && !scheme.eq_ignore_ascii_case("https") {
@@ -98,10 +99,13 @@ fn is_host_of_go(host: &str) -> bool {
         Some(address) => address.split_once(']').map(|(_, port)| port),
         None => Some(host.rfind(':').map_or("", |colon| &host[colon..])),
     };
-    let is_port =
-        |port: &str| port.strip_prefix(':').unwrap_or(port).bytes().all(|digit| digit.is_ascii_digit());
+    let is_port = |port: &str| {
+        port.strip_prefix(':').unwrap_or(port).bytes().all(|digit| digit.is_ascii_digit())
+    };
     let may_stand = |byte: u8| {
-        byte.is_ascii_alphanumeric() || !byte.is_ascii() || b"-_.~!$&'()*+,;=:[]<>\"".contains(&byte)
+        byte.is_ascii_alphanumeric()
+            || !byte.is_ascii()
+            || b"-_.~!$&'()*+,;=:[]<>\"".contains(&byte)
     };
     port.is_some_and(is_port) && host.bytes().all(may_stand)
 }
@@ -217,7 +221,8 @@ impl fmt::Display for Url {
             return f.write_str("<secret>");
         }
         // The parser writes a path where none was written.
-        let has_path = self.text.split_once("://").is_some_and(|(_, rest)| rest.contains(['/', '?', '#']));
+        let has_path =
+            self.text.split_once("://").is_some_and(|(_, rest)| rest.contains(['/', '?', '#']));
         let shown = shown.as_str();
         f.write_str(if has_path { shown } else { shown.trim_end_matches('/') })
     }
@@ -251,13 +256,17 @@ mod tests {
         for text in ["http:x", "http:///x", "https://?x"] {
             assert_eq!(error(text), "missing host for URL", "{text}");
         }
-        assert_eq!(error("${SLACK_URL}"), "not a URL: variables are not replaced here, nor by Alertmanager");
+        assert_eq!(
+            error("${SLACK_URL}"),
+            "not a URL: variables are not replaced here, nor by Alertmanager"
+        );
         for text in ["x", "http://a b/", "http://x:y/", "http://[::1/"] {
             assert!(error(text).starts_with("not a URL: "), "{text}");
         }
         assert!(SecretUrl::new("<secret>").is_ok() && SecretUrl::new("x").is_err());
         // Nothing can be sent there, and yet Alertmanager loads them.
-        for text in ["http://svc.<NAMESPACE>.svc/webhook", "http://x:99999/", "http://10.0.0.256/"] {
+        for text in ["http://svc.<NAMESPACE>.svc/webhook", "http://x:99999/", "http://10.0.0.256/"]
+        {
             assert!(ServiceUrl::new(text).unwrap().parse().is_err(), "{text}");
         }
     }

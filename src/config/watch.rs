@@ -46,13 +46,14 @@ impl DirectoryWatcher {
     pub fn new() -> Result<Self, WatchError> {
         let events = Arc::new(Notify::new());
         let woken = Arc::clone(&events);
-        let watcher =
-            ::notify::recommended_watcher(move |event: Result<::notify::Event, ::notify::Error>| {
+        let watcher = ::notify::recommended_watcher(
+            move |event: Result<::notify::Event, ::notify::Error>| {
                 // Reading is no change; an error may hide one (the queue of events has overflowed).
                 if !event.is_ok_and(|event| event.kind.is_access()) {
                     woken.notify_one();
                 }
-            });
+            },
+        );
         let watcher = watcher.map_err(|source| WatchError { directory: PathBuf::new(), source })?;
         Ok(Self { watcher, events, directories: BTreeSet::new() })
     }
@@ -62,7 +63,8 @@ impl DirectoryWatcher {
     /// watched again only after this call, so call it whenever the files were read. Directories that cannot be watched
     /// are returned; the others are watched.
     pub fn watch<P: AsRef<Path>>(&mut self, files: &[P]) -> Vec<WatchError> {
-        let wanted: BTreeSet<PathBuf> = files.iter().flat_map(|file| directories(file.as_ref())).collect();
+        let wanted: BTreeSet<PathBuf> =
+            files.iter().flat_map(|file| directories(file.as_ref())).collect();
         for directory in self.directories.difference(&wanted) {
             // It may be gone already, which is as good.
             let _gone = self.watcher.unwatch(directory);
@@ -367,7 +369,8 @@ mod tests {
     async fn a_directory_watcher_reports_what_it_cannot_watch() {
         let directory = tempfile::tempdir().unwrap();
         let mut watcher = DirectoryWatcher::new().unwrap();
-        let errors = watcher.watch(&[directory.path().join("*.yml"), directory.path().join("none/x.yml")]);
+        let errors =
+            watcher.watch(&[directory.path().join("*.yml"), directory.path().join("none/x.yml")]);
         assert_eq!(errors.len(), 1);
         assert!(errors[0].to_string().contains("none"));
         fs::write(directory.path().join("a.yml"), "").unwrap();

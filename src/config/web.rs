@@ -83,7 +83,13 @@ pub enum ClientAuth {
 impl Default for WebConfig {
     /// What an empty file says: plain HTTP for everybody.
     fn default() -> Self {
-        Self { tls: None, http2: true, headers: BTreeMap::new(), rate_limit: None, users: BTreeMap::new() }
+        Self {
+            tls: None,
+            http2: true,
+            headers: BTreeMap::new(),
+            rate_limit: None,
+            users: BTreeMap::new(),
+        }
     }
 }
 
@@ -102,7 +108,10 @@ impl WebConfig {
         let tls = fields.block("tls_server_config", ServerTls::decode);
         let http = fields.block("http_server_config", |fields| {
             let headers = fields.value_of("headers");
-            (fields.get_or("http2", true), headers.map(|value| decode_headers(&value)).unwrap_or_default())
+            (
+                fields.get_or("http2", true),
+                headers.map(|value| decode_headers(&value)).unwrap_or_default(),
+            )
         });
         let (http2, headers) = http.unwrap_or((true, BTreeMap::new()));
         let rate_limit = fields.block("rate_limit", |fields| {
@@ -110,8 +119,11 @@ impl WebConfig {
             let burst = fields.get_or_default("burst");
             (!interval.is_zero()).then_some(RateLimit { interval, burst })
         });
-        let users = fields.value_of("basic_auth_users").map(|value| value.entries()).unwrap_or_default();
-        let users = users.into_iter().filter_map(|(name, hash)| Some((name.to_owned(), decode_hash(&hash)?)));
+        let users =
+            fields.value_of("basic_auth_users").map(|value| value.entries()).unwrap_or_default();
+        let users = users
+            .into_iter()
+            .filter_map(|(name, hash)| Some((name.to_owned(), decode_hash(&hash)?)));
         Self { tls, http2, headers, rate_limit, users: users.collect() }
     }
 }
@@ -153,7 +165,8 @@ fn decode_hash(value: &Value<'_>) -> Option<Secret> {
     let hash = Secret::decode(value)?;
     let parsed = hash.expose().parse::<bcrypt::HashParts>();
     if parsed.is_err() {
-        value.secret_fault("not a bcrypt hash of a password: make one with `htpasswd -nBC 10 \"\"`");
+        value
+            .secret_fault("not a bcrypt hash of a password: make one with `htpasswd -nBC 10 \"\"`");
     }
     parsed.is_ok().then_some(hash)
 }
@@ -180,7 +193,10 @@ impl ServerTls {
         if max_version < min_version {
             fields.fault_at(&["min_version", "max_version"], "max_version is below min_version");
         } else if max_version < TlsVersion::Tls12 {
-            fields.fault_at(&["max_version"], "TLS 1.0 and 1.1 are not supported: use TLS12 or TLS13");
+            fields.fault_at(
+                &["max_version"],
+                "TLS 1.0 and 1.1 are not supported: use TLS12 or TLS13",
+            );
         }
         let sans = fields.value_of("client_allowed_sans").filter(|value| !value.is_null());
         let cipher_suites = numbers(fields, "cipher_suites", "cipher", &CIPHER_SUITES);
@@ -247,9 +263,15 @@ const CIPHER_SUITES: [(&str, u16); 13] = [
 ];
 
 /// The curves with the IANA numbers of their groups.
-const CURVES: [(&str, u16); 4] = [("CurveP256", 23), ("CurveP384", 24), ("CurveP521", 25), ("X25519", 29)];
+const CURVES: [(&str, u16); 4] =
+    [("CurveP256", 23), ("CurveP384", 24), ("CurveP521", 25), ("X25519", 29)];
 
-fn numbers(fields: &mut Fields<'_>, key: &'static str, what: &str, known: &[(&str, u16)]) -> Vec<u16> {
+fn numbers(
+    fields: &mut Fields<'_>,
+    key: &'static str,
+    what: &str,
+    known: &[(&str, u16)],
+) -> Vec<u16> {
     let numbers = fields.items(key).into_iter().filter_map(|item| {
         let name = String::decode(&item)?;
         let number = known.iter().find(|(known, _)| *known == name);
@@ -272,8 +294,9 @@ mod tests {
 
     #[test]
     fn errors_of_bad_files() {
-        let faults =
-            faults(&cases(include_str!("testdata/web-bad.txt")), |text| parse(text).expect_err(text));
+        let faults = faults(&cases(include_str!("testdata/web-bad.txt")), |text| {
+            parse(text).expect_err(text)
+        });
         insta::assert_snapshot!("web_bad", faults);
     }
 
@@ -293,12 +316,16 @@ mod tests {
 
     #[test]
     fn every_key_arrives() {
-        insta::assert_debug_snapshot!("web_whole", parse(include_str!("testdata/web-whole.yml")).unwrap());
+        insta::assert_debug_snapshot!(
+            "web_whole",
+            parse(include_str!("testdata/web-whole.yml")).unwrap()
+        );
     }
 
     #[test]
     fn a_file_wins_over_the_text() {
-        let tls = parse("tls_server_config: {cert: a, cert_file: b, key: hunter2}").unwrap().tls.unwrap();
+        let tls =
+            parse("tls_server_config: {cert: a, cert_file: b, key: hunter2}").unwrap().tls.unwrap();
         assert_eq!(tls.cert, Source::File("/etc/tocsin/b".into()));
         assert!(matches!(&tls.key, Source::Inline(key) if key.expose() == "hunter2"));
     }

@@ -10,7 +10,10 @@ use crate::model::Timestamp;
 
 /// The wall clock's time.
 #[must_use]
-#[expect(clippy::disallowed_methods, reason = "this is the clock that everybody else is handed times from")]
+#[expect(
+    clippy::disallowed_methods,
+    reason = "this is the clock that everybody else is handed times from"
+)]
 pub fn now() -> Timestamp {
     match SystemTime::now().duration_since(UNIX_EPOCH) {
         Ok(since) => Timestamp::UNIX_EPOCH + since,
@@ -20,7 +23,10 @@ pub fn now() -> Timestamp {
 
 /// The wall clock's time, as files carry it.
 #[must_use]
-#[expect(clippy::disallowed_methods, reason = "this is the clock that everybody else is handed times from")]
+#[expect(
+    clippy::disallowed_methods,
+    reason = "this is the clock that everybody else is handed times from"
+)]
 pub fn system_now() -> SystemTime {
     SystemTime::now()
 }
@@ -109,7 +115,8 @@ mod tests {
     #[test]
     fn the_engine_learns_of_gaps_and_of_a_clock_that_was_set_back() {
         let began = Instant::now();
-        let mut clock = SteppedClock { wall: Timestamp::from_unix(1000, 0), at: began, stale_until: None };
+        let mut clock =
+            SteppedClock { wall: Timestamp::from_unix(1000, 0), at: began, stale_until: None };
         let mut steps = Vec::new();
         let mut read = |wall: i64, after: u64| {
             let at = began + Duration::from_secs(after);
@@ -120,10 +127,14 @@ mod tests {
         };
         // The wall clock and the seconds that passed: at 1030 after a process that was stopped, at 4613 after a clock
         // that was set, or a machine that slept.
-        let read = [(1010, 10), (1012, 13), (1030, 31), (1032, 33), (4613, 34), (4612, 34), (1015, 36)]
-            .map(|(wall, after)| read(wall, after));
+        let read =
+            [(1010, 10), (1012, 13), (1030, 31), (1032, 33), (4613, 34), (4612, 34), (1015, 36)]
+                .map(|(wall, after)| read(wall, after));
         let times = [1010, 1012, 1030, 1032, 4613, 4613, 1015];
-        assert_eq!(read, [0, 1, 2, 3, 4, 5, 6].map(|place| (times[place], [2, 4, 5].contains(&place))));
+        assert_eq!(
+            read,
+            [0, 1, 2, 3, 4, 5, 6].map(|place| (times[place], [2, 4, 5].contains(&place)))
+        );
         let gap = |seconds| DeliveryEvent::Gap(Duration::from_secs(seconds));
         let back = DeliveryEvent::ClockSetBack(Duration::from_secs(3600));
         assert_eq!(steps, [(1030, gap(18)), (4613, gap(3581)), (1015, back)]);

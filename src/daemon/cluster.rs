@@ -189,7 +189,10 @@ impl ClusterMember {
 
 /// What the page of metrics says without a cluster, as Alertmanager's does: 0.
 fn no_cluster() -> Result<IntGauge, prometheus::Error> {
-    IntGauge::new("alertmanager_cluster_enabled", "Indicates whether the clustering is enabled or not.")
+    IntGauge::new(
+        "alertmanager_cluster_enabled",
+        "Indicates whether the clustering is enabled or not.",
+    )
 }
 
 fn tls(path: &Path) -> anyhow::Result<PeerTls> {

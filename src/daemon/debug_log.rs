@@ -14,7 +14,11 @@ pub(super) fn detail() -> Detail {
 pub(super) fn received(accepted: &[Accepted], now: Timestamp) {
     if tracing::enabled!(tracing::Level::DEBUG) {
         for state in accepted {
-            tracing::debug!(component = "dispatcher", alert = shown(&state.alert, now), "Received alert");
+            tracing::debug!(
+                component = "dispatcher",
+                alert = shown(&state.alert, now),
+                "Received alert"
+            );
         }
     }
 }

@@ -192,7 +192,8 @@ impl PreparedDelivery {
                 warnings.push(format!("{place}: every notification will fail: {reason}"));
             }
             let broken = integration.broken_templates().into_iter();
-            warnings.extend(broken.map(|fault| format!("{place}: {}: {}", fault.field, fault.error)));
+            warnings
+                .extend(broken.map(|fault| format!("{place}: {}: {}", fault.field, fault.error)));
         }
         warnings
     }

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use prometheus::{Histogram, HistogramOpts, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Registry};
+use prometheus::{
+    Histogram, HistogramOpts, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Registry,
+};
 
 use super::figures::DeliveryFigures;
 use super::metrics::raise;
@@ -95,7 +97,10 @@ const NEVER: [(&str, &str); 4] = [
 
 impl DeliveryMetrics {
     /// Registers the instruments; fails when one of the names is taken.
-    pub(super) fn new(registry: &Registry, labels: SeriesLabels) -> Result<Self, prometheus::Error> {
+    pub(super) fn new(
+        registry: &Registry,
+        labels: SeriesLabels,
+    ) -> Result<Self, prometheus::Error> {
         let instruments = Instruments(registry);
         for (name, help) in NEVER {
             instruments.counter(name, help)?;
@@ -170,7 +175,8 @@ impl DeliveryMetrics {
         }
         self.alertname_limit.set(whole(figures.per_alertname.0));
         raise(&self.limited, figures.per_alertname.1);
-        let (inhibitor, dispatcher) = (figures.pipeline.inhibitor_writes, figures.pipeline.dispatcher_writes);
+        let (inhibitor, dispatcher) =
+            (figures.pipeline.inhibitor_writes, figures.pipeline.dispatcher_writes);
         for (subscriber, count) in [("inhibitor", inhibitor), ("dispatcher", dispatcher)] {
             raise(&self.subscriber_writes.with_label_values(&[subscriber]), count);
         }
@@ -248,8 +254,11 @@ impl SilenceMetrics {
         self.state.set(queries, 0, figures.pipeline.silences_propagated);
         raise(&self.scanned, scanned);
         let silences = figures.silences;
-        let by_state =
-            [("active", silences.active), ("pending", silences.pending), ("expired", silences.expired)];
+        let by_state = [
+            ("active", silences.active),
+            ("pending", silences.pending),
+            ("expired", silences.expired),
+        ];
         for (state, count) in by_state {
             self.by_state.with_label_values(&[state]).set(whole(count));
         }
@@ -262,8 +271,9 @@ impl SilenceMetrics {
 
 impl IntegrationMetrics {
     fn new(registry: &Registry, labels: SeriesLabels) -> Result<Self, prometheus::Error> {
-        let counters =
-            |name, help, more: &[_]| Instruments(registry).counters(name, help, &labels.names(more));
+        let counters = |name, help, more: &[_]| {
+            Instruments(registry).counters(name, help, &labels.names(more))
+        };
         Ok(Self {
             labels,
             notifications: counters(
@@ -368,7 +378,9 @@ impl StateMetrics {
             query_duration: register(registry, Histogram::with_opts(duration)?)?,
             propagated: counter(
                 "gossip_messages_propagated_total",
-                format!("Number of received gossip messages of the {what} that have been further gossiped."),
+                format!(
+                    "Number of received gossip messages of the {what} that have been further gossiped."
+                ),
             )?,
         })
     }

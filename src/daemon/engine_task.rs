@@ -21,8 +21,8 @@ use super::queues::{ForwardingView, Unheard};
 use super::state_files::SharedState;
 use super::upstream::{self, Upstream};
 use crate::engine::{
-    Action, Cluster, DeliveryEvent, Detail, Engine, Event, Handled, Notifying, Report, SilenceError,
-    SilentRuleEngine, probe_interval,
+    Action, Cluster, DeliveryEvent, Detail, Engine, Event, Handled, Notifying, Report,
+    SilenceError, SilentRuleEngine, probe_interval,
 };
 use crate::events::Recorder;
 use crate::forward::Manager;
@@ -262,7 +262,8 @@ impl EngineTask {
         }
         // Receivers that no route leads to any more may still owe that an alert is resolved.
         let in_use = self.parts.engine.delivery().integrations_in_use();
-        let unrouted = prepared.unrouted.iter().filter(|integration| in_use.contains(integration.id()));
+        let unrouted =
+            prepared.unrouted.iter().filter(|integration| in_use.contains(integration.id()));
         let integrations = prepared.integrations.iter().chain(unrouted).map(Arc::clone);
         self.parts.runner.apply(integrations, |id| in_use.contains(id));
     }
@@ -287,7 +288,10 @@ impl EngineTask {
                 Action::Cancel(delivery) => self.parts.runner.cancel(delivery),
                 // Alone there is nobody to send it to.
                 Action::GossipSilence(silence, expires_at) => {
-                    self.parts.announcer.iter().for_each(|peers| peers.silence(&silence, expires_at));
+                    self.parts
+                        .announcer
+                        .iter()
+                        .for_each(|peers| peers.silence(&silence, expires_at));
                 }
                 Action::GossipEntry(key, entry) => {
                     if let Some(peers) = &self.parts.announcer {
@@ -325,7 +329,8 @@ impl EngineTask {
             events.record(&reports, plan, self.parts.cluster.borrow().position);
         }
         let facts = reports.into_iter().map(|(at, report)| {
-            let receipt = receipts.extract_if(.., |(delivery, _)| report.is_answer_to(*delivery)).next();
+            let receipt =
+                receipts.extract_if(.., |(delivery, _)| report.is_answer_to(*delivery)).next();
             let receipt = receipt.map(|(_, receipt)| Box::new(receipt));
             debug_log::decided(at, &report, receipt.as_deref());
             let push = push.as_ref().filter(|_| matches!(report, Report::Changed { .. })).cloned();
@@ -368,12 +373,18 @@ impl EngineTask {
             }
             Command::Owed { destination, works_since, has_restarted, limit, reply } => {
                 let now = self.now();
-                let _gone =
-                    reply.send(self.parts.engine.owed(now, &destination, works_since, has_restarted, limit));
+                let _gone = reply.send(self.parts.engine.owed(
+                    now,
+                    &destination,
+                    works_since,
+                    has_restarted,
+                    limit,
+                ));
             }
             Command::Batch { destination, ids, works_since, reply } => {
                 let now = self.now();
-                let _gone = reply.send(self.parts.engine.batch(now, &destination, &ids, works_since));
+                let _gone =
+                    reply.send(self.parts.engine.batch(now, &destination, &ids, works_since));
             }
             Command::Forwarding(reply) => drop(reply.send(self.forwarding())),
             Command::RetryRejected { wanted, reply } => {
@@ -395,7 +406,8 @@ impl EngineTask {
             Command::Edition(reply) => {
                 self.now();
                 // Readers go by the wall clock, which may be a little behind ours.
-                let _gone = reply.send(self.parts.engine.edition(clock::now(), self.configurations));
+                let _gone =
+                    reply.send(self.parts.engine.edition(clock::now(), self.configurations));
             }
             Command::Live(reply) => {
                 let now = self.now();
@@ -416,12 +428,16 @@ impl EngineTask {
     fn forwarding(&mut self) -> ForwardingView {
         let now = self.now();
         let (ledger, delivery) = (self.parts.engine.ledger(), self.parts.engine.delivery());
-        let fires =
-            |labels| self.parts.engine.alerts().get(labels).is_some_and(|known| known.is_firing_at(now));
+        let fires = |labels| {
+            self.parts.engine.alerts().get(labels).is_some_and(|known| known.is_firing_at(now))
+        };
         let unheard = self.parts.engine.unheard(now);
         ForwardingView {
             balances: ledger.balances().map(|(to, balance)| (to.clone(), *balance)).collect(),
-            rejected: ledger.rejected().map(|alert| (alert.clone(), fires(&alert.labels))).collect(),
+            rejected: ledger
+                .rejected()
+                .map(|alert| (alert.clone(), fires(&alert.labels)))
+                .collect(),
             plan: delivery.plan().cloned(),
             stranded: delivery.stranded(),
             is_fallback_forced: delivery.is_fallback_forced(),
@@ -489,18 +505,28 @@ impl EngineTask {
         let random_id = || SmolStr::new(uuid::Uuid::new_v4().to_string());
         let old = self.silence(&silence.id).filter(|old| !old.is_acknowledgement());
         if !self.hands_over_silences() || (old.is_none() && !silence.id.is_empty()) {
-            return self.change_silence(now, Event::SilenceSet { silence, new_id: random_id() }, word);
+            return self.change_silence(
+                now,
+                Event::SilenceSet { silence, new_id: random_id() },
+                word,
+            );
         }
         // An edit creates a new silence, because the old one may expire upstream before the handover.
         silence.id = SmolStr::default();
-        let new_id = if silence.is_acknowledgement() { random_id() } else { upstream::new_silence_id() };
+        let new_id =
+            if silence.is_acknowledgement() { random_id() } else { upstream::new_silence_id() };
         let mut result = self.change_silence(now, Event::SilenceSet { silence, new_id }, word);
         let Ok(id) = &result.id else { return result };
         self.parts.upstream.edits.record(old.as_deref(), self.silence(id).as_deref(), now);
         if let Some(old) = old.filter(|old| old.state_at(now) != SilenceState::Expired) {
             let silence = Box::new(upstream::superseded(&old, now));
             let expires_at = now
-                + self.parts.engine.delivery().plan().map_or(Duration::ZERO, |plan| plan.options().retention);
+                + self
+                    .parts
+                    .engine
+                    .delivery()
+                    .plan()
+                    .map_or(Duration::ZERO, |plan| plan.options().retention);
             let event = Event::Delivery(DeliveryEvent::PeerSilence { silence, expires_at });
             result.position = self.change_silence(now, event, word).position.or(result.position);
         }
@@ -515,7 +541,11 @@ impl EngineTask {
     }
 
     fn hands_over_silences(&self) -> bool {
-        self.parts.engine.delivery().plan().is_some_and(|plan| plan.options().fallback_after.is_some())
+        self.parts
+            .engine
+            .delivery()
+            .plan()
+            .is_some_and(|plan| plan.options().fallback_after.is_some())
     }
 
     fn silence(&self, id: &str) -> Option<Arc<Silence>> {
@@ -624,7 +654,11 @@ impl EngineTask {
 
     fn pause(&mut self) -> Duration {
         let now = self.now();
-        self.parts.engine.next_timeout().map_or(LONGEST_SLEEP, |due| due.since(now)).min(LONGEST_SLEEP)
+        self.parts
+            .engine
+            .next_timeout()
+            .map_or(LONGEST_SLEEP, |due| due.since(now))
+            .min(LONGEST_SLEEP)
     }
 }
 

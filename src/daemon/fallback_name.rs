@@ -20,7 +20,9 @@ const DISK_TIMEOUT: Duration = Duration::from_secs(10);
 /// Checks the value of `--delivery.fallback-name`.
 pub(super) fn parse(text: &str) -> Result<Arc<str>, String> {
     if text.is_empty() || text.len() > MAX_NAME_BYTES || text.chars().any(char::is_control) {
-        return Err(format!("expected a name of 1 to {MAX_NAME_BYTES} bytes without control characters"));
+        return Err(format!(
+            "expected a name of 1 to {MAX_NAME_BYTES} bytes without control characters"
+        ));
     }
     Ok(Arc::from(text))
 }
@@ -36,11 +38,13 @@ pub(super) fn resolve(options: &Options) -> Arc<str> {
     if options.cluster.is_enabled() {
         return parse(&options.cluster.label).unwrap_or_else(|_empty| Arc::from("cluster"));
     }
-    let host: String = host_name().unwrap_or_else(|| "tocsin".to_owned()).chars().take(64).collect();
+    let host: String =
+        host_name().unwrap_or_else(|| "tocsin".to_owned()).chars().take(64).collect();
     let random: String = std::iter::repeat_with(|| fastrand::digit(36)).take(4).collect();
     let new: Arc<str> = Arc::from(format!("{host}-{random}"));
     let (path, candidate): (PathBuf, _) = (options.storage_path.join(FILE), Arc::clone(&new));
-    let stored = ask_disk(DISK_TIMEOUT, move || read(&path).map_or_else(|| write(&path, candidate), Ok));
+    let stored =
+        ask_disk(DISK_TIMEOUT, move || read(&path).map_or_else(|| write(&path, candidate), Ok));
     stored.and_then(|stored| stored.unwrap_or_else(|| Err(io::ErrorKind::TimedOut.into()))).unwrap_or_else(|err| {
         tracing::warn!(
             component = "delivery",
@@ -72,8 +76,9 @@ mod tests {
 
     #[test]
     fn the_default_name_is_chosen_once_per_data_directory() {
-        let name_in =
-            |directory: &Path| resolve(&Options { storage_path: directory.into(), ..Options::default() });
+        let name_in = |directory: &Path| {
+            resolve(&Options { storage_path: directory.into(), ..Options::default() })
+        };
         let directories = [(); 3].map(|()| tempfile::tempdir().unwrap());
         let names = directories.each_ref().map(|directory| name_in(directory.path()));
         assert!(names[0].starts_with(&host_name().unwrap()), "{names:?}");

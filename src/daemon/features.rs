@@ -4,7 +4,8 @@ use crate::model::MatcherMode;
 use crate::notify::SeriesLabels;
 
 /// Features of Alertmanager that change nothing here.
-const WITHOUT_EFFECT: [&str; 3] = ["alert-names-in-metrics", "group-key-in-metrics", "auto-gomemlimit"];
+const WITHOUT_EFFECT: [&str; 3] =
+    ["alert-names-in-metrics", "group-key-in-metrics", "auto-gomemlimit"];
 
 /// What a list of features switches on.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -61,8 +62,12 @@ mod tests {
         assert_eq!(matcher_mode("event-recorder,utf8-strict-mode"), Ok(MatcherMode::Utf8Strict));
         assert!(matcher_mode("classic-mode,utf8-strict-mode").is_err());
         assert_eq!(matcher_mode("x").unwrap_err(), "unknown option 'x' for --enable-feature");
-        let features = Features::parse("receiver-name-in-metrics,classic-mode,event-recorder").unwrap();
+        let features =
+            Features::parse("receiver-name-in-metrics,classic-mode,event-recorder").unwrap();
         let series = SeriesLabels::IntegrationAndReceiver;
-        assert_eq!(features, Features { matcher_mode: MatcherMode::Classic, series, event_recorder: true });
+        assert_eq!(
+            features,
+            Features { matcher_mode: MatcherMode::Classic, series, event_recorder: true }
+        );
     }
 }

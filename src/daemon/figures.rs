@@ -62,11 +62,13 @@ impl DeliveryFigures {
             ..Self::default()
         };
         if let Some(plan) = delivery.plan() {
-            let mut routed: Vec<_> = plan.routes.iter().map(|route| &route.options.receiver).collect();
+            let mut routed: Vec<_> =
+                plan.routes.iter().map(|route| &route.options.receiver).collect();
             routed.sort_unstable();
             routed.dedup();
             let integrations = routed.iter().filter_map(|name| plan.receiver(name));
-            figures.receivers = (routed.len(), integrations.map(|known| known.integrations.len()).sum());
+            figures.receivers =
+                (routed.len(), integrations.map(|known| known.integrations.len()).sum());
             figures.inhibit_rules = plan.inhibit_rules.len();
         }
         figures

@@ -22,7 +22,9 @@ use super::reload::{NOBODY, Reloader};
 use super::unreadable::Unreadable;
 use super::upstream::{StatusThere, Upstream};
 use crate::config::AlertmanagerFile;
-use crate::engine::{AlertView, DeliveryView, Edition, GroupView, Live, Notifying, Report, SilenceError};
+use crate::engine::{
+    AlertView, DeliveryView, Edition, GroupView, Live, Notifying, Report, SilenceError,
+};
 use crate::events::Recorder;
 use crate::forward::Manager;
 use crate::gossip::ClusterView;
@@ -139,7 +141,8 @@ impl Handle {
         let (path, push) = ((!path.is_empty()).then_some(path), Arc::new(push));
         let (mut last, mut refused) = (None, 0);
         for piece in pieces(alerts) {
-            let Some(result) = self.engine.push(piece, path.clone(), Arc::clone(&push)).await else {
+            let Some(result) = self.engine.push(piece, path.clone(), Arc::clone(&push)).await
+            else {
                 return Pushed::Stopping;
             };
             if result.is_stale {
@@ -156,7 +159,12 @@ impl Handle {
     }
 
     /// Records which alerts were not accepted, each with the place of the rule that dropped it.
-    pub fn record_dropped(&self, dropped: Vec<(LabelSet, usize)>, rules: &IntakeRules, at: Timestamp) {
+    pub fn record_dropped(
+        &self,
+        dropped: Vec<(LabelSet, usize)>,
+        rules: &IntakeRules,
+        at: Timestamp,
+    ) {
         let Some(history) = self.history.as_ref().filter(|_| !dropped.is_empty()) else { return };
         let unknown = Rules::default();
         history.record(dropped.into_iter().map(|(labels, rule)| {
@@ -325,7 +333,8 @@ impl Handle {
                 )
             })
             .collect();
-        let rule_engines = if silent.is_empty() { "none is silent".to_owned() } else { silent.join("; ") };
+        let rule_engines =
+            if silent.is_empty() { "none is silent".to_owned() } else { silent.join("; ") };
         let mut details = vec![
             ("journal".to_owned(), journal),
             ("configuration".to_owned(), configuration),
@@ -333,8 +342,9 @@ impl Handle {
             ("rule engines".to_owned(), rule_engines),
             ("history".to_owned(), self.history_state()),
         ];
-        details
-            .extend(self.unreadable.borrow().describe().map(|files| ("unreadable files".to_owned(), files)));
+        details.extend(
+            self.unreadable.borrow().describe().map(|files| ("unreadable files".to_owned(), files)),
+        );
         Readiness { ready: self.ready.load(Ordering::Acquire), details }
     }
 
@@ -381,7 +391,8 @@ impl Handle {
             return vec![("alerts".to_owned(), "the engine does not answer".to_owned())];
         };
         let receivers = known.failing().map(|failing| ("receivers".to_owned(), failing));
-        let silences = self.upstream.warnings().into_iter().map(|warning| ("silences".to_owned(), warning));
+        let silences =
+            self.upstream.warnings().into_iter().map(|warning| ("silences".to_owned(), warning));
         let is_active = self.engine.notifying() == Notifying::Fallback;
         let fallback = known.fallback(is_active).map(|state| ("fallback".to_owned(), state));
         let alerts = ("alerts".to_owned(), known.unheard.to_string());
@@ -480,7 +491,11 @@ impl Handle {
             self.metrics.set_history(&history.health());
         }
         let reload = self.reloader.status();
-        self.metrics.set_reload(reload.last_error.is_none(), reload.last_success, reload.hash as f64);
+        self.metrics.set_reload(
+            reload.last_error.is_none(),
+            reload.last_success,
+            reload.hash as f64,
+        );
         self.metrics.set_ready(self.ready.load(Ordering::Acquire));
         *self.published.lock().unwrap_or_else(PoisonError::into_inner) = Some(began);
     }

@@ -47,7 +47,8 @@ impl IntakeRules {
     /// The rule at this place, as people hear of it: with its file and line.
     #[must_use]
     pub fn name(&self, rule: usize) -> String {
-        let place = self.places.get(rule).map(|at| format!("{}:{}: ", at.file().display(), at.line()));
+        let place =
+            self.places.get(rule).map(|at| format!("{}:{}: ", at.file().display(), at.line()));
         format!("{}alert_relabel_configs[{rule}]", place.unwrap_or_default())
     }
 }

@@ -55,7 +55,9 @@ impl FromStr for LogLevel {
             "info" => Ok(Self(LevelFilter::INFO)),
             "warn" => Ok(Self(LevelFilter::WARN)),
             "error" => Ok(Self(LevelFilter::ERROR)),
-            _ => Err(format!("unrecognized log level {text:?}: expected debug, info, warn or error")),
+            _ => {
+                Err(format!("unrecognized log level {text:?}: expected debug, info, warn or error"))
+            }
         }
     }
 }
@@ -66,7 +68,8 @@ impl FromStr for LogLevel {
 /// Does nothing if the process logs already (tests run several daemons in one process).
 pub fn start(level: LogLevel, format: LogFormat) {
     let ours = Targets::new().with_target("tocsin", level.0).with_default(LevelFilter::ERROR);
-    let layer = tracing_subscriber::fmt::layer().with_writer(std::io::stderr).event_format(Line { format });
+    let layer =
+        tracing_subscriber::fmt::layer().with_writer(std::io::stderr).event_format(Line { format });
     // The error says that a subscriber is set already, which is what the doc promises to ignore.
     drop(tracing_subscriber::registry().with(ours).with(layer).try_init());
 }

@@ -11,7 +11,8 @@ use super::figures::EngineFigures;
 use super::queues::ForwardingView;
 use super::state_files::SharedState;
 use crate::engine::{
-    AlertView, DeliveryView, Edition, Event, GroupView, Live, Notifying, SilenceError, SilentRuleEngine,
+    AlertView, DeliveryView, Edition, Event, GroupView, Live, Notifying, SilenceError,
+    SilentRuleEngine,
 };
 use crate::history::Push;
 use crate::journal::{Durability, Position};
@@ -193,7 +194,8 @@ impl EngineHandle {
         has_restarted: bool,
         limit: usize,
     ) -> Option<Owed> {
-        self.ask(|reply| Command::Owed { destination, works_since, has_restarted, limit, reply }).await
+        self.ask(|reply| Command::Owed { destination, works_since, has_restarted, limit, reply })
+            .await
     }
 
     /// The newest states of alerts, as far as a destination is still to be sent them.

@@ -7,7 +7,8 @@ use std::path::{Path, PathBuf};
 pub(super) fn available() -> usize {
     let group = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
     let limits = limit_files(Path::new("/sys/fs/cgroup"), &group);
-    let limits = limits.iter().filter_map(|file| fs::read_to_string(file).ok()?.trim().parse().ok());
+    let limits =
+        limits.iter().filter_map(|file| fs::read_to_string(file).ok()?.trim().parse().ok());
     let machine = fs::read_to_string("/proc/meminfo").ok().and_then(|text| total(&text));
     limits.chain(machine).min().unwrap_or(usize::MAX)
 }
@@ -50,7 +51,11 @@ mod tests {
         };
         assert_eq!(
             files("0::/system.slice/tocsin.service\n"),
-            ["/c/system.slice/tocsin.service/memory.max", "/c/system.slice/memory.max", "/c/memory.max",]
+            [
+                "/c/system.slice/tocsin.service/memory.max",
+                "/c/system.slice/memory.max",
+                "/c/memory.max",
+            ]
         );
         assert_eq!(
             files("5:memory:/docker\n4:cpu,cpuacct:/\n"),

@@ -143,7 +143,9 @@ impl DaemonMetrics {
     pub(super) fn set_unreadable(&self, unreadable: &Unreadable) {
         let Unreadable { journal, history, state } = unreadable;
         for (store, files) in [("journal", journal), ("history", history), ("state", state)] {
-            self.unreadable.with_label_values(&[store]).set(i64::try_from(files.len()).unwrap_or(i64::MAX));
+            self.unreadable
+                .with_label_values(&[store])
+                .set(i64::try_from(files.len()).unwrap_or(i64::MAX));
         }
     }
 

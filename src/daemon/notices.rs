@@ -63,7 +63,11 @@ pub(super) fn log_fallback(is_active: bool, delivery: &LocalDelivery) {
         } else {
             "tocsin notifies the alerts that no Alertmanager takes. `tocsin queues` shows why"
         };
-        tracing::warn!(component = "delivery", stranded = delivery.stranded(), "Fallback started: {cause}");
+        tracing::warn!(
+            component = "delivery",
+            stranded = delivery.stranded(),
+            "Fallback started: {cause}"
+        );
     } else {
         tracing::info!(component = "delivery", "Fallback ended: no alert is stranded");
     }
@@ -76,8 +80,9 @@ pub(super) fn log_silences(word: &str, changed: &[Arc<Silence>]) {
     for (place, silence) in changed.iter().enumerate() {
         let word = if place == last { word } else { "expire silence" };
         let matchers = silence.matcher_sets.iter().flatten();
-        let matchers: Vec<String> =
-            matchers.map(|matcher| format!("{} {} {}", matcher.name, matcher.kind, matcher.value)).collect();
+        let matchers: Vec<String> = matchers
+            .map(|matcher| format!("{} {} {}", matcher.name, matcher.kind, matcher.value))
+            .collect();
         tracing::info!(
             component = "silences",
             Id = %silence.id,

@@ -112,7 +112,11 @@ pub struct Options {
     pub max_body_size: usize,
 
     /// How many alerts may wait for one Alertmanager. What does not fit stays in the store and follows.
-    #[arg(long = "alertmanager.notification-queue-capacity", value_name = "N", default_value_t = 10_000)]
+    #[arg(
+        long = "alertmanager.notification-queue-capacity",
+        value_name = "N",
+        default_value_t = 10_000
+    )]
     pub queue_capacity: usize,
 
     /// How many alerts one request to an Alertmanager carries at most.
@@ -341,7 +345,8 @@ impl Options {
 
     /// The engine's options for the fallback called `name`.
     pub(super) fn fallback(&self, name: Arc<str>) -> engine::Options {
-        let definitions = |matchers: &Matchers| matchers.iter().map(MatcherDefinition::from).collect();
+        let definitions =
+            |matchers: &Matchers| matchers.iter().map(MatcherDefinition::from).collect();
         engine::Options {
             fallback_after: Some(self.fallback_after),
             fallback_name: Some(name),
@@ -370,7 +375,9 @@ impl std::str::FromStr for LocalDelivery {
             "always" => Ok(Self::Always),
             "fallback" => Ok(Self::Fallback),
             "shadow" => Ok(Self::Shadow),
-            _ => Err(format!("{text:?} is not a way of local delivery: expected always, fallback or shadow")),
+            _ => Err(format!(
+                "{text:?} is not a way of local delivery: expected always, fallback or shadow"
+            )),
         }
     }
 }
@@ -398,7 +405,8 @@ impl std::str::FromStr for PageMode {
 
 fn parse_trigger(text: &str) -> Result<Matchers, String> {
     let example = "write AlertName, label=value or 'AlertName{label=\"value\"}'";
-    let matchers = parse_selector(text.trim(), true).map_err(|error| format!("{error}; {example}"))?;
+    let matchers =
+        parse_selector(text.trim(), true).map_err(|error| format!("{error}; {example}"))?;
     if text.contains(',') && !text.contains('{') {
         return Err(format!("a comma does not separate selectors; repeat the flag, or {example}"));
     }

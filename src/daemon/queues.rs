@@ -115,7 +115,9 @@ impl ForwardingView {
         let name = self.plan.as_ref()?.options().fallback_name.as_ref()?;
         let cause = if self.is_fallback_forced { " by --delivery.fallback-on" } else { "" };
         Some(match self.stranded {
-            0 if is_active => format!("active as {name}: all Alertmanagers are down; no alert is stranded"),
+            0 if is_active => {
+                format!("active as {name}: all Alertmanagers are down; no alert is stranded")
+            }
             0 => "idle: no alert is stranded".to_owned(),
             1 => format!("active as {name}: 1 alert is stranded{cause}"),
             count => format!("active as {name}: {count} alerts are stranded{cause}"),
@@ -131,8 +133,9 @@ impl ForwardingView {
                     let all = self.integrations.iter();
                     all.filter(|(id, _)| id.receiver == receiver.name).map(|(_, counts)| counts)
                 };
-                let trouble: Option<&Trouble> =
-                    counts().filter_map(|counts| counts.trouble.as_ref()).min_by_key(|trouble| trouble.since);
+                let trouble: Option<&Trouble> = counts()
+                    .filter_map(|counts| counts.trouble.as_ref())
+                    .min_by_key(|trouble| trouble.since);
                 ReceiverView {
                     name: &receiver.name,
                     integrations: receiver
@@ -163,7 +166,8 @@ impl ForwardingView {
         });
         let failing: Vec<String> = failing.collect();
         let none = || "none is failing".to_owned();
-        (!receivers.is_empty()).then(|| if failing.is_empty() { none() } else { failing.join("; ") })
+        (!receivers.is_empty())
+            .then(|| if failing.is_empty() { none() } else { failing.join("; ") })
     }
 
     /// Adds what the store knows to a queue.

@@ -86,7 +86,9 @@ impl Replay {
                     self.skipped += replayed.skipped;
                     is_read = true;
                 }
-                Err(error @ DecodeError::Version(_)) => return Err(format!("record {position} {error}")),
+                Err(error @ DecodeError::Version(_)) => {
+                    return Err(format!("record {position} {error}"));
+                }
                 Err(error) => {
                     recovery.reject_record();
                     self.unreadable += 1;

@@ -74,14 +74,21 @@ impl Daemon {
         // First the configuration: a bad one ends the start before anything is read or sent.
         let (engine, commands) = EngineHandle::new();
         let wiring = Wiring::new(options, &engine, listeners, external_url, registry)?;
-        let reloader =
-            Reloader::start(wiring.coordinator, options.auto_reload, options.web_config_file.as_ref())?;
+        let reloader = Reloader::start(
+            wiring.coordinator,
+            options.auto_reload,
+            options.web_config_file.as_ref(),
+        )?;
 
         // Then what the last run has left, and our place in the cluster.
         let (Recovered { engine: recovered, journal, history_is_behind }, state_files, merged) =
             recover(options, files).await?;
         if options.local == LocalDelivery::Fallback {
-            wiring.upstream.edits.restore(Arc::clone(recovered.delivery().silences().table()), started).await;
+            wiring
+                .upstream
+                .edits
+                .restore(Arc::clone(recovered.delivery().silences().table()), started)
+                .await;
         }
         let comes_last = wiring.delivery.borrow().comes_last();
         let cluster = ClusterMember::start(options, comes_last, registry).await?;
@@ -110,15 +117,19 @@ impl Daemon {
         });
 
         // The engine decides by all of that whom it notifies first. The peers are joined with what it knows by now.
-        let runner = Runner::new(Arc::new(NotifyMetrics::registered(registry, options.features.series)?));
-        let standing = start_engine(&handle, recovered, state_files, runner, options.log_silences, commands);
+        let runner =
+            Runner::new(Arc::new(NotifyMetrics::registered(registry, options.features.series)?));
+        let standing =
+            start_engine(&handle, recovered, state_files, runner, options.log_silences, commands);
         let mut background = Vec::from_iter(standing);
         if let Some(member) = &handle.cluster {
-            background.push(member.join(handle.engine.clone(), options.cluster.settle_timeout).await?);
+            background
+                .push(member.join(handle.engine.clone(), options.cluster.settle_timeout).await?);
         }
         if wiring.asks_silences {
-            background
-                .push(spawn(Arc::clone(&handle.upstream).run(handle.manager.clone(), options.retention)));
+            background.push(spawn(
+                Arc::clone(&handle.upstream).run(handle.manager.clone(), options.retention),
+            ));
         }
         let maintenance = Maintenance::new(&options.storage_path, &handle);
         background.push(spawn(maintenance.clone().run(options.maintenance_interval)));
@@ -128,7 +139,11 @@ impl Daemon {
             files: options.config_files.clone(),
             storage: options.storage_path.clone(),
         };
-        background.push(spawn(undiscovered::watch(start, handle.reloader.clone(), handle.engine.active())));
+        background.push(spawn(undiscovered::watch(
+            start,
+            handle.reloader.clone(),
+            handle.engine.active(),
+        )));
 
         // Last those who send: discovery finds the Alertmanagers, the manager gives them what they are owed.
         let discovering = CancellationToken::new();
@@ -173,9 +188,14 @@ impl Daemon {
         match tokio::time::timeout(SNAPSHOT_DEADLINE, engine.stop()).await {
             Ok(Some(Durability::Synced)) => tracing::info!(component = "journal", "Journal closed"),
             Ok(_) => {
-                tracing::error!(component = "journal", "The journal was not written: the disk does not work")
+                tracing::error!(
+                    component = "journal",
+                    "The journal was not written: the disk does not work"
+                )
             }
-            Err(_elapsed) => tracing::error!(component = "journal", "The journal was not closed in time"),
+            Err(_elapsed) => {
+                tracing::error!(component = "journal", "The journal was not closed in time")
+            }
         }
         if let Some(history) = self.handle.history.clone() {
             // It ends by itself: at the latest after a few seconds, whatever the disk does.
@@ -188,7 +208,11 @@ impl Daemon {
 }
 
 /// Starts to write the history. Paging goes on without it.
-fn start_history(options: &Options, prepared: &PreparedDelivery, is_behind: bool) -> Option<History> {
+fn start_history(
+    options: &Options,
+    prepared: &PreparedDelivery,
+    is_behind: bool,
+) -> Option<History> {
     History::start(&options.history()?, prepared.rules.clone(), is_behind)
         .inspect_err(|err| tracing::error!(component = "history", %err, "There is no history: its thread cannot start"))
         .ok()
@@ -239,7 +263,8 @@ async fn recover(
     options: &Options,
     files: impl Files,
 ) -> anyhow::Result<(Recovered, SharedState, Vec<SetAside>)> {
-    let (journal, limits, storage) = (options.journal(), options.store(), options.storage_path.clone());
+    let (journal, limits, storage) =
+        (options.journal(), options.store(), options.storage_path.clone());
     let (has_history, retention) = (options.history, options.retention);
     let recovered = tokio::task::spawn_blocking(move || {
         let recorded_until = history::recorded_until(&storage).filter(|_| has_history);

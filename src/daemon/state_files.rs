@@ -44,9 +44,15 @@ impl SharedState {
     /// copied.
     pub(super) fn of(delivery: &LocalDelivery) -> Self {
         let silences = delivery.silences().iter();
-        let log = delivery.nflog().sorted().into_iter().filter(|(_, entry)| entry.by != NotifiedBy::Nobody);
+        let log = delivery
+            .nflog()
+            .sorted()
+            .into_iter()
+            .filter(|(_, entry)| entry.by != NotifiedBy::Nobody);
         Self {
-            silences: silences.map(|(silence, expires_at)| (Arc::clone(silence), expires_at)).collect(),
+            silences: silences
+                .map(|(silence, expires_at)| (Arc::clone(silence), expires_at))
+                .collect(),
             log: log.map(|(key, entry)| (key, entry.clone())).collect(),
         }
     }
@@ -54,25 +60,30 @@ impl SharedState {
     /// Reads both files of `storage`; one that is not there is empty.
     pub(super) fn read(storage: &Path) -> Self {
         let silences = read(&storage.join(SILENCES), |entry| {
-            statepb::decode_silence(entry).map(|(silence, expires_at)| (Arc::new(silence), expires_at))
+            statepb::decode_silence(entry)
+                .map(|(silence, expires_at)| (Arc::new(silence), expires_at))
         });
-        let log = read(&storage.join(LOG), |entry| statepb::decode_log_entry(entry, NotifiedBy::Us));
+        let log =
+            read(&storage.join(LOG), |entry| statepb::decode_log_entry(entry, NotifiedBy::Us));
         Self { silences, log }
     }
 
     /// The events by which the engine takes it in.
     pub(super) fn into_events(self) -> impl Iterator<Item = DeliveryEvent> {
-        let silences = self.silences.into_iter().map(|(silence, expires_at)| DeliveryEvent::PeerSilence {
-            silence: Box::new(Arc::unwrap_or_clone(silence)),
-            expires_at,
-        });
+        let silences =
+            self.silences.into_iter().map(|(silence, expires_at)| DeliveryEvent::PeerSilence {
+                silence: Box::new(Arc::unwrap_or_clone(silence)),
+                expires_at,
+            });
         let log = self.log.into_iter().map(|(key, entry)| DeliveryEvent::PeerEntry { key, entry });
         silences.chain(log)
     }
 
     /// The silences as peers exchange them.
     pub(super) fn encoded_silences(&self) -> impl Iterator<Item = Bytes> {
-        self.silences.iter().map(|(silence, expires_at)| statepb::encode_silence(silence, *expires_at))
+        self.silences
+            .iter()
+            .map(|(silence, expires_at)| statepb::encode_silence(silence, *expires_at))
     }
 
     /// The log entries in the same way.
@@ -83,9 +94,12 @@ impl SharedState {
     /// Writes the file of the silences that are kept beyond `now`. Acknowledgements are not in it: an Alertmanager that
     /// reads the file would silence new alerts by them.
     pub(super) fn write_silences(&self, storage: &Path, now: Timestamp) -> io::Result<Written> {
-        let is_kept = |silence: &Silence, expires_at| expires_at > now && !silence.is_acknowledgement();
-        let kept = self.silences.iter().filter(|(silence, expires_at)| is_kept(silence, *expires_at));
-        let entries = kept.map(|(silence, expires_at)| statepb::encode_silence(silence, *expires_at));
+        let is_kept =
+            |silence: &Silence, expires_at| expires_at > now && !silence.is_acknowledgement();
+        let kept =
+            self.silences.iter().filter(|(silence, expires_at)| is_kept(silence, *expires_at));
+        let entries =
+            kept.map(|(silence, expires_at)| statepb::encode_silence(silence, *expires_at));
         write(&storage.join(SILENCES), entries)
     }
 
@@ -141,8 +155,9 @@ fn damaged_name(path: &Path, data: &[u8]) -> PathBuf {
 
 /// The copies of damaged files in `storage`.
 pub(super) fn unreadable_files(storage: &Path) -> Vec<PathBuf> {
-    let is_copy =
-        |name: &str| (name.starts_with(SILENCES) || name.starts_with(LOG)) && name.ends_with(DAMAGED);
+    let is_copy = |name: &str| {
+        (name.starts_with(SILENCES) || name.starts_with(LOG)) && name.ends_with(DAMAGED)
+    };
     let entries = fs::read_dir(storage).into_iter().flatten().flatten();
     entries
         .filter(|entry| entry.file_name().to_str().is_some_and(is_copy))
@@ -201,7 +216,11 @@ mod tests {
         };
         let key = LogKey {
             group_key: "{}:{}".into(),
-            integration: IntegrationId { receiver: "team".into(), kind: "webhook".into(), index: 0 },
+            integration: IntegrationId {
+                receiver: "team".into(),
+                kind: "webhook".into(),
+                index: 0,
+            },
         };
         let entry = LogEntry {
             timestamp: at(0),
@@ -212,7 +231,8 @@ mod tests {
             by: NotifiedBy::Us,
             peer: None,
         };
-        let silences = vec![(Arc::new(silence("one")), at(100)), (Arc::new(silence("two")), at(200))];
+        let silences =
+            vec![(Arc::new(silence("one")), at(100)), (Arc::new(silence("two")), at(200))];
         SharedState { silences, log: vec![(key, entry)] }
     }
 
@@ -230,7 +250,11 @@ mod tests {
         assert_eq!(written.size, 0);
         let read = SharedState::read(directory.path());
         assert_eq!((read.silences.len(), read.log.len()), (1, 0));
-        assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 2, "nothing is left of the writing");
+        assert_eq!(
+            fs::read_dir(directory.path()).unwrap().count(),
+            2,
+            "nothing is left of the writing"
+        );
     }
 
     #[test]
@@ -238,7 +262,8 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let mut state = state();
         let annotations = [(ACKNOWLEDGEMENT.to_owned(), "true".to_owned())].into();
-        state.silences[0].0 = Arc::new(Silence { annotations, ..Silence::clone(&state.silences[0].0) });
+        state.silences[0].0 =
+            Arc::new(Silence { annotations, ..Silence::clone(&state.silences[0].0) });
         state.write_silences(directory.path(), at(0)).unwrap();
         let kept: Vec<_> = SharedState::read(directory.path()).silences;
         assert_eq!(kept, state.silences[1..]);
@@ -255,7 +280,10 @@ mod tests {
         fs::write(&path, &whole[..whole.len() - 4]).unwrap();
         SharedState::read(directory.path());
         SharedState::read(directory.path());
-        assert_eq!(fs::read(directory.path().join("silences.damaged")).unwrap(), whole[..whole.len() - 3]);
+        assert_eq!(
+            fs::read(directory.path().join("silences.damaged")).unwrap(),
+            whole[..whole.len() - 3]
+        );
         assert_eq!(unreadable_files(directory.path()).len(), 2, "one copy of each content");
     }
 }

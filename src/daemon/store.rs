@@ -47,7 +47,9 @@ impl Store for ForwardedAlerts {
         works_since: Timestamp,
     ) -> BoxFuture<Vec<Accepted>> {
         let engine = self.engine.clone();
-        Box::pin(async move { engine.batch(destination, ids, works_since).await.unwrap_or_default() })
+        Box::pin(
+            async move { engine.batch(destination, ids, works_since).await.unwrap_or_default() },
+        )
     }
 
     fn report(
@@ -57,7 +59,9 @@ impl Store for ForwardedAlerts {
         notifies: bool,
     ) -> BoxFuture<()> {
         let engine = self.engine.clone();
-        Box::pin(async move { engine.happened(Event::Outcomes { destination, outcomes, notifies }).await })
+        Box::pin(async move {
+            engine.happened(Event::Outcomes { destination, outcomes, notifies }).await
+        })
     }
 
     fn attempted(&self, destination: Destination, accepted: bool) -> BoxFuture<()> {

@@ -21,7 +21,11 @@ pub(super) struct Start {
 }
 
 /// Says with what we run; then, when there is no Alertmanager, and when there is one again. Never ends.
-pub(super) async fn watch(start: Start, reloader: Reloader, mut active: watch::Receiver<Vec<Destination>>) {
+pub(super) async fn watch(
+    start: Start,
+    reloader: Reloader,
+    mut active: watch::Receiver<Vec<Destination>>,
+) {
     let forwards = reloader.status().forwards;
     if forwards {
         let found = async { drop(active.wait_for(|active| !active.is_empty()).await) };

@@ -51,9 +51,11 @@ impl Wiring {
         external_url: &str,
         registry: &Registry,
     ) -> Result<Self, prometheus::Error> {
-        let mut coordinator =
-            Coordinator::new(options.config_files.clone(), Box::new(|name| std::env::var(name).ok()))
-                .with_matcher_mode(options.features.matcher_mode);
+        let mut coordinator = Coordinator::new(
+            options.config_files.clone(),
+            Box::new(|name| std::env::var(name).ok()),
+        )
+        .with_matcher_mode(options.features.matcher_mode);
         if let Some(file) = options.web_config_file.clone() {
             // The server reads it by itself; a reload says whether it can.
             coordinator.subscribe(move |_config| {
@@ -62,11 +64,15 @@ impl Wiring {
             });
         }
         let id: Arc<str> = Arc::from(uuid::Uuid::new_v4().to_string());
-        let rules =
-            intake_rules::subscribe(&mut coordinator, options.alerts_relabel, options.features.matcher_mode);
+        let rules = intake_rules::subscribe(
+            &mut coordinator,
+            options.alerts_relabel,
+            options.features.matcher_mode,
+        );
         let shown = subscribe_status(&mut coordinator);
         let asks_silences = options.local != LocalDelivery::Always;
-        let upstream = Arc::new(Upstream::new(options, engine.clone(), Arc::clone(&id), &mut coordinator));
+        let upstream =
+            Arc::new(Upstream::new(options, engine.clone(), Arc::clone(&id), &mut coordinator));
         let delivery = delivery::subscribe(&mut coordinator, options.clone(), external_url.into());
         let manager = forward::Manager::new(
             forward_options(options, Arc::clone(&id), listeners.clone()),
@@ -91,7 +97,11 @@ impl Wiring {
     }
 }
 
-fn forward_options(options: &Options, id: Arc<str>, listeners: Vec<SocketAddr>) -> forward::Options {
+fn forward_options(
+    options: &Options,
+    id: Arc<str>,
+    listeners: Vec<SocketAddr>,
+) -> forward::Options {
     forward::Options {
         queue_capacity: options.queue_capacity.max(1),
         max_batch_size: if options.batch_size == 0 { 256 } else { options.batch_size },
@@ -121,11 +131,12 @@ fn subscribe_forwarding(
     });
     let discovery = discovery.clone();
     coordinator.subscribe(move |config: &Arc<Config>| {
-        let sets = alertmanagers(config).iter().enumerate().map(|(place, alertmanager)| DiscoverySet {
-            id: alertmanager.hash().to_string(),
-            config: format!("config-{place}"),
-            service_discovery: alertmanager.service_discovery.clone(),
-        });
+        let sets =
+            alertmanagers(config).iter().enumerate().map(|(place, alertmanager)| DiscoverySet {
+                id: alertmanager.hash().to_string(),
+                config: format!("config-{place}"),
+                service_discovery: alertmanager.service_discovery.clone(),
+            });
         let prepared = discovery.prepare(sets.collect())?;
         let discovery = discovery.clone();
         Ok(Box::new(move || discovery.commit(prepared)))
@@ -151,10 +162,14 @@ fn check_static_targets(
                 continue;
             };
             for group in groups {
-                let targets =
-                    group.targets.iter().map(|target| LabelSet::from_iter([("__address__", target)]));
-                let found = alertmanagers_from_group(&targets.collect::<Vec<_>>(), &group.labels, &set);
-                let urls = found.map_err(|err| ConfigError::at(&group.position, err.to_string()))?.active;
+                let targets = group
+                    .targets
+                    .iter()
+                    .map(|target| LabelSet::from_iter([("__address__", target)]));
+                let found =
+                    alertmanagers_from_group(&targets.collect::<Vec<_>>(), &group.labels, &set);
+                let urls =
+                    found.map_err(|err| ConfigError::at(&group.position, err.to_string()))?.active;
                 has_others |= urls.iter().any(|url| !is_own(url, listeners));
                 own = own.or_else(|| urls.first().map(|url| (url.clone(), &group.position)));
             }

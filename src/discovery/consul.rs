@@ -100,8 +100,13 @@ struct Check {
 }
 
 impl ConsulDiscovery {
-    pub(super) fn new(config: &ConsulSdConfig, user_agent: &str, metrics: Metrics) -> Result<Self, NetError> {
-        let options = ClientOptions { user_agent: user_agent.to_owned(), ..ClientOptions::default() };
+    pub(super) fn new(
+        config: &ConsulSdConfig,
+        user_agent: &str,
+        metrics: Metrics,
+    ) -> Result<Self, NetError> {
+        let options =
+            ClientOptions { user_agent: user_agent.to_owned(), ..ClientOptions::default() };
         let client = HttpClient::new(&config.http_client, options)?;
         Ok(Self { config: Arc::new(config.clone()), client, metrics })
     }
@@ -110,8 +115,9 @@ impl ConsulDiscovery {
         let datacenter = self.datacenter().await;
         // All tasks end when this one is dropped.
         let mut tasks = JoinSet::new();
-        let follow =
-            |service: &str| self.clone().follow(service.to_owned(), datacenter.clone(), updates.clone());
+        let follow = |service: &str| {
+            self.clone().follow(service.to_owned(), datacenter.clone(), updates.clone())
+        };
         let config = &self.config;
         if !config.services.is_empty() && config.tags.is_empty() && config.filter.is_empty() {
             for service in &config.services {
@@ -151,7 +157,8 @@ impl ConsulDiscovery {
         let config = &self.config;
         let chosen = services.into_iter().filter(|(name, tags)| {
             let has = |tag: &String| tags.as_ref().is_some_and(|tags| tags.contains(tag));
-            (config.services.is_empty() || config.services.contains(name)) && config.tags.iter().all(has)
+            (config.services.is_empty() || config.services.contains(name))
+                && config.tags.iter().all(has)
         });
         let chosen: BTreeSet<String> = chosen.map(|(name, _)| name).collect();
         if chosen.len() > MAX_SERVICES {
@@ -167,16 +174,25 @@ impl ConsulDiscovery {
 
     /// Passes on the instances of a service, for ever.
     async fn follow(self, service: String, datacenter: String, updates: Updates) {
-        let mut query = self.query("service", &["health", "service", &service], &self.config.health_filter);
+        let mut query =
+            self.query("service", &["health", "service", &service], &self.config.health_filter);
         query.url.query_pairs_mut().extend_pairs(self.config.tags.iter().map(|tag| ("tag", tag)));
-        let labels =
-            LabelSet::from_iter([("__meta_consul_service", &service), ("__meta_consul_dc", &datacenter)]);
+        let labels = LabelSet::from_iter([
+            ("__meta_consul_service", &service),
+            ("__meta_consul_dc", &datacenter),
+        ]);
         loop {
             let instances: Vec<Instance> = self.next(&mut query).await;
-            let targets =
-                instances.iter().map(|instance| instance.target(&self.config.tag_separator)).collect();
+            let targets = instances
+                .iter()
+                .map(|instance| instance.target(&self.config.tag_separator))
+                .collect();
             updates
-                .send(vec![TargetGroup { source: service.clone(), targets, labels: labels.clone() }])
+                .send(vec![TargetGroup {
+                    source: service.clone(),
+                    targets,
+                    labels: labels.clone(),
+                }])
                 .await;
         }
     }
@@ -210,7 +226,9 @@ impl ConsulDiscovery {
             let begin = Instant::now();
             query.due = begin + self.config.refresh_interval;
             let answer = self.ask(query).await;
-            self.metrics.consul_duration.observe(&["catalog", query.call], begin.elapsed().as_secs_f64());
+            self.metrics
+                .consul_duration
+                .observe(&["catalog", query.call], begin.elapsed().as_secs_f64());
             match answer {
                 Ok((index, answer)) => {
                     query.outage.succeeded(&source);
@@ -223,7 +241,8 @@ impl ConsulDiscovery {
                 }
                 Err(error) => {
                     self.metrics.consul_failures.inc();
-                    query.due = Instant::now() + query.outage.failed(&source, &error, Weight::Light);
+                    query.due =
+                        Instant::now() + query.outage.failed(&source, &error, Weight::Light);
                 }
             }
         }
@@ -233,7 +252,8 @@ impl ConsulDiscovery {
         let mut url = query.url.clone();
         if query.index > 0 {
             let wait = format!("{}s", WAIT.as_secs());
-            url.query_pairs_mut().extend_pairs([("index", query.index.to_string()), ("wait", wait)]);
+            url.query_pairs_mut()
+                .extend_pairs([("index", query.index.to_string()), ("wait", wait)]);
         }
         let mut request = Request::new(Method::GET, url, WAIT + ANSWER);
         request.max_answer = MAX_BODY;
@@ -250,7 +270,10 @@ impl ConsulDiscovery {
         if answer.truncated {
             return Err(format!("the answer is larger than {} MiB", MAX_BODY >> 20));
         }
-        let index = answer.headers.get("x-consul-index").and_then(|index| index.to_str().ok()?.parse().ok());
+        let index = answer
+            .headers
+            .get("x-consul-index")
+            .and_then(|index| index.to_str().ok()?.parse().ok());
         let decoded = serde_json::from_slice(&answer.body).map_err(|error| error.to_string())?;
         Ok((index.unwrap_or(0), decoded))
     }
@@ -261,8 +284,9 @@ impl Instance {
         let Self { node, service, .. } = self;
         let host = if service.address.is_empty() { &node.address } else { &service.address };
         let mut labels = vec![(ADDRESS.to_owned(), join_host_port(host, service.port))];
-        let mut add =
-            |name: &str, value: &str| labels.push((format!("__meta_consul_{name}"), value.to_owned()));
+        let mut add = |name: &str, value: &str| {
+            labels.push((format!("__meta_consul_{name}"), value.to_owned()))
+        };
         // The separator stands at both ends too, so that an expression need not care where a tag stands.
         let tags = service.tags.as_deref().unwrap_or_default().join(separator);
         add("tags", &format!("{separator}{tags}{separator}"));
@@ -289,13 +313,15 @@ impl Instance {
     /// The worst that a check says; one for maintenance counts most.
     fn health(&self) -> &'static str {
         let checks = || self.checks.iter().flatten();
-        let is_maintenance =
-            |check: &Check| check.id == "_node_maintenance" || check.id.starts_with("_service_maintenance:");
+        let is_maintenance = |check: &Check| {
+            check.id == "_node_maintenance" || check.id.starts_with("_service_maintenance:")
+        };
         if checks().any(is_maintenance) {
             return "maintenance";
         }
-        let worst =
-            ["critical", "warning"].into_iter().find(|status| checks().any(|check| check.status == *status));
+        let worst = ["critical", "warning"]
+            .into_iter()
+            .find(|status| checks().any(|check| check.status == *status));
         worst.unwrap_or("passing")
     }
 }

@@ -125,9 +125,13 @@ impl FileDiscovery {
                     let found = groups.len();
                     let groups = groups.into_iter().enumerate();
                     updates.extend(
-                        groups.map(|(index, group)| group.found_at(source(index), META_FILEPATH, &name)),
+                        groups.map(|(index, group)| {
+                            group.found_at(source(index), META_FILEPATH, &name)
+                        }),
                     );
-                    updates.extend((found..known.unwrap_or(0)).map(|index| TargetGroup::gone(source(index))));
+                    updates.extend(
+                        (found..known.unwrap_or(0)).map(|index| TargetGroup::gone(source(index))),
+                    );
                     self.metrics.mtime(&name).set(modified);
                     self.known.insert(path, found);
                 }
@@ -174,7 +178,8 @@ fn directory(pattern: &Path) -> &Path {
 }
 
 fn scan(patterns: &[PathBuf]) -> Scan {
-    let paths: BTreeSet<PathBuf> = patterns.iter().flat_map(|pattern| glob::files(pattern)).collect();
+    let paths: BTreeSet<PathBuf> =
+        patterns.iter().flat_map(|pattern| glob::files(pattern)).collect();
     let read = paths.into_iter().map(|path| {
         let content = read(&path);
         (path, content)
@@ -184,7 +189,8 @@ fn scan(patterns: &[PathBuf]) -> Scan {
 
 fn read(path: &Path) -> Result<FileContent, String> {
     let file = fs::File::open(path).map_err(|error| error.to_string())?;
-    let modified = file.metadata().and_then(|file| file.modified()).map_err(|error| error.to_string())?;
+    let modified =
+        file.metadata().and_then(|file| file.modified()).map_err(|error| error.to_string())?;
     let modified = modified.duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs());
     let mut text = Vec::new();
     file.take(MAX_FILE + 1).read_to_end(&mut text).map_err(|error| error.to_string())?;

@@ -12,7 +12,8 @@ use crate::net::{ClientOptions, HttpClient, NetError, Request, Response};
 /// The largest list that is read.
 const MAX_BODY: usize = 64 << 20;
 const META_URL: &str = "__meta_url";
-const REFRESH_INTERVAL: HeaderName = HeaderName::from_static("x-prometheus-refresh-interval-seconds");
+const REFRESH_INTERVAL: HeaderName =
+    HeaderName::from_static("x-prometheus-refresh-interval-seconds");
 
 /// Targets from an HTTP server that answers with a JSON list.
 #[derive(Debug, Clone)]
@@ -25,8 +26,13 @@ pub(super) struct HttpDiscovery {
 }
 
 impl HttpDiscovery {
-    pub(super) fn new(config: &HttpSdConfig, user_agent: &str, metrics: Metrics) -> Result<Self, NetError> {
-        let options = ClientOptions { user_agent: user_agent.to_owned(), ..ClientOptions::default() };
+    pub(super) fn new(
+        config: &HttpSdConfig,
+        user_agent: &str,
+        metrics: Metrics,
+    ) -> Result<Self, NetError> {
+        let options =
+            ClientOptions { user_agent: user_agent.to_owned(), ..ClientOptions::default() };
         let client = HttpClient::new(&config.http_client, options)?;
         Ok(Self { config: Arc::new(config.clone()), client, metrics, known: Arc::default() })
     }
@@ -41,8 +47,8 @@ impl HttpDiscovery {
             self.metrics.http_failures.inc();
         }
         let url = self.config.url.to_string();
-        let groups =
-            result.map_err(|error| format!("http_sd {}: {error}", self.config.url.without_query()))?;
+        let groups = result
+            .map_err(|error| format!("http_sd {}: {error}", self.config.url.without_query()))?;
         let found = groups.len();
         let source = |index: usize| format!("{url}:{index}");
         let groups = groups.into_iter().enumerate();
@@ -59,9 +65,10 @@ impl HttpDiscovery {
         request.max_answer = MAX_BODY;
         request.headers.insert(header::ACCEPT, HeaderValue::from_static("application/json"));
         let seconds = interval.as_secs_f64().to_string();
-        request
-            .headers
-            .insert(REFRESH_INTERVAL, HeaderValue::from_str(&seconds).map_err(|error| error.to_string())?);
+        request.headers.insert(
+            REFRESH_INTERVAL,
+            HeaderValue::from_str(&seconds).map_err(|error| error.to_string())?,
+        );
         let answer = self.client.send(request).await.map_err(|error| error.to_string())?;
         decode(&answer)
     }

@@ -22,7 +22,8 @@ const UPDATES_MAX: usize = 64;
 
 /// How long a change waits before it is handed on, so that a burst of changes goes as one (Prometheus 3.12). The
 /// longest wait without a change begins anew.
-const THROTTLE: Backoff = Backoff { first: Duration::from_millis(100), longest: Duration::from_secs(5) };
+const THROTTLE: Backoff =
+    Backoff { first: Duration::from_millis(100), longest: Duration::from_secs(5) };
 
 /// The handle to discovery: takes new configurations. Cheap to clone; [`ManagerTask`] does the work.
 #[derive(Debug, Clone)]
@@ -65,7 +66,10 @@ impl Manager {
     /// A handle, the task to run, and the receiver of all sets' targets, of which each value replaces the last.
     /// `user_agent` is that of HTTP discovery.
     #[must_use]
-    pub fn new(metrics: Metrics, user_agent: String) -> (Self, ManagerTask, mpsc::Receiver<TargetSets>) {
+    pub fn new(
+        metrics: Metrics,
+        user_agent: String,
+    ) -> (Self, ManagerTask, mpsc::Receiver<TargetSets>) {
         let (sender, updates) = mpsc::channel(UPDATES_MAX);
         // One value waits at most; while it waits, newer ones are merged.
         let (targets, receiver) = mpsc::channel(1);
@@ -123,7 +127,12 @@ impl Manager {
     /// Puts a prepared configuration into effect: the task takes it over next. Reloads come one after the other.
     pub fn commit(&self, prepared: Prepared) {
         let mut running = self.0.running.lock().unwrap_or_else(PoisonError::into_inner);
-        *running = prepared.sets.iter().flat_map(|set| &set.service_discovery).map(ConfigHash::of).collect();
+        *running = prepared
+            .sets
+            .iter()
+            .flat_map(|set| &set.service_discovery)
+            .map(ConfigHash::of)
+            .collect();
         drop(running);
         let mut next = self.0.next.lock().unwrap_or_else(PoisonError::into_inner);
         *next = Some(match next.take() {

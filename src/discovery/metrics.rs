@@ -1,8 +1,8 @@
 use std::time::Duration;
 
 use prometheus::{
-    Gauge, GaugeVec, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Opts,
-    Registry,
+    Gauge, GaugeVec, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge, IntGaugeVec,
+    Opts, Registry,
 };
 
 use crate::metrics::SummaryVec;
@@ -62,7 +62,10 @@ impl Metrics {
                 "Updates handed on.",
             ))?,
             last_update: GaugeVec::new(
-                manager("prometheus_sd_last_update_timestamp_seconds", "When the last update was handed on."),
+                manager(
+                    "prometheus_sd_last_update_timestamp_seconds",
+                    "When the last update was handed on.",
+                ),
                 &["config"],
             )?,
             file_read_errors: IntCounter::new(
@@ -104,7 +107,10 @@ impl Metrics {
                 &["endpoint", "call"],
             )?,
             kubernetes_events: IntCounterVec::new(
-                Opts::new("prometheus_sd_kubernetes_events_total", "Objects of Kubernetes that changed."),
+                Opts::new(
+                    "prometheus_sd_kubernetes_events_total",
+                    "Objects of Kubernetes that changed.",
+                ),
                 &["role", "event"],
             )?,
             kubernetes_failures: IntCounter::new(

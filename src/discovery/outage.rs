@@ -3,7 +3,8 @@ use std::time::Duration;
 use crate::backoff::Backoff;
 
 /// The pause after a failure. The first are short: a server that restarts is back at once.
-const PAUSE: Backoff = Backoff { first: Duration::from_millis(200), longest: Duration::from_secs(10) };
+const PAUSE: Backoff =
+    Backoff { first: Duration::from_millis(200), longest: Duration::from_secs(10) };
 
 /// The failures of a source in a row: one line in the log for all of them, and pauses that grow.
 #[derive(Debug, Default)]
@@ -37,7 +38,11 @@ impl Outage {
     pub(super) fn succeeded(&mut self, source: &str) {
         self.failures = 0;
         if self.reported.take().is_some() {
-            tracing::info!(component = "discovery manager notify", source, "Service discovery works again");
+            tracing::info!(
+                component = "discovery manager notify",
+                source,
+                "Service discovery works again"
+            );
         }
     }
 }

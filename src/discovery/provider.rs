@@ -44,7 +44,8 @@ impl Provider {
             }),
             SdConfig::Kubernetes(config) => {
                 let account = ServiceAccount::default();
-                let discovery = KubernetesDiscovery::new(config, &account, user_agent, metrics.clone())?;
+                let discovery =
+                    KubernetesDiscovery::new(config, &account, user_agent, metrics.clone())?;
                 Ok(Self::Kubernetes(Box::new(discovery)))
             }
             SdConfig::Consul(config) => {
@@ -71,6 +72,8 @@ impl Provider {
 fn static_groups(groups: &[StaticConfig]) -> Vec<TargetGroup> {
     let groups = groups.iter().enumerate();
     groups
-        .map(|(index, group)| TargetGroup::new(index.to_string(), &group.targets, group.labels.clone()))
+        .map(|(index, group)| {
+            TargetGroup::new(index.to_string(), &group.targets, group.labels.clone())
+        })
         .collect()
 }

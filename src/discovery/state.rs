@@ -46,9 +46,12 @@ impl State {
         };
         let before = labels(&self.sets);
         self.sets = sets.iter().map(|set| (set.clone(), providers(set))).collect();
-        let wanted: BTreeSet<ConfigHash> = self.sets.iter().flat_map(|(_, hashes)| hashes).copied().collect();
-        let started: Vec<_> = wanted.iter().filter(|hash| !self.groups.contains_key(hash)).copied().collect();
-        let stopped: Vec<_> = self.groups.keys().filter(|hash| !wanted.contains(hash)).copied().collect();
+        let wanted: BTreeSet<ConfigHash> =
+            self.sets.iter().flat_map(|(_, hashes)| hashes).copied().collect();
+        let started: Vec<_> =
+            wanted.iter().filter(|hash| !self.groups.contains_key(hash)).copied().collect();
+        let stopped: Vec<_> =
+            self.groups.keys().filter(|hash| !wanted.contains(hash)).copied().collect();
         for hash in &stopped {
             self.groups.remove(hash);
         }
@@ -77,7 +80,8 @@ impl State {
     pub(super) fn all(&self) -> TargetSets {
         let mut all = TargetSets::new();
         for (set, hashes) in &self.sets {
-            let known = hashes.iter().filter_map(|hash| self.groups.get(hash)).flat_map(BTreeMap::values);
+            let known =
+                hashes.iter().filter_map(|hash| self.groups.get(hash)).flat_map(BTreeMap::values);
             // An id that comes twice has the same sections both times.
             all.entry(set.id.clone()).or_insert_with(|| known.cloned().collect());
         }
@@ -87,7 +91,8 @@ impl State {
     /// How many targets each set has, by its metric label.
     pub(super) fn counts(&self) -> Vec<(&str, usize)> {
         let count = |hashes: &[ConfigHash]| {
-            let known = hashes.iter().filter_map(|hash| self.groups.get(hash)).flat_map(BTreeMap::values);
+            let known =
+                hashes.iter().filter_map(|hash| self.groups.get(hash)).flat_map(BTreeMap::values);
             known.map(|group| group.targets.len()).sum()
         };
         self.sets.iter().map(|(set, hashes)| (set.config.as_str(), count(hashes))).collect()

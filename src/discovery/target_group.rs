@@ -44,7 +44,8 @@ impl TargetGroup {
     /// A group of plain addresses.
     #[must_use]
     pub fn new(source: String, addresses: &[String], labels: LabelSet) -> Self {
-        let targets = addresses.iter().map(|address| LabelSet::from_iter([(ADDRESS, address)])).collect();
+        let targets =
+            addresses.iter().map(|address| LabelSet::from_iter([(ADDRESS, address)])).collect();
         Self { source, targets, labels }
     }
 
@@ -80,7 +81,8 @@ impl TargetGroup {
             }
             Some(groups)
         };
-        let groups = yaml::read(file, text, decode).map_err(|error| DecodeError::Yaml(error.to_string()))?;
+        let groups =
+            yaml::read(file, text, decode).map_err(|error| DecodeError::Yaml(error.to_string()))?;
         null.map_or(Ok(groups), |index| Err(DecodeError::NullGroup(index)))
     }
 
@@ -111,7 +113,9 @@ fn yaml_group(value: &Value<'_>) -> Option<TargetGroup> {
                 }
                 match value.scalar() {
                     // Null is the empty text, as for every text in Go.
-                    Some(scalar) if scalar.is_null() => labels.push((name.to_owned(), String::new())),
+                    Some(scalar) if scalar.is_null() => {
+                        labels.push((name.to_owned(), String::new()))
+                    }
                     Some(scalar) => labels.push((name.to_owned(), scalar.text.clone())),
                     None => value.fault("a label's value must be a text"),
                 }
@@ -120,7 +124,11 @@ fn yaml_group(value: &Value<'_>) -> Option<TargetGroup> {
         });
         (targets, labels)
     })?;
-    Some(TargetGroup::new(String::new(), &targets, labels.unwrap_or_default().into_iter().collect()))
+    Some(TargetGroup::new(
+        String::new(),
+        &targets,
+        labels.unwrap_or_default().into_iter().collect(),
+    ))
 }
 
 struct Decoded(TargetGroup);
@@ -146,7 +154,11 @@ impl<'de> Visitor<'de> for GroupVisitor {
             match key.to_ascii_lowercase().as_str() {
                 "targets" => {
                     let given: Option<Vec<Option<String>>> = map.next_value()?;
-                    targets = given.unwrap_or_default().into_iter().map(Option::unwrap_or_default).collect();
+                    targets = given
+                        .unwrap_or_default()
+                        .into_iter()
+                        .map(Option::unwrap_or_default)
+                        .collect();
                 }
                 "labels" => labels = map.next_value::<Option<Labels>>()?.unwrap_or_default().0,
                 _ => {
@@ -215,7 +227,10 @@ mod tests {
             json(r#"[{"targets":["a:9093","b:9093"],"labels":{"my":"label"}}]"#),
             Ok(expected.clone())
         );
-        assert_eq!(json(r#"[{"Targets":["a:9093","b:9093"],"LABELS":{"my":"label"}}]"#), Ok(expected));
+        assert_eq!(
+            json(r#"[{"Targets":["a:9093","b:9093"],"LABELS":{"my":"label"}}]"#),
+            Ok(expected)
+        );
         assert_eq!(json("null"), Ok(vec![]));
         assert_eq!(json("[]"), Ok(vec![]));
         assert_eq!(json("[{}]"), Ok(vec![group(&[], &[])]));
@@ -238,14 +253,21 @@ mod tests {
     #[test]
     fn yaml_is_strict() {
         let expected = vec![group(&["a:9093", "b:9093"], &[("my", "label"), ("n", "1")])];
-        assert_eq!(yaml("- targets: ['a:9093', 'b:9093']\n  labels: {my: label, n: 1}\n"), Ok(expected));
+        assert_eq!(
+            yaml("- targets: ['a:9093', 'b:9093']\n  labels: {my: label, n: 1}\n"),
+            Ok(expected)
+        );
         assert_eq!(yaml(""), Ok(vec![]));
         assert_eq!(yaml("[]"), Ok(vec![]));
         assert_eq!(yaml("- labels: ~\n"), Ok(vec![group(&[], &[])]));
         assert_eq!(yaml("- targets: [a]\n-\n"), Err(DecodeError::NullGroup(1)));
-        for bad in
-            ["- target: [a]", "targets: [a]", "- targets: [a]\n  targets: [b]", "- labels: {'': x}", "- ["]
-        {
+        for bad in [
+            "- target: [a]",
+            "targets: [a]",
+            "- targets: [a]\n  targets: [b]",
+            "- labels: {'': x}",
+            "- [",
+        ] {
             assert!(matches!(yaml(bad), Err(DecodeError::Yaml(_))), "{bad}");
         }
     }

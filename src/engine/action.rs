@@ -10,8 +10,8 @@ use smol_str::SmolStr;
 use super::rule_engines::SilentRuleEngine;
 use super::silence::SilenceError;
 use crate::model::{
-    Alert, DeliveryId, DeliveryOutcome, FailureReason, IntegrationId, LogEntry, LogKey, Notification,
-    Silence, Suppression, Timestamp,
+    Alert, DeliveryId, DeliveryOutcome, FailureReason, IntegrationId, LogEntry, LogKey,
+    Notification, Silence, Suppression, Timestamp,
 };
 
 /// Something to be done outside. Actions of replayed events are dropped: what matters is decided anew.

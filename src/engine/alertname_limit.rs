@@ -34,17 +34,29 @@ impl AlertnameLimit {
         if let Some(named) = self.0.get_mut(name) {
             named.ids.insert(id);
         } else {
-            self.0.insert(name.into(), Named { ids: BTreeSet::from([id]), looked_at: Timestamp::ZERO });
+            self.0.insert(
+                name.into(),
+                Named { ids: BTreeSet::from([id]), looked_at: Timestamp::ZERO },
+            );
         }
     }
 
     /// Whether there is room for one more alert of this name, if `most` may be there.
-    pub(super) fn has_room(&mut self, name: &str, most: usize, alerts: &Alerts, now: Timestamp) -> bool {
-        let Some(named) = self.0.get_mut(name).filter(|named| named.ids.len() >= most) else { return true };
+    pub(super) fn has_room(
+        &mut self,
+        name: &str,
+        most: usize,
+        alerts: &Alerts,
+        now: Timestamp,
+    ) -> bool {
+        let Some(named) = self.0.get_mut(name).filter(|named| named.ids.len() >= most) else {
+            return true;
+        };
         // Once for all alerts of a push.
         if std::mem::replace(&mut named.looked_at, now) != now {
-            let fires =
-                |id: &AlertId| alerts.get_by_id(*id).is_some_and(|stored| !stored.alert.is_resolved_at(now));
+            let fires = |id: &AlertId| {
+                alerts.get_by_id(*id).is_some_and(|stored| !stored.alert.is_resolved_at(now))
+            };
             named.ids.retain(fires);
         }
         named.ids.len() < most

@@ -196,7 +196,10 @@ impl Alerts {
 
     /// The clock was set back.
     pub(super) fn set_back(&mut self, now: Timestamp, by: Duration) {
-        self.slots.iter_mut().flatten().for_each(|stored| stored.alert = stored.alert.set_back(now, by));
+        self.slots
+            .iter_mut()
+            .flatten()
+            .for_each(|stored| stored.alert = stored.alert.set_back(now, by));
     }
 
     pub(super) fn hashed(&self, alert: Alert) -> Hashed {
@@ -262,7 +265,8 @@ impl Alerts {
         let merged = follow(&old, &received);
         let phase = phase_at(&merged, now);
         let timed_out = stored.phase == Change::Firing && old.is_resolved_at(now);
-        let change = (phase != stored.phase || (phase == Change::Firing && timed_out)).then_some(phase);
+        let change =
+            (phase != stored.phase || (phase == Change::Firing && timed_out)).then_some(phase);
         self.bytes = self.bytes - bytes_of(&old) + bytes_of(&merged);
         stored.alert = merged;
         stored.newest = sequence;
@@ -368,7 +372,9 @@ mod tests {
     }
 
     fn put(alerts: &mut Alerts, alert: Alert, sequence: u64) -> Put {
-        alerts.put(alerts.hashed(alert), Sequence(sequence), None, None, Room::ANY).expect("there is room")
+        alerts
+            .put(alerts.hashed(alert), Sequence(sequence), None, None, Room::ANY)
+            .expect("there is room")
     }
 
     #[test]
@@ -400,7 +406,10 @@ mod tests {
         let stored = alerts.at(repeat.slot).expect("it is stored");
         assert!(Arc::ptr_eq(&stored.alert, &repeat.received));
         assert_eq!(old.labels.as_packed().as_ptr(), stored.alert.labels.as_packed().as_ptr());
-        assert_eq!(old.annotations.as_packed().as_ptr(), stored.alert.annotations.as_packed().as_ptr());
+        assert_eq!(
+            old.annotations.as_packed().as_ptr(),
+            stored.alert.annotations.as_packed().as_ptr()
+        );
     }
 
     #[test]
@@ -425,12 +434,20 @@ mod tests {
         let room = Room { bytes: bytes_of(&state("a", 0, 9, 0)) + 10, ..Room::ANY };
         let texts = ["longer text", "a text that is much too long", "t"];
         for (sequence, text) in (1..).zip(texts) {
-            let alert =
-                Alert { annotations: LabelSet::from_iter([("summary", text)]), ..state("a", 0, 9, sequence) };
+            let alert = Alert {
+                annotations: LabelSet::from_iter([("summary", text)]),
+                ..state("a", 0, 9, sequence)
+            };
             let put = alerts.put(alerts.hashed(alert), Sequence(sequence as u64), None, None, room);
             let shown = put.map(|put| put.received.annotations.get("summary").map(str::to_owned));
-            assert_eq!(shown.ok().flatten().as_deref(), Some(if sequence == 2 { texts[0] } else { text }));
-            assert_eq!(alerts.bytes(), alerts.iter().map(|stored| bytes_of(&stored.alert)).sum::<usize>());
+            assert_eq!(
+                shown.ok().flatten().as_deref(),
+                Some(if sequence == 2 { texts[0] } else { text })
+            );
+            assert_eq!(
+                alerts.bytes(),
+                alerts.iter().map(|stored| bytes_of(&stored.alert)).sum::<usize>()
+            );
         }
         alerts.remove(0);
         assert_eq!(alerts.bytes(), 0);
@@ -446,10 +463,15 @@ mod tests {
             let labels = LabelSet::from_iter([("alertname", name)]);
             assert_eq!(alerts.get(&labels).map(|stored| stored.alert.name()), Some(name));
         }
-        let first = alerts.slot_of(&LabelSet::from_iter([("alertname", "a")])).expect("it is there");
+        let first =
+            alerts.slot_of(&LabelSet::from_iter([("alertname", "a")])).expect("it is there");
         alerts.remove(first);
         for (name, there) in [("a", false), ("b", true), ("c", true)] {
-            assert_eq!(alerts.get(&LabelSet::from_iter([("alertname", name)])).is_some(), there, "{name}");
+            assert_eq!(
+                alerts.get(&LabelSet::from_iter([("alertname", name)])).is_some(),
+                there,
+                "{name}"
+            );
         }
         put(&mut alerts, state("a", 0, 9, 0), 4);
         assert_eq!(alerts.len(), 3);

@@ -126,17 +126,26 @@ impl<'a> Reader<'a> {
     }
 
     pub(super) fn bytes(&mut self, what: &'static str) -> Result<&'a [u8], DecodeError> {
-        let length = usize::try_from(self.number(what)?).map_err(|_too_long| DecodeError::Truncated(what))?;
+        let length = usize::try_from(self.number(what)?)
+            .map_err(|_too_long| DecodeError::Truncated(what))?;
         self.fixed(length, what)
     }
 
-    pub(super) fn fixed(&mut self, length: usize, what: &'static str) -> Result<&'a [u8], DecodeError> {
-        let (value, rest) = self.rest.split_at_checked(length).ok_or(DecodeError::Truncated(what))?;
+    pub(super) fn fixed(
+        &mut self,
+        length: usize,
+        what: &'static str,
+    ) -> Result<&'a [u8], DecodeError> {
+        let (value, rest) =
+            self.rest.split_at_checked(length).ok_or(DecodeError::Truncated(what))?;
         self.rest = rest;
         Ok(value)
     }
 
-    pub(super) fn value<T: DeserializeOwned>(&mut self, what: &'static str) -> Result<T, DecodeError> {
+    pub(super) fn value<T: DeserializeOwned>(
+        &mut self,
+        what: &'static str,
+    ) -> Result<T, DecodeError> {
         rmp_serde::from_slice(self.bytes(what)?).map_err(|_malformed| DecodeError::Invalid(what))
     }
 

@@ -40,11 +40,14 @@ impl LocalDelivery {
         mut event: DeliveryEvent,
     ) -> Option<DeliveryFact> {
         if let DeliveryEvent::Finished { outcome, .. } = &mut event
-            && let DeliveryOutcome::Retry { error, .. } | DeliveryOutcome::Failed { error, .. } = outcome
+            && let DeliveryOutcome::Retry { error, .. } | DeliveryOutcome::Failed { error, .. } =
+                outcome
         {
             error.truncate(error.floor_char_boundary(ERROR_LENGTH));
         }
-        if let DeliveryEvent::Finished { delivery, outcome: DeliveryOutcome::Delivered(data) } = event {
+        if let DeliveryEvent::Finished { delivery, outcome: DeliveryOutcome::Delivered(data) } =
+            event
+        {
             let (key, changed) = (self.key_of(delivery)?, data.is_some());
             self.finished(now, delivery, DeliveryOutcome::Delivered(data));
             let entry = self.nflog.get(&key.group_key, &key.integration)?.clone();
@@ -80,7 +83,13 @@ impl LocalDelivery {
     }
 
     /// Removes an alert everywhere; what is pending of it ends as `outcome`.
-    pub(super) fn evict(&mut self, now: Timestamp, id: AlertId, labels: &LabelSet, outcome: Outcome) {
+    pub(super) fn evict(
+        &mut self,
+        now: Timestamp,
+        id: AlertId,
+        labels: &LabelSet,
+        outcome: Outcome,
+    ) {
         self.forget(id, labels);
         let orphaned = self.dispatcher.orphans.get(&id).cloned().unwrap_or_default();
         for slot in self.slots_of(labels).into_iter().chain(orphaned) {

@@ -88,7 +88,9 @@ pub(super) fn restore(
     for (number, content) in sections {
         let mut reader = Reader::new(content);
         match *number {
-            DELIVERY if version == v2::VERSION => take_state::<v2::Cluster>(&mut delivery, &mut reader)?,
+            DELIVERY if version == v2::VERSION => {
+                take_state::<v2::Cluster>(&mut delivery, &mut reader)?
+            }
             DELIVERY => take_state::<Cluster>(&mut delivery, &mut reader)?,
             PLAN => take_plan(&mut delivery, content, alerts),
             SILENCES => {
@@ -127,7 +129,8 @@ fn take_state<C: DeserializeOwned + Into<Cluster>>(
     if next_delivery.max(next_serial) >= u64::MAX / 2 {
         return Err(DecodeError::Invalid("counter"));
     }
-    (delivery.cluster, delivery.memory, delivery.maintenance_at) = (cluster.into(), memory, maintenance_at);
+    (delivery.cluster, delivery.memory, delivery.maintenance_at) =
+        (cluster.into(), memory, maintenance_at);
     (delivery.outbox.next_delivery, delivery.dispatcher.next_serial) = (next_delivery, next_serial);
     delivery.balance = take_balance(reader)?;
     Ok(())
@@ -216,20 +219,31 @@ fn take_group(
     alerts: &Alerts,
 ) -> Result<AggregationGroup, DecodeError> {
     let labels = reader.labels("group labels")?;
-    let (serial, route, admitted, flags, next_flush, LeftOpen(failing, unconfirmed_at, queued_since), marker) =
-        reader.value::<(u64, Result<usize, Retired>, bool, (bool, bool), _, _, _)>("group")?;
+    let (
+        serial,
+        route,
+        admitted,
+        flags,
+        next_flush,
+        LeftOpen(failing, unconfirmed_at, queued_since),
+        marker,
+    ) = reader.value::<(u64, Result<usize, Retired>, bool, (bool, bool), _, _, _)>("group")?;
     let (has_flushed, awaits_change) = flags;
     let (route, (route_key, route_id, options)) = match route {
         Err(retired) => (None, retired),
         Ok(place) => {
             let route = plan.routes.get(place).ok_or(DecodeError::Invalid("route"))?;
-            (Some(place), (Arc::clone(&route.key), Arc::clone(&route.id), Arc::clone(&route.options)))
+            (
+                Some(place),
+                (Arc::clone(&route.key), Arc::clone(&route.id), Arc::clone(&route.options)),
+            )
         }
     };
     let mut members = Vec::new();
     for _ in 0..reader.number("number of alerts")? {
         let (id, (pending, notified, unconfirmed), orphaned, state) = if version == v2::VERSION {
-            let (id, masks, orphaned, state): (_, v2::Masks, _, _) = reader.value("alert of a group")?;
+            let (id, masks, orphaned, state): (_, v2::Masks, _, _) =
+                reader.value("alert of a group")?;
             (id, masks.upgrade(plan), orphaned, state)
         } else {
             reader.value("alert of a group")?
@@ -243,8 +257,9 @@ fn take_group(
     members.dedup_by_key(|member| member.id);
     let has_flush = reader.byte("flag")? != 0;
     let flush = has_flush.then(|| take_flush(reader, &options, alerts)).transpose()?;
-    let nobody =
-        || Arc::new(PlannedReceiver { name: Arc::clone(&options.receiver), integrations: Vec::new() });
+    let nobody = || {
+        Arc::new(PlannedReceiver { name: Arc::clone(&options.receiver), integrations: Vec::new() })
+    };
     Ok(AggregationGroup {
         serial,
         route,
@@ -276,7 +291,15 @@ fn push_flush(writer: &mut Writer, flush: &Flush, options: &Arc<RouteOptions>) {
         let flags = (alert.resolved, alert.remembered, alert.unmutable);
         let bits = (alert.firing, alert.over, alert.pending);
         let Alert { updated_at, ends_at, .. } = *alert.alert;
-        writer.value(&Taken(alert.id, alert.hash, updated_at, flags, bits, alert.muted, Some(ends_at)));
+        writer.value(&Taken(
+            alert.id,
+            alert.hash,
+            updated_at,
+            flags,
+            bits,
+            alert.muted,
+            Some(ends_at),
+        ));
     }
 }
 
@@ -306,7 +329,8 @@ fn take_flush(
     let mut known = HashSet::new();
     let mut taken = Vec::new();
     for _ in 0..reader.number("number of alerts")? {
-        let Taken(id, hash, updated_at, flags, bits, muted, ends_at) = reader.value("alert of a flush")?;
+        let Taken(id, hash, updated_at, flags, bits, muted, ends_at) =
+            reader.value("alert of a flush")?;
         let Some(stored) = alerts.get_by_id(id).filter(|_| known.insert(id)) else { continue };
         // What was sent is decided anew; of the state only its times matter.
         let ends_at = ends_at.unwrap_or(stored.alert.ends_at);

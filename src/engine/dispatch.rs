@@ -48,7 +48,8 @@ pub struct Dispatcher {
 impl Dispatcher {
     /// The groups that there are, oldest first.
     pub fn groups(&self) -> impl Iterator<Item = &AggregationGroup> {
-        let mut groups: Vec<&AggregationGroup> = self.groups.iter().flatten().map(Box::as_ref).collect();
+        let mut groups: Vec<&AggregationGroup> =
+            self.groups.iter().flatten().map(Box::as_ref).collect();
         groups.sort_unstable_by_key(|group| group.serial);
         groups.into_iter()
     }
@@ -108,7 +109,12 @@ impl Dispatcher {
     }
 
     /// A new group without alerts, admitted if there is room. Its timer is not set yet.
-    pub(crate) fn create(&mut self, plan: &Plan, place: usize, labels: LabelSet) -> Option<GroupSlot> {
+    pub(crate) fn create(
+        &mut self,
+        plan: &Plan,
+        place: usize,
+        labels: LabelSet,
+    ) -> Option<GroupSlot> {
         let route = plan.routes.get(place)?;
         let receiver = plan.receiver(&route.options.receiver)?;
         let limit = plan.options().max_aggregation_groups;

@@ -53,7 +53,8 @@ impl LocalDelivery {
     /// The group that asks the silences next, if that is what is due first at `now`: by its serial.
     pub(super) fn asks_silences(&self, now: Timestamp) -> Option<u64> {
         let Due::Timer(timer) = self.first_due(now)? else { return None };
-        let is_free = || self.dispatcher.group(timer.slot).is_some_and(|group| group.flush.is_none());
+        let is_free =
+            || self.dispatcher.group(timer.slot).is_some_and(|group| group.flush.is_none());
         let asks = match timer.kind {
             TimerKind::Tick => is_free(),
             TimerKind::Settled => true,
@@ -75,12 +76,15 @@ impl LocalDelivery {
 
     /// The group that is due first waits until then. Whether it is this one.
     pub(super) fn wait(&mut self, serial: u64, until: Timestamp) -> bool {
-        let Some(timer) = self.dispatcher.first_timer().filter(|timer| timer.serial == serial) else {
+        let Some(timer) = self.dispatcher.first_timer().filter(|timer| timer.serial == serial)
+        else {
             return false;
         };
         match timer.kind {
             TimerKind::Tick => self.dispatcher.schedule(timer.slot, Some(until)),
-            _ => self.dispatcher.change_flush(timer.slot, |flush| flush.phase = Phase::Settled(until)),
+            _ => self
+                .dispatcher
+                .change_flush(timer.slot, |flush| flush.phase = Phase::Settled(until)),
         }
         true
     }

@@ -23,8 +23,8 @@ use super::silence::{SilenceChange, SilenceError};
 use super::snapshot::{Restored, Snapshot};
 use super::stopwatch::Stopwatch;
 use crate::model::{
-    Accepted, Alert, AlertId, Change, Destination, LabelSet, Owed, RejectedAlert, Sequence, Silence,
-    Timestamp,
+    Accepted, Alert, AlertId, Change, Destination, LabelSet, Owed, RejectedAlert, Sequence,
+    Silence, Timestamp,
 };
 
 /// How much later a group is due whose alerts could not be compared with all silences yet. A second one waits twice as
@@ -82,8 +82,12 @@ impl Engine {
     }
 
     /// An engine with the state of a snapshot; the records since then follow by [`Self::replay`].
-    pub fn restore(limits: StoreLimits, snapshot: impl BufRead + Send) -> Result<Self, DecodeError> {
-        let Restored { swept, polled, sequence, alerts, ledger, delivery } = Snapshot::restore(snapshot)?;
+    pub fn restore(
+        limits: StoreLimits,
+        snapshot: impl BufRead + Send,
+    ) -> Result<Self, DecodeError> {
+        let Restored { swept, polled, sequence, alerts, ledger, delivery } =
+            Snapshot::restore(snapshot)?;
         let newest = alerts.iter().map(|stored| stored.newest).max().unwrap_or_default();
         let names = names_of(&limits, &alerts);
         Ok(Self {
@@ -118,7 +122,8 @@ impl Engine {
 
     /// Says once that a start would have too many states to replay. The journal cannot tell by its size: a repeat is five bytes.
     pub fn is_snapshot_due(&mut self) -> bool {
-        let is_due = self.sequence.0 - self.in_snapshot.0 >= MOST_REPLAYED.max(self.alerts.len() as u64);
+        let is_due =
+            self.sequence.0 - self.in_snapshot.0 >= MOST_REPLAYED.max(self.alerts.len() as u64);
         if is_due {
             self.in_snapshot = self.sequence;
         }
@@ -225,8 +230,10 @@ impl Engine {
             _ => Some(now),
         };
         due.into_iter().for_each(|due| self.poll(due));
-        let may_be_repeats =
-            matches!(event, Event::Alerts { .. } | Event::Outcomes { .. } | Event::Attempted { .. });
+        let may_be_repeats = matches!(
+            event,
+            Event::Alerts { .. } | Event::Outcomes { .. } | Event::Attempted { .. }
+        );
         let mut handled = self.take(now, event);
         let has_change = handled.accepted.iter().any(|accepted| accepted.change.is_some());
         self.changes += u64::from(has_change || (handled.record.is_some() && !may_be_repeats));
@@ -285,7 +292,8 @@ impl Engine {
             }
             Event::PlanRemoved => {
                 let removed = self.remove_plan(now);
-                let record = removed.then(|| record::delivery(now, &DeliveryFact::Plan(Vec::new())));
+                let record =
+                    removed.then(|| record::delivery(now, &DeliveryFact::Plan(Vec::new())));
                 Handled { record, ..Handled::default() }
             }
             Event::SilenceSet { silence, new_id } => {
@@ -333,13 +341,18 @@ impl Engine {
         }
     }
 
-    fn silence_handled(&self, now: Timestamp, result: Result<SilenceChange, SilenceError>) -> Handled {
+    fn silence_handled(
+        &self,
+        now: Timestamp,
+        result: Result<SilenceChange, SilenceError>,
+    ) -> Handled {
         let versions: Vec<(Silence, Timestamp)> = result
             .iter()
             .flat_map(|change| &change.changed)
             .map(|silence| (Silence::clone(silence), self.delivery.kept_until(silence)))
             .collect();
-        let record = (!versions.is_empty()).then(|| record::delivery(now, &DeliveryFact::Silences(versions)));
+        let record = (!versions.is_empty())
+            .then(|| record::delivery(now, &DeliveryFact::Silences(versions)));
         Handled { record, silence: Some(result), ..Handled::default() }
     }
 
@@ -390,12 +403,18 @@ impl Engine {
         changed
     }
 
-    fn handle_alerts(&mut self, now: Timestamp, alerts: Vec<Alert>, path: Option<Arc<str>>) -> Handled {
+    fn handle_alerts(
+        &mut self,
+        now: Timestamp,
+        alerts: Vec<Alert>,
+        path: Option<Arc<str>>,
+    ) -> Handled {
         for name in self.rule_engines.heard(now, &alerts) {
             self.raise_returned(&name, now);
         }
         let mut record = AlertsRecord::new(now, path.as_deref());
-        let mut handled = Handled { accepted: Vec::with_capacity(alerts.len()), ..Handled::default() };
+        let mut handled =
+            Handled { accepted: Vec::with_capacity(alerts.len()), ..Handled::default() };
         let (room, mut exhausted) = (self.limits.room(), Exhausted::default());
         let hashed = |alert| self.alerts.hashed(Alert { updated_at: now, ..alert });
         let alerts: Vec<Hashed> = alerts.into_iter().map(hashed).collect();
@@ -497,14 +516,17 @@ impl Engine {
         self.ledger.accept(put.slot, put.change);
         let stored = self.alerts.at(put.slot)?;
         let (id, stored) = (stored.id, Arc::clone(&stored.alert));
-        if self.limits.per_alertname > 0 && (put.previous.is_none() || put.change == Some(Change::Firing)) {
+        if self.limits.per_alertname > 0
+            && (put.previous.is_none() || put.change == Some(Change::Firing))
+        {
             self.names.insert(stored.name(), id);
         }
         if put.previous.is_none() {
             self.delivery.silences.alert_added(put.slot);
             self.delivery.outbox.reports.note_event(now, || Report::Created(Arc::clone(&stored)));
         }
-        let timed_out = |old: &&Arc<Alert>| !old.is_resolved_at(old.updated_at) && old.is_resolved_at(now);
+        let timed_out =
+            |old: &&Arc<Alert>| !old.is_resolved_at(old.updated_at) && old.is_resolved_at(now);
         let timed_out = put.previous.as_ref().filter(|_| put.change.is_some()).filter(timed_out);
         if let Some(old) = timed_out.filter(|old| old.ends_at > self.swept) {
             // No sweep has seen that it was over.
@@ -538,8 +560,12 @@ impl Engine {
     pub fn next_timeout(&self) -> Option<Timestamp> {
         let sweep = (!self.alerts.is_empty())
             .then(|| Timestamp::from_unix(self.swept.unix_seconds().saturating_add(SWEEP), 0));
-        let timeouts =
-            [sweep, self.delivery.next_timeout(), self.coverage_timeout(), self.rule_engines.next_check()];
+        let timeouts = [
+            sweep,
+            self.delivery.next_timeout(),
+            self.coverage_timeout(),
+            self.rule_engines.next_check(),
+        ];
         timeouts.into_iter().flatten().min()
     }
 
@@ -550,7 +576,8 @@ impl Engine {
         let (mut until, reported) = (now, self.delivery.outbox.reports.count());
         while let Some(due) = self.first_due(now) {
             let group = self.delivery.asks_silences(due);
-            let Some(serial) = group.filter(|_| !self.delivery.knows_silences(due, &mut share)) else {
+            let Some(serial) = group.filter(|_| !self.delivery.knows_silences(due, &mut share))
+            else {
                 self.delivery.fire(due);
                 continue;
             };
@@ -561,7 +588,8 @@ impl Engine {
         self.delivery.silences.shares.turn_ended(&share);
         self.delivery.silences.matches.done(&share);
         // After a crash only that time counts against the Alertmanagers of which the journal knows that we ran.
-        let counts = now.unix_seconds() != self.polled.unix_seconds() && self.is_fallback_counting(now);
+        let counts =
+            now.unix_seconds() != self.polled.unix_seconds() && self.is_fallback_counting(now);
         self.polled_at(now);
         self.clear(now);
         if counts || self.delivery.outbox.reports.count() > reported {

@@ -26,8 +26,8 @@ use super::route::RouteOptions;
 use super::run::{Run, RunState};
 use super::silence::Silences;
 use crate::model::{
-    Alert, AlertId, Balance, DeliveryOutcome, IntegrationId, LabelSet, NotifiedBy, Outcome, ReceiverData,
-    Suppression, Timestamp,
+    Alert, AlertId, Balance, DeliveryOutcome, IntegrationId, LabelSet, NotifiedBy, Outcome,
+    ReceiverData, Suppression, Timestamp,
 };
 
 /// A flush has at least this long.
@@ -200,11 +200,17 @@ impl Content {
         for alert in self.alerts.iter_mut().filter(|alert| alert.muted.is_none()) {
             let Some(member) = context.group.member_mut(alert.id) else { continue };
             let resolved = !context.memory.is_firing(&member.alert, context.now);
-            let is_heard = alert.remembered && !context.memory.remembers(&member.alert, context.now);
+            let is_heard =
+                alert.remembered && !context.memory.remembers(&member.alert, context.now);
             if resolved == alert.resolved && !is_heard {
                 continue;
             }
-            member.supersede(alert.pending & member.pending, !alert.resolved, failing, context.balance);
+            member.supersede(
+                alert.pending & member.pending,
+                !alert.resolved,
+                failing,
+                context.balance,
+            );
             let pending = alert.pending;
             *alert = FlushAlert {
                 unmutable: alert.unmutable,
@@ -254,8 +260,10 @@ impl Content {
 
     /// The hashes of the firing and of the resolved alerts for the integration of `mask`.
     pub(crate) fn hashes(&self, mask: u64) -> (Vec<u64>, Vec<u64>) {
-        let firing = self.kept().filter(|alert| alert.firing & mask != 0).map(|alert| alert.hash).collect();
-        let resolved = self.kept().filter(|alert| alert.over & mask != 0).map(|alert| alert.hash).collect();
+        let firing =
+            self.kept().filter(|alert| alert.firing & mask != 0).map(|alert| alert.hash).collect();
+        let resolved =
+            self.kept().filter(|alert| alert.over & mask != 0).map(|alert| alert.hash).collect();
         (firing, resolved)
     }
 }
@@ -278,12 +286,15 @@ impl Flush {
             FlushEvent::Waited => self.notify(context),
             // No request is unconfirmed: what is so now counts.
             FlushEvent::Retry(_)
-                if self.runs.iter().all(|run| run.attempts == 0 || run.state == RunState::Done(true)) =>
+                if self
+                    .runs
+                    .iter()
+                    .all(|run| run.attempts == 0 || run.state == RunState::Done(true)) =>
             {
                 self.notify(context);
                 // If nothing is left to say, what has joined meanwhile has waited long enough.
-                self.is_stale |=
-                    self.is_done() && context.group.members.iter().any(|member| member.pending != 0);
+                self.is_stale |= self.is_done()
+                    && context.group.members.iter().any(|member| member.pending != 0);
             }
             FlushEvent::Retry(place) => match self.runs.get_mut(usize::from(place)) {
                 // Nobody is notified of an older state after a newer one, whoever notified that.
@@ -295,8 +306,9 @@ impl Flush {
                 None => {}
             },
             FlushEvent::Finished(place, outcome) => {
-                let is_in_time =
-                    self.phase == Phase::Notifying && context.now < self.content.deadline && !self.is_stale;
+                let is_in_time = self.phase == Phase::Notifying
+                    && context.now < self.content.deadline
+                    && !self.is_stale;
                 if let Some(run) = self.runs.get_mut(usize::from(place)) {
                     run.attempt_ended(outcome, is_in_time, &mut self.content, context);
                 }
@@ -320,13 +332,18 @@ impl Flush {
                 *context.counts.suppressed.entry(reason).or_default() += dropped as u64;
             }
         };
-        count(Suppression::Inhibition, pipeline::inhibit::inhibit(alerts, context.inhibitor, plan, now));
+        count(
+            Suppression::Inhibition,
+            pipeline::inhibit::inhibit(alerts, context.inhibitor, plan, now),
+        );
         if any_left(alerts) {
-            let dropped = pipeline::time_active::time_active(alerts, options, intervals, &mut marker, *at);
+            let dropped =
+                pipeline::time_active::time_active(alerts, options, intervals, &mut marker, *at);
             count(Suppression::ActiveTime, dropped);
         }
         if any_left(alerts) {
-            let dropped = pipeline::time_mute::time_mute(alerts, options, intervals, &mut marker, *at);
+            let dropped =
+                pipeline::time_mute::time_mute(alerts, options, intervals, &mut marker, *at);
             count(Suppression::MuteTime, dropped);
         }
         let silences_asked = any_left(alerts);
@@ -337,7 +354,8 @@ impl Flush {
         report_muted(&self.content, context);
         if any_left(&self.content.alerts) {
             let integrations = &context.group.receiver.integrations;
-            self.runs = (0..).zip(integrations).map(|(bit, (id, ends))| Run::new(id, *ends, bit)).collect();
+            self.runs =
+                (0..).zip(integrations).map(|(bit, (id, ends))| Run::new(id, *ends, bit)).collect();
         }
         let wait = pipeline::wait::wait(context.cluster, plan.options().peer_timeout);
         self.phase = Phase::Waiting(now + wait);
@@ -367,7 +385,8 @@ impl Flush {
     pub(crate) fn wait_until(&mut self, turn: Timestamp) {
         if let Phase::Waiting(until) = &mut self.phase {
             *until = turn;
-            self.content.deadline = self.content.deadline.max(turn + time_of(&self.content.options));
+            self.content.deadline =
+                self.content.deadline.max(turn + time_of(&self.content.options));
         }
     }
 
@@ -390,7 +409,8 @@ impl Flush {
                 context.outbox.forget(run.delivery);
                 run.unconfirmed = true;
                 let error = "no answer in time".to_owned();
-                let counts = context.counts.integrations.entry(run.integration.clone()).or_default();
+                let counts =
+                    context.counts.integrations.entry(run.integration.clone()).or_default();
                 counts.add_request(Some(&error), context.now);
                 let answer = NotifyAnswer::Failed { error, is_retried: false, unconfirmed: true };
                 run.report(answer, &self.content, context);
@@ -406,14 +426,16 @@ impl Flush {
         let has_begun = matches!(self.phase, Phase::Notifying | Phase::Cancelled);
         // What has left the group may leave the store. What a request is about is still there, if only as orphaned.
         self.content.alerts.retain(|alert| {
-            let stays = context.group.member(alert.id).is_some_and(|member| has_begun || !member.orphaned);
+            let stays =
+                context.group.member(alert.id).is_some_and(|member| has_begun || !member.orphaned);
             if !stays {
                 record_outcome(context.balance, Outcome::Superseded, alert.pending);
             }
             stays
         });
         if has_begun {
-            let waits = |run: &&mut Run| matches!(run.state, RunState::BackOff(_) | RunState::Queued(_));
+            let waits =
+                |run: &&mut Run| matches!(run.state, RunState::BackOff(_) | RunState::Queued(_));
             for run in self.runs.iter_mut().filter(waits) {
                 run.cancel(context);
             }
@@ -442,7 +464,8 @@ impl Flush {
     /// The alerts in requests that were not acknowledged.
     pub(crate) fn sent(&self) -> HashSet<AlertId> {
         let unconfirmed: Vec<&Run> = self.runs.iter().filter(|run| run.is_unconfirmed()).collect();
-        let sent = self.content.kept().filter(|alert| unconfirmed.iter().any(|run| run.tells(alert)));
+        let sent =
+            self.content.kept().filter(|alert| unconfirmed.iter().any(|run| run.tells(alert)));
         sent.map(|alert| alert.id).collect()
     }
 }
@@ -487,7 +510,9 @@ pub fn sort_alerts<T>(alerts: &mut Vec<T>, labels: impl Fn(&T) -> &LabelSet) {
         .map(labels)
         .enumerate()
         .map(|(place, labels)| {
-            let by = ["job", "instance"].map(|name| labels.get(name)).map(|value| (value.is_none(), value));
+            let by = ["job", "instance"]
+                .map(|name| labels.get(name))
+                .map(|value| (value.is_none(), value));
             (by, labels, place)
         })
         .collect();

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use smol_str::SmolStr;
 
 use super::plan::{
-    InhibitRuleDefinition, Integration, MatcherDefinition, Options, PlanDefinition, Receiver, RouteDefinition,
+    InhibitRuleDefinition, Integration, MatcherDefinition, Options, PlanDefinition, Receiver,
+    RouteDefinition,
 };
 use crate::config::AlertmanagerFile;
 use crate::config::alertmanager::{InhibitRuleConfig, Located, ReceiverConfig, RouteConfig};
@@ -46,7 +47,11 @@ fn push_route(routes: &mut Vec<RouteDefinition>, parent: usize, config: &RouteCo
         repeat_interval: config.repeat_interval,
         mute_time_intervals: names(&config.mute_time_intervals),
         active_time_intervals: names(&config.active_time_intervals),
-        labels: config.labels.iter().map(|(name, value)| (SmolStr::new(name), value.clone())).collect(),
+        labels: config
+            .labels
+            .iter()
+            .map(|(name, value)| (SmolStr::new(name), value.clone()))
+            .collect(),
     });
     for child in &config.routes {
         push_route(routes, place, child);
@@ -113,7 +118,8 @@ mute_time_intervals:
 
     #[test]
     fn a_file_becomes_a_plan() {
-        let file = AlertmanagerFile::parse(Path::new("am.yml"), FILE, MatcherMode::default()).unwrap();
+        let file =
+            AlertmanagerFile::parse(Path::new("am.yml"), FILE, MatcherMode::default()).unwrap();
         let plan = Plan::new(PlanDefinition::from_config(&file, Options::default())).unwrap();
         let labels = |pairs: &[(&str, &str)]| pairs.iter().copied().collect::<LabelSet>();
         let receivers = |pairs: &[(&str, &str)]| {

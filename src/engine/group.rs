@@ -183,8 +183,11 @@ impl AggregationGroup {
 
     /// For which integrations the changes of its alerts are pending: here, and in the flush that has taken them along.
     pub(crate) fn pending(&self) -> Vec<(AlertId, u64)> {
-        let in_flush =
-            self.flush.iter().flat_map(|flush| &flush.content.alerts).map(|alert| (alert.id, alert.pending));
+        let in_flush = self
+            .flush
+            .iter()
+            .flat_map(|flush| &flush.content.alerts)
+            .map(|alert| (alert.id, alert.pending));
         self.members.iter().map(|member| (member.id, member.pending)).chain(in_flush).collect()
     }
 
@@ -283,7 +286,9 @@ impl AggregationGroup {
     /// that came meanwhile supersedes the older one.
     pub(crate) fn take_back(&mut self, flush: &Flush, balance: &mut Balance) {
         // The bit of an integration that a reload has removed may belong to another one by now.
-        for run in flush.runs.iter().filter(|run| bit_of(&self.receiver, &run.integration).is_some()) {
+        for run in
+            flush.runs.iter().filter(|run| bit_of(&self.receiver, &run.integration).is_some())
+        {
             let failed = if run.state == RunState::Done(true) { 0 } else { run.mask() };
             self.failing = self.failing & !run.mask() | failed;
         }
@@ -310,10 +315,12 @@ impl AggregationGroup {
 
     /// Removes the alerts that were over when the flush, which succeeded, began and have not changed since.
     pub(crate) fn remove_resolved(&mut self, flush: &Flush) -> Vec<Arc<Alert>> {
-        let over = flush.content.alerts.iter().filter(|alert| alert.is_over(!flush.runs.is_empty()));
+        let over =
+            flush.content.alerts.iter().filter(|alert| alert.is_over(!flush.runs.is_empty()));
         let leaves = |alert: &&FlushAlert| {
             self.member(alert.id).is_some_and(|member| {
-                let unchanged = member.alert.updated_at == alert.alert.updated_at && member.pending == 0;
+                let unchanged =
+                    member.alert.updated_at == alert.alert.updated_at && member.pending == 0;
                 unchanged && (member.known_to() == 0 || alert.muted.is_some())
             })
         };
@@ -326,7 +333,11 @@ impl AggregationGroup {
     }
 
     /// Removes the orphaned alerts of which nobody was notified, but for those that were `sent` just now.
-    pub(crate) fn remove_unnotified_orphans(&mut self, sent: &HashSet<AlertId>, balance: &mut Balance) {
+    pub(crate) fn remove_unnotified_orphans(
+        &mut self,
+        sent: &HashSet<AlertId>,
+        balance: &mut Balance,
+    ) {
         self.members.retain(|member| {
             let stays = !member.orphaned || member.known_to() != 0 || sent.contains(&member.id);
             if !stays {

@@ -87,7 +87,8 @@ impl Sources {
             self.by_end.remove(&(class, Reverse(end), id));
         }
         if let Some(alert) = alert {
-            let end = if alert.ends_at.is_zero() { Timestamp::MAX } else { memory.inhibits_until(alert) };
+            let end =
+                if alert.ends_at.is_zero() { Timestamp::MAX } else { memory.inhibits_until(alert) };
             self.ends.insert(id.0, end);
             self.by_end.insert((class, Reverse(end), id), Arc::clone(alert));
         }
@@ -111,7 +112,8 @@ impl Inhibitor {
     /// An inhibitor for the rules of `plan` that knows no alert yet.
     #[must_use]
     pub fn new(plan: &Plan, memory: Memory) -> Self {
-        let (mut source_index, mut target_index) = (MatcherIndex::default(), MatcherIndex::default());
+        let (mut source_index, mut target_index) =
+            (MatcherIndex::default(), MatcherIndex::default());
         for (number, rule) in (0_u32..).zip(&plan.inhibit_rules) {
             source_index.insert(number, &rule.source_matchers);
             target_index.insert(number, &rule.target_matchers);
@@ -138,7 +140,8 @@ impl Inhibitor {
         let mut candidates = Vec::new();
         self.source_index.candidates(labels, &mut candidates);
         for place in candidates.into_iter().map(|number| number as usize) {
-            if let Some((rule, sources)) = plan.inhibit_rules.get(place).zip(self.rules.get_mut(place))
+            if let Some((rule, sources)) =
+                plan.inhibit_rules.get(place).zip(self.rules.get_mut(place))
                 && matches_all(&rule.source_matchers, labels)
             {
                 let class = (rule.equal_hash(labels), matches_all(&rule.target_matchers, labels));
@@ -185,7 +188,8 @@ impl Inhibitor {
         now: Timestamp,
         scratch: &mut Vec<u32>,
     ) -> Option<(usize, &'a Arc<Alert>)> {
-        self.targets(plan, labels, scratch).find_map(|target| self.muted_as(plan, target, labels, now))
+        self.targets(plan, labels, scratch)
+            .find_map(|target| self.muted_as(plan, target, labels, now))
     }
 
     /// The rule, if it inhibits an alert with `labels` that is its target, and a source that fires.
@@ -231,7 +235,8 @@ impl Inhibitor {
     ) -> impl Iterator<Item = &'a Arc<Alert>> + 'a {
         let (rule, mut found) = (plan.inhibit_rules.get(target.rule as usize), Vec::new());
         if let Some((rule, sources)) = rule.zip(self.rules.get(target.rule as usize)) {
-            let firing = |two_sided| sources.firing((target.equal, two_sided), now).take(MOST_SHOWN);
+            let firing =
+                |two_sided| sources.firing((target.equal, two_sided), now).take(MOST_SHOWN);
             found.extend(firing(false));
             let mut two_sided = firing(true).peekable();
             if two_sided.peek().is_some() && !matches_all(&rule.source_matchers, labels) {

@@ -19,6 +19,9 @@ impl Engine {
         }
         let balance = &self.delivery.balance;
         assert!(balance.holds(), "local delivery: {balance:?}");
-        assert!(!is_small || balance.pending == self.delivery.count_pending(), "local delivery: {balance:?}");
+        assert!(
+            !is_small || balance.pending == self.delivery.count_pending(),
+            "local delivery: {balance:?}"
+        );
     }
 }

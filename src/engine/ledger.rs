@@ -29,8 +29,8 @@ use std::time::Duration;
 use super::alerts::{Alerts, Slot, Stored};
 use super::memory::Memory;
 use crate::model::{
-    Accepted, AlertId, Balance, Change, Destination, Expiry, ForwardOutcome, LabelSet, Outcome, Owed,
-    RejectedAlert, Sequence, Timestamp,
+    Accepted, AlertId, Balance, Change, Destination, Expiry, ForwardOutcome, LabelSet, Outcome,
+    Owed, RejectedAlert, Sequence, Timestamp,
 };
 
 /// That the alert fires is pending.
@@ -313,8 +313,11 @@ impl Ledger {
         }
         for state in gone {
             let remains = self.of_entry(state.destination.set).next().is_some();
-            let outcome =
-                if remains { Outcome::Superseded } else { Outcome::Expired(Expiry::DestinationGone) };
+            let outcome = if remains {
+                Outcome::Superseded
+            } else {
+                Outcome::Expired(Expiry::DestinationGone)
+            };
             self.gone.add(&state.closed(outcome));
         }
         self.sort();
@@ -324,8 +327,10 @@ impl Ledger {
     fn opened(&self, new: &Destination, alerts: &Alerts, now: Timestamp) -> DestinationState {
         let mut state = DestinationState::new(new.clone(), Balance::default());
         for (slot, stored) in alerts.slots() {
-            let owed =
-                self.of_entry(new.set).map(|other| other.flags(slot) & OWED).reduce(|all, one| all & one);
+            let owed = self
+                .of_entry(new.set)
+                .map(|other| other.flags(slot) & OWED)
+                .reduce(|all, one| all & one);
             let fires = if stored.is_firing_at(now) { FIRING_OWED } else { 0 };
             state.owe(slot, owed.unwrap_or(fires));
         }
@@ -341,8 +346,10 @@ impl Ledger {
     /// Closes what is pending as `changes`: a firing with what became of it, a resolve with `resolved`.
     fn close(&mut self, slot: Slot, changes: u8, noticed: Outcome, resolved: Outcome) {
         for place in 0..self.destinations.len() {
-            let (set, flags) =
-                (self.destinations[place].destination.set, self.destinations[place].flags(slot) & changes);
+            let (set, flags) = (
+                self.destinations[place].destination.set,
+                self.destinations[place].flags(slot) & changes,
+            );
             if flags & FIRING_OWED != 0 {
                 let outcome = self.outcome_of_firing(set, slot, noticed);
                 self.destinations[place].record_outcome(slot, Change::Firing, outcome);
@@ -363,7 +370,9 @@ impl Ledger {
 
     /// Notes for the fallback that no destination has accepted an alert's latest push.
     pub(super) fn set_unaccepted(&mut self, slot: Slot) {
-        self.destinations.iter_mut().for_each(|state| state.set_flags(slot, state.flags(slot) | UNACCEPTED));
+        self.destinations
+            .iter_mut()
+            .for_each(|state| state.set_flags(slot, state.flags(slot) | UNACCEPTED));
     }
 
     pub(super) fn set_accepted(&mut self, place: usize, slot: Slot) {
@@ -400,13 +409,18 @@ impl Ledger {
             else {
                 continue;
             };
-            for (change, outcome) in self.concluded(place, slot, stored, outcome).into_iter().flatten() {
+            for (change, outcome) in
+                self.concluded(place, slot, stored, outcome).into_iter().flatten()
+            {
                 if self.destinations[place].record_outcome(slot, change, outcome) {
                     all.push(RecordedOutcome { id: stored.id, change, outcome });
                 }
             }
-            let sent =
-                if outcome.sequence >= stored.newest { LOST_IN_RESTART | NEWER } else { LOST_IN_RESTART };
+            let sent = if outcome.sequence >= stored.newest {
+                LOST_IN_RESTART | NEWER
+            } else {
+                LOST_IN_RESTART
+            };
             let state = &mut self.destinations[place];
             state.set_flags(slot, state.flags(slot) & !sent);
         }
@@ -423,7 +437,8 @@ impl Ledger {
     ) -> [Option<(Change, Outcome)>; 2] {
         let outcome = reported.outcome;
         if reported.sequence < stored.changed {
-            let was_firing = stored.phase == Change::Resolved && reported.change == Some(Change::Firing);
+            let was_firing =
+                stored.phase == Change::Resolved && reported.change == Some(Change::Firing);
             return [was_firing.then_some((Change::Firing, outcome)), None];
         }
         if stored.phase == Change::Firing {
@@ -431,7 +446,11 @@ impl Ledger {
         }
         let firing = match outcome {
             Outcome::Suppressed(_) => outcome,
-            _ => self.outcome_of_firing(self.destinations[place].destination.set, slot, Outcome::Superseded),
+            _ => self.outcome_of_firing(
+                self.destinations[place].destination.set,
+                slot,
+                Outcome::Superseded,
+            ),
         };
         [Some((Change::Firing, firing)), Some((Change::Resolved, outcome))]
     }
@@ -475,11 +494,15 @@ impl Ledger {
         recorded: &[RecordedOutcome],
         alerts: &Alerts,
     ) {
-        let Some(place) = self.place(destination).filter(|_| !self.rejected.is_empty()) else { return };
+        let Some(place) = self.place(destination).filter(|_| !self.rejected.is_empty()) else {
+            return;
+        };
         let state = &self.destinations[place];
         self.rejected.retain(|rejected| {
             let is_taken = |id: AlertId| {
-                recorded.iter().any(|recorded| recorded.id == id && recorded.outcome == Outcome::Delivered)
+                recorded
+                    .iter()
+                    .any(|recorded| recorded.id == id && recorded.outcome == Outcome::Delivered)
                     && alerts.slot_of_id(id).is_some_and(|slot| state.flags(slot) & NOTICED != 0)
             };
             rejected.destination.url != state.destination.url
@@ -489,12 +512,18 @@ impl Ledger {
 
     /// The newest states of these rejected alerts are to be sent once more, as if they had just been heard. Gives those of
     /// which there is something to say: not what is over, and was never known to fire.
-    pub(super) fn retry(&mut self, now: Timestamp, wanted: &[LabelSet], alerts: &Alerts) -> Vec<AlertId> {
+    pub(super) fn retry(
+        &mut self,
+        now: Timestamp,
+        wanted: &[LabelSet],
+        alerts: &Alerts,
+    ) -> Vec<AlertId> {
         let due = |rejected: &RejectedAlert| {
             let stored = alerts.get(&rejected.labels)?;
             let (place, slot) = (self.place(&rejected.destination)?, alerts.slot_of_id(stored.id)?);
             let is_noticed = self.destinations[place].flags(slot) & NOTICED != 0;
-            let is_worth_it = stored.is_firing_at(now) || (stored.phase == Change::Resolved && is_noticed);
+            let is_worth_it =
+                stored.is_firing_at(now) || (stored.phase == Change::Resolved && is_noticed);
             is_worth_it.then_some((place, slot, stored.id))
         };
         let rejected = self.rejected.iter().filter(|rejected| wanted.contains(&rejected.labels));
@@ -513,7 +542,8 @@ impl Ledger {
             return;
         }
         let too_late = Outcome::Expired(Expiry::TooLate);
-        for (slot, stored) in alerts.slots().filter(|(_, stored)| stored.alert.is_resolved_at(now)) {
+        for (slot, stored) in alerts.slots().filter(|(_, stored)| stored.alert.is_resolved_at(now))
+        {
             let over_for = now.since(stored.alert.ends_at);
             match stored.phase {
                 Change::Firing => self.close(slot, FIRING_OWED, too_late, too_late),
@@ -573,7 +603,9 @@ impl Ledger {
         }
         // Every Alertmanager gives it its whole `resolve_timeout` from receipt: who comes late need not have it, if
         // somebody has.
-        !alert.timeout || alert.updated_at >= works_since || !self.has_newest(state.destination.set, slot)
+        !alert.timeout
+            || alert.updated_at >= works_since
+            || !self.has_newest(state.destination.set, slot)
     }
 
     /// Whether an Alertmanager of an entry has acknowledged the newest state of an alert.
@@ -676,8 +708,9 @@ impl Ledger {
             .iter()
             .filter_map(|id| {
                 let slot = alerts.slot_of_id(*id)?;
-                let stored =
-                    alerts.at(slot).filter(|stored| self.is_due(place, to.works_since, slot, stored, now))?;
+                let stored = alerts
+                    .at(slot)
+                    .filter(|stored| self.is_due(place, to.works_since, slot, stored, now))?;
                 let owed = self.destinations[place].flags(slot) & OWED != 0;
                 Some(Accepted {
                     id: stored.id,

@@ -130,7 +130,8 @@ impl Engine {
     pub(super) fn sweep(&mut self, now: Timestamp) {
         // Sweeps stand at whole minutes. Only the last one due is made: what an earlier one would have done, it
         // does too.
-        let due = Timestamp::from_unix(now.unix_seconds().div_euclid(SWEEP).saturating_mul(SWEEP), 0);
+        let due =
+            Timestamp::from_unix(now.unix_seconds().div_euclid(SWEEP).saturating_mul(SWEEP), 0);
         if due <= self.swept {
             return;
         }
@@ -160,7 +161,8 @@ impl Engine {
         if std::mem::replace(&mut self.cleared, self.swept) == self.swept {
             return;
         }
-        let (due, memory, retention) = (self.swept, self.delivery.memory, self.limits.resolved_retention);
+        let (due, memory, retention) =
+            (self.swept, self.delivery.memory, self.limits.resolved_retention);
         let is_over = |slot: Slot, stored: &Stored| {
             let alert = &stored.alert;
             let is_unnoticed = stored.phase == Change::Firing

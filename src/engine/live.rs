@@ -108,7 +108,10 @@ impl Engine {
                 id: stored.id,
                 alert: memory.shown(&stored.alert),
                 starts_at: stored.alert.starts_at,
-                remembered_until: stored.alert.is_resolved_at(now).then(|| memory.end_of(&stored.alert)),
+                remembered_until: stored
+                    .alert
+                    .is_resolved_at(now)
+                    .then(|| memory.end_of(&stored.alert)),
                 is_covered: self.delivery.is_covered(stored.id),
                 acknowledged,
                 pending,
@@ -194,7 +197,9 @@ impl Live {
     /// How many alerts are stranded; `None` unless the fallback is active.
     #[must_use]
     pub fn stranded(&self) -> Option<usize> {
-        self.delivery.as_ref().filter(|delivery| delivery.plan().fallback.is_some() && !self.is_idle)?;
+        self.delivery
+            .as_ref()
+            .filter(|delivery| delivery.plan().fallback.is_some() && !self.is_idle)?;
         Some(self.alerts.iter().filter(|alert| !alert.is_covered).count())
     }
 
@@ -202,7 +207,8 @@ impl Live {
     #[must_use]
     pub fn known(&self) -> HashSet<AlertId> {
         let has = |alert: &&LiveAlert| alert.acknowledged != 0;
-        let mut known: HashSet<AlertId> = self.alerts.iter().filter(has).map(|alert| alert.id).collect();
+        let mut known: HashSet<AlertId> =
+            self.alerts.iter().filter(has).map(|alert| alert.id).collect();
         for group in &self.groups {
             let was_notified = |(alert, member): &(&LiveAlert, LiveMember)| {
                 let mut standings = group.standings(alert, *member);
@@ -214,8 +220,14 @@ impl Live {
     }
 
     /// The alerts of a group that fire.
-    pub fn members<'a>(&'a self, group: &'a LiveGroup) -> impl Iterator<Item = (&'a LiveAlert, LiveMember)> {
-        group.members.iter().filter_map(|member| Some((self.alerts.get(self.place(member.id)?)?, *member)))
+    pub fn members<'a>(
+        &'a self,
+        group: &'a LiveGroup,
+    ) -> impl Iterator<Item = (&'a LiveAlert, LiveMember)> {
+        group
+            .members
+            .iter()
+            .filter_map(|member| Some((self.alerts.get(self.place(member.id)?)?, *member)))
     }
 
     /// The groups that an alert is in, each with its place there.
@@ -237,7 +249,8 @@ impl Live {
             let at = match (pending >> place & 1, acknowledged >> place & 1) {
                 (1, _) => AtAlertmanager::Pending,
                 (_, 1) => AtAlertmanager::Acknowledged,
-                _ => refusal().map_or(AtAlertmanager::Nothing, |reason| AtAlertmanager::Refused(reason)),
+                _ => refusal()
+                    .map_or(AtAlertmanager::Nothing, |reason| AtAlertmanager::Refused(reason)),
             };
             (url, at)
         })
@@ -246,7 +259,9 @@ impl Live {
     /// The acknowledgement of an alert: somebody works on it.
     #[must_use]
     pub fn acknowledgement(&self, alert: &LiveAlert) -> Option<&Arc<Silence>> {
-        self.matching(alert, |stored| stored.acknowledges(alert.starts_at, self.at)).into_iter().next()
+        self.matching(alert, |stored| stored.acknowledges(alert.starts_at, self.at))
+            .into_iter()
+            .next()
     }
 
     /// The silences that hold an alert back.
@@ -257,7 +272,11 @@ impl Live {
 
     /// The inhibition rules that an alert is a target of; `before` has those that it was one of at another moment.
     #[must_use]
-    pub fn targets(&self, alert: &LiveAlert, before: Option<(&Self, &Arc<[Target]>)>) -> Arc<[Target]> {
+    pub fn targets(
+        &self,
+        alert: &LiveAlert,
+        before: Option<(&Self, &Arc<[Target]>)>,
+    ) -> Arc<[Target]> {
         let Some(delivery) = &self.delivery else { return Arc::default() };
         let before = before.and_then(|(live, targets)| Some((live.delivery.as_ref()?, targets)));
         delivery.targets(&alert.alert.labels, before)
@@ -272,14 +291,17 @@ impl Live {
     /// What holds an alert back from everybody that is a target of these inhibition rules.
     #[must_use]
     pub fn held_as(&self, alert: &LiveAlert, targets: &[Target]) -> Option<Held> {
-        if let Some(silence) = self.silences(alert).into_iter().max_by_key(|silence| silence.ends_at) {
+        if let Some(silence) =
+            self.silences(alert).into_iter().max_by_key(|silence| silence.ends_at)
+        {
             return Some(Held::Silenced(Arc::clone(silence)));
         }
         // The Alertmanagers have rules of their own; only their silences are known here.
         if alert.is_covered {
             return None;
         }
-        let (_, inhibitor) = self.delivery.as_ref()?.inhibitor(targets, &alert.alert.labels, self.at)?;
+        let (_, inhibitor) =
+            self.delivery.as_ref()?.inhibitor(targets, &alert.alert.labels, self.at)?;
         Some(Held::Inhibited(inhibitor))
     }
 

@@ -26,8 +26,8 @@ use super::plan::{Options, Plan, PlannedReceiver};
 use super::report::Report;
 use super::silence::{SilenceChange, SilenceError, Silences};
 use crate::model::{
-    Alert, AlertId, Balance, Change, Fingerprint, IntegrationId, LabelSet, LogEntry, LogKey, Silence,
-    Timestamp,
+    Alert, AlertId, Balance, Change, Fingerprint, IntegrationId, LabelSet, LogEntry, LogKey,
+    Silence, Timestamp,
 };
 
 /// Everything behind the store of alerts.
@@ -183,7 +183,9 @@ impl LocalDelivery {
             .into_iter()
             .filter_map(|place| Some((place, plan.routes.get(place)?)));
         routes
-            .filter_map(|(place, route)| self.dispatcher.find(place, &route.options.group_labels(labels)))
+            .filter_map(|(place, route)| {
+                self.dispatcher.find(place, &route.options.group_labels(labels))
+            })
             .collect()
     }
 
@@ -229,10 +231,12 @@ impl LocalDelivery {
     fn has_heard(&self, slot: GroupSlot, id: AlertId, alert: &Alert) -> bool {
         let Some(group) = self.dispatcher.group(slot) else { return false };
         let hash = alert_hash(&alert.labels);
-        let knows = |entry: &LogEntry| entry.firing.contains(&hash) || entry.resolved.contains(&hash);
+        let knows =
+            |entry: &LogEntry| entry.firing.contains(&hash) || entry.resolved.contains(&hash);
         let mut integrations = group.receiver.integrations.iter();
         group.member(id).is_some()
-            || integrations.any(|(integration, _)| self.nflog.get(&group.key, integration).is_some_and(knows))
+            || integrations
+                .any(|(integration, _)| self.nflog.get(&group.key, integration).is_some_and(knows))
     }
 
     /// Whether a group still has something to say of the alert, so that the store must keep it. One that waits for room
@@ -277,7 +281,11 @@ impl LocalDelivery {
     }
 
     /// Ends a silence ([`Silences::expire`]).
-    pub fn expire_silence(&mut self, id: &str, now: Timestamp) -> Result<SilenceChange, SilenceError> {
+    pub fn expire_silence(
+        &mut self,
+        id: &str,
+        now: Timestamp,
+    ) -> Result<SilenceChange, SilenceError> {
         let retention = self.options().retention;
         let change = self.silences.expire(id, now, retention)?;
         self.gossip(&change, retention);
@@ -290,7 +298,11 @@ impl LocalDelivery {
         let groups = self.dispatcher.groups.iter().flatten();
         let receivers: BTreeMap<*const PlannedReceiver, &PlannedReceiver> =
             groups.map(|group| (Arc::as_ptr(&group.receiver), &*group.receiver)).collect();
-        receivers.values().flat_map(|receiver| &receiver.integrations).map(|(id, _)| id.clone()).collect()
+        receivers
+            .values()
+            .flat_map(|receiver| &receiver.integrations)
+            .map(|(id, _)| id.clone())
+            .collect()
     }
 
     /// How many alerts that fire are in which state, each counted once by the highest: `alertmanager_alerts`.
@@ -354,7 +366,8 @@ impl LocalDelivery {
     fn gossip(&mut self, change: &SilenceChange, retention: Duration) {
         for silence in &change.changed {
             self.outbox.reports.note(silence.updated_at, || Report::Silence(Arc::clone(silence)));
-            self.outbox.push(Action::GossipSilence(Arc::clone(silence), silence.ends_at + retention));
+            self.outbox
+                .push(Action::GossipSilence(Arc::clone(silence), silence.ends_at + retention));
         }
     }
 
@@ -463,14 +476,20 @@ impl LocalDelivery {
     fn renew_fallback_entries(&mut self, now: Timestamp, next: Timestamp) {
         let retention = self.options().retention;
         let is_open = |group: &&AggregationGroup| {
-            group.options.fallback.is_some() && group.members.iter().any(|member| member.known_to() != 0)
+            group.options.fallback.is_some()
+                && group.members.iter().any(|member| member.known_to() != 0)
         };
         for group in self.dispatcher.groups().filter(is_open) {
             for (integration, _) in &group.receiver.integrations {
-                if self.nflog.get(&group.key, integration).is_none_or(|entry| entry.expires_at > next) {
+                if self
+                    .nflog
+                    .get(&group.key, integration)
+                    .is_none_or(|entry| entry.expires_at > next)
+                {
                     continue;
                 }
-                let key = LogKey { group_key: Arc::clone(&group.key), integration: integration.clone() };
+                let key =
+                    LogKey { group_key: Arc::clone(&group.key), integration: integration.clone() };
                 let expiry = next.since(now) + lifetime(&group.options, retention);
                 if let Some(entry) = self.nflog.renew(&key, expiry, now) {
                     self.outbox.share(key, entry);

@@ -165,7 +165,9 @@ impl NameIndex {
             found.extend_from_slice(numbers);
         }
         for length in self.prefix.lengths.keys().take_while(|length| **length <= value.len()) {
-            if let Some(numbers) = value.get(..*length).and_then(|prefix| self.prefix.lists.get(prefix)) {
+            if let Some(numbers) =
+                value.get(..*length).and_then(|prefix| self.prefix.lists.get(prefix))
+            {
                 found.extend_from_slice(numbers);
             }
         }
@@ -234,14 +236,16 @@ fn regex_keys(matcher: &Matcher) -> Option<Keys> {
         return Some(Keys::Equal(texts.iter().map(SmolStr::new).collect()));
     }
     let hir = regex_syntax::parse(regex.pattern()).ok()?;
-    let prefixes = Extractor::new().kind(ExtractKind::Prefix).limit_total(MOST_ALTERNATIVES).extract(&hir);
+    let prefixes =
+        Extractor::new().kind(ExtractKind::Prefix).limit_total(MOST_ALTERNATIVES).extract(&hir);
     if prefixes.is_exact() {
         return texts(&prefixes).map(Keys::Equal);
     }
     if let Some(prefixes) = texts(&prefixes) {
         return Some(Keys::Prefix(prefixes));
     }
-    let suffixes = Extractor::new().kind(ExtractKind::Suffix).limit_total(MOST_ALTERNATIVES).extract(&hir);
+    let suffixes =
+        Extractor::new().kind(ExtractKind::Suffix).limit_total(MOST_ALTERNATIVES).extract(&hir);
     texts(&suffixes).map(Keys::Suffix)
 }
 
@@ -298,12 +302,18 @@ mod tests {
             let own = number.to_string();
             index.insert(
                 number,
-                &[matcher("job", MatchType::Equal, "node"), matcher("host", MatchType::Equal, &own)],
+                &[
+                    matcher("job", MatchType::Equal, "node"),
+                    matcher("host", MatchType::Equal, &own),
+                ],
             );
         }
         index.insert(
             100,
-            &[matcher("job", MatchType::Equal, "node"), matcher("host", MatchType::Regex, "7[0-9]+")],
+            &[
+                matcher("job", MatchType::Equal, "node"),
+                matcher("host", MatchType::Regex, "7[0-9]+"),
+            ],
         );
         let few = found(&index, &[("host", "77"), ("job", "node")]);
         assert!(few.contains(&77) && few.contains(&100) && few.len() <= 4, "{few:?}");

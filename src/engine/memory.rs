@@ -49,9 +49,13 @@ impl Memory {
     pub(super) fn end_of(self, alert: &Alert) -> Timestamp {
         let (ran_from, ran_until) = self.ran;
         let stopped_at = if alert.updated_at < ran_from { self.stopped_at } else { ran_until };
-        let fired =
-            alert.updated_at < self.started_at && !alert.is_resolved_at(stopped_at.max(alert.updated_at));
-        if fired && !alert.ends_at.is_zero() { alert.ends_at.max(self.ends_at()) } else { alert.ends_at }
+        let fired = alert.updated_at < self.started_at
+            && !alert.is_resolved_at(stopped_at.max(alert.updated_at));
+        if fired && !alert.ends_at.is_zero() {
+            alert.ends_at.max(self.ends_at())
+        } else {
+            alert.ends_at
+        }
     }
 
     /// Until when something that was remembered may have fired when we ran before the last stop: of its end nobody had
@@ -105,7 +109,9 @@ impl LastNotified {
     pub(super) fn of(entry: Option<&LogEntry>) -> Self {
         Self {
             firing: entry.into_iter().flat_map(|entry| entry.firing.iter().copied()).collect(),
-            by_peer: entry.filter(|entry| entry.by == NotifiedBy::Peer).map(|entry| entry.timestamp),
+            by_peer: entry
+                .filter(|entry| entry.by == NotifiedBy::Peer)
+                .map(|entry| entry.timestamp),
         }
     }
 

@@ -37,8 +37,8 @@ impl Engine {
         let is_safe = |(slot, stored): &(Slot, &Stored)| match stored.phase {
             Change::Firing => stored.is_firing_at(now) && ran_since < limits.resolved_retention,
             Change::Resolved => {
-                let is_pending =
-                    old.ledger.is_pending(*slot) || old.delivery.holds(stored.id, &stored.alert.labels);
+                let is_pending = old.ledger.is_pending(*slot)
+                    || old.delivery.holds(stored.id, &stored.alert.labels);
                 is_pending && now.since(stored.alert.ends_at) < limits.end_expiry
             }
         };

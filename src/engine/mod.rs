@@ -92,7 +92,9 @@ mod turns;
 mod unheard;
 mod view;
 
-pub use action::{Action, Cluster, DeliveryEvent, IntegrationCounts, Notice, PipelineCounts, Trouble};
+pub use action::{
+    Action, Cluster, DeliveryEvent, IntegrationCounts, Notice, PipelineCounts, Trouble,
+};
 pub use codec::DecodeError;
 pub use engine::Engine;
 pub use event::{Event, Handled};

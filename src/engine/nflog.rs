@@ -9,7 +9,9 @@ use std::time::Duration;
 use xxhash_rust::xxh64::xxh64;
 
 use super::stopwatch::Stopwatch;
-use crate::model::{IntegrationId, LabelSet, LogEntry, LogKey, NotifiedBy, ReceiverData, Timestamp};
+use crate::model::{
+    IntegrationId, LabelSet, LogEntry, LogKey, NotifiedBy, ReceiverData, Timestamp,
+};
 
 /// What the entries of groups in which nothing fires may take, in bytes: no limit of the store counts their keys.
 const MOST_RESOLVED: usize = 32 << 20;
@@ -102,7 +104,8 @@ impl Nflog {
     /// peers see that it is newer.
     pub fn renew(&mut self, key: &LogKey, expiry: Duration, now: Timestamp) -> Option<LogEntry> {
         let mut entry = self.get(&key.group_key, &key.integration)?.clone();
-        (entry.timestamp, entry.expires_at) = (entry.timestamp + Duration::from_nanos(1), now + expiry);
+        (entry.timestamp, entry.expires_at) =
+            (entry.timestamp + Duration::from_nanos(1), now + expiry);
         self.put(key.clone(), entry.clone());
         Some(entry)
     }
@@ -137,7 +140,8 @@ impl Nflog {
         self.entries.retain(|key, entries| {
             let length = entries.len();
             entries.retain(|(_, entry)| is_kept(key, entry));
-            self.resolved_bytes += entries.iter().map(|(_, entry)| resolved_bytes(key, entry)).sum::<usize>();
+            self.resolved_bytes +=
+                entries.iter().map(|(_, entry)| resolved_bytes(key, entry)).sum::<usize>();
             self.count -= length - entries.len();
             !entries.is_empty()
         });
@@ -166,7 +170,10 @@ impl Nflog {
             .iter()
             .flat_map(|(group_key, entries)| {
                 entries.iter().map(|(integration, entry)| {
-                    let key = LogKey { group_key: Arc::clone(group_key), integration: integration.clone() };
+                    let key = LogKey {
+                        group_key: Arc::clone(group_key),
+                        integration: integration.clone(),
+                    };
                     (key, entry)
                 })
             })
@@ -180,10 +187,12 @@ impl Nflog {
         if self.resolved_bytes + bytes > MOST_RESOLVED {
             self.make_room();
         }
-        let entries = self.entries.entry(Arc::clone(&key.group_key)).or_insert_with(|| Vec::with_capacity(1));
-        let is_kept = |old: &LogEntry| entry.by == NotifiedBy::Nobody && old.by != NotifiedBy::Nobody;
-        for (_, old) in
-            entries.extract_if(.., |(integration, old)| *integration == key.integration && !is_kept(old))
+        let entries =
+            self.entries.entry(Arc::clone(&key.group_key)).or_insert_with(|| Vec::with_capacity(1));
+        let is_kept =
+            |old: &LogEntry| entry.by == NotifiedBy::Nobody && old.by != NotifiedBy::Nobody;
+        for (_, old) in entries
+            .extract_if(.., |(integration, old)| *integration == key.integration && !is_kept(old))
         {
             self.count -= 1;
             self.resolved_bytes -= resolved_bytes(&key.group_key, &old);
@@ -196,8 +205,10 @@ impl Nflog {
     /// Forgets a quarter of what is resolved, which is notified as if there were no entry: the longest keys first, then the oldest.
     fn make_room(&mut self) {
         let rank = |key: &str, entry: &LogEntry| (Reverse(key.len() >> 10), entry.timestamp);
-        let all =
-            self.entries.iter().flat_map(|(key, entries)| entries.iter().map(move |(_, entry)| (key, entry)));
+        let all = self
+            .entries
+            .iter()
+            .flat_map(|(key, entries)| entries.iter().map(move |(_, entry)| (key, entry)));
         let mut resolved: Vec<_> = all
             .filter(|(_, entry)| entry.firing.is_empty())
             .map(|(key, entry)| (rank(key, entry), resolved_bytes(key, entry)))
@@ -214,5 +225,9 @@ impl Nflog {
 }
 
 fn resolved_bytes(group_key: &str, entry: &LogEntry) -> usize {
-    if entry.firing.is_empty() { ENTRY + group_key.len() + size_of_val(&*entry.resolved) } else { 0 }
+    if entry.firing.is_empty() {
+        ENTRY + group_key.len() + size_of_val(&*entry.resolved)
+    } else {
+        0
+    }
 }

@@ -18,7 +18,8 @@ use super::inhibit::InhibitRule;
 use super::route::RouteTree;
 use super::time_interval::{TimeIntervals, ZoneError};
 use crate::model::{
-    GroupBy, IntegrationId, LabelSet, MatchType, Matcher, NamedTimeInterval, RegexError, RelabelError,
+    GroupBy, IntegrationId, LabelSet, MatchType, Matcher, NamedTimeInterval, RegexError,
+    RelabelError,
 };
 
 /// What the configuration says to the engine.
@@ -229,7 +230,9 @@ pub enum PlanError {
     /// A repeat interval of zero means nothing.
     #[error("repeat_interval cannot be zero")]
     ZeroRepeatInterval,
-    #[error("the routes take too much memory: each has the matchers, group_by and labels of all above it")]
+    #[error(
+        "the routes take too much memory: each has the matchers, group_by and labels of all above it"
+    )]
     TooLarge,
     /// A matcher that cannot be compiled.
     #[error("matcher on label {name:?}: {error}")]
@@ -335,8 +338,11 @@ impl Plan {
             if !receivers.contains_key(&route.options.receiver) {
                 return Err(PlanError::UndefinedReceiver(Arc::clone(&route.options.receiver)));
             }
-            let intervals =
-                route.options.mute_time_intervals.iter().chain(&route.options.active_time_intervals);
+            let intervals = route
+                .options
+                .mute_time_intervals
+                .iter()
+                .chain(&route.options.active_time_intervals);
             for name in intervals {
                 if !time_intervals.defines(name) {
                     return Err(PlanError::UndefinedTimeInterval(Arc::clone(name)));
@@ -369,7 +375,8 @@ impl Plan {
 
     /// Whether there is such an integration.
     pub(super) fn has(&self, integration: &IntegrationId) -> bool {
-        self.receiver(&integration.receiver).is_some_and(|receiver| bit_of(receiver, integration).is_some())
+        self.receiver(&integration.receiver)
+            .is_some_and(|receiver| bit_of(receiver, integration).is_some())
     }
 
     /// The names of the receivers that an alert with `labels` goes to, in the order of the routes.

@@ -111,7 +111,13 @@ pub(super) struct Changes {
 
 impl Changes {
     /// The state that these changes make of the stored one.
-    pub(super) fn apply(&self, stored: &Alert, ends_at: Timestamp, timeout: bool, now: Timestamp) -> Alert {
+    pub(super) fn apply(
+        &self,
+        stored: &Alert,
+        ends_at: Timestamp,
+        timeout: bool,
+        now: Timestamp,
+    ) -> Alert {
         let annotations = if self.removed.is_empty() && self.annotations.is_empty() {
             stored.annotations.clone()
         } else {
@@ -125,7 +131,10 @@ impl Changes {
             starts_at: self.starts_at.unwrap_or(stored.starts_at),
             ends_at,
             updated_at: now,
-            generator_url: self.generator_url.clone().unwrap_or_else(|| Arc::clone(&stored.generator_url)),
+            generator_url: self
+                .generator_url
+                .clone()
+                .unwrap_or_else(|| Arc::clone(&stored.generator_url)),
             timeout,
         }
     }
@@ -196,7 +205,12 @@ pub(super) fn destinations(now: Timestamp, active: &[Destination]) -> Vec<u8> {
     writer.bytes
 }
 
-pub(super) fn rejected(now: Timestamp, destination: &Destination, id: AlertId, reason: &str) -> Vec<u8> {
+pub(super) fn rejected(
+    now: Timestamp,
+    destination: &Destination,
+    id: AlertId,
+    reason: &str,
+) -> Vec<u8> {
     let mut writer = start(REJECTED, now);
     push_destination(&mut writer, destination);
     writer.number(id.0);
@@ -269,8 +283,9 @@ fn content_of(record: &[u8], kind: u8) -> Option<&[u8]> {
 /// Reads a record: when it happened and what it says.
 pub(super) fn decode(record: &[u8]) -> Result<(Timestamp, Fact), DecodeError> {
     let compressed = content_of(record, COMPRESSED);
-    let expanded =
-        compressed.map(|bytes| expand(bytes).ok_or(DecodeError::Invalid("compression"))).transpose()?;
+    let expanded = compressed
+        .map(|bytes| expand(bytes).ok_or(DecodeError::Invalid("compression")))
+        .transpose()?;
     let mut reader = Reader::new(expanded.as_deref().unwrap_or(record));
     let version = reader.byte("version")?;
     if !READABLE.contains(&version) {
@@ -313,7 +328,9 @@ pub(super) fn decode(record: &[u8]) -> Result<(Timestamp, Fact), DecodeError> {
             let id = AlertId(reader.number("id")?);
             Fact::Rejected { destination, id, reason: reader.shared_text("reason")? }
         }
-        DELIVERY if version == v2::VERSION => Fact::Delivery(reader.value::<v2::Fact>("event")?.into()),
+        DELIVERY if version == v2::VERSION => {
+            Fact::Delivery(reader.value::<v2::Fact>("event")?.into())
+        }
         DELIVERY => Fact::Delivery(reader.value("event")?),
         kind => return Err(DecodeError::Kind(kind)),
     };
@@ -379,7 +396,9 @@ fn take_ends(reader: &mut Reader<'_>, tag: u8, now: Timestamp) -> Result<Timesta
     let now = nanos(now);
     let ends = match tag & (ENDS_MILLIS | ENDS_NANOS) {
         0 => return reader.time("endsAt"),
-        ENDS_MILLIS => now - now.rem_euclid(1_000_000) + i128::from(reader.signed("endsAt")?) * 1_000_000,
+        ENDS_MILLIS => {
+            now - now.rem_euclid(1_000_000) + i128::from(reader.signed("endsAt")?) * 1_000_000
+        }
         ENDS_NANOS => now + i128::from(reader.signed("endsAt")?),
         _ => return Err(DecodeError::Invalid("tag")),
     };
@@ -422,7 +441,9 @@ fn take_changes(reader: &mut Reader<'_>, tag: u8) -> Result<Changes, DecodeError
             changes.removed.insert(reader.shared_text("annotation")?);
         }
         for _ in 0..reader.number("number of annotations")? {
-            changes.annotations.push((reader.shared_text("annotation")?, reader.shared_text("annotation")?));
+            changes
+                .annotations
+                .push((reader.shared_text("annotation")?, reader.shared_text("annotation")?));
         }
     }
     if tag & GENERATOR != 0 {
@@ -439,7 +460,10 @@ fn take_id(reader: &mut Reader<'_>, last_id: &mut u64) -> Result<AlertId, Decode
     Ok(AlertId(*last_id))
 }
 
-pub(super) fn take_entries(reader: &mut Reader<'_>, now: Timestamp) -> Result<Vec<Entry>, DecodeError> {
+pub(super) fn take_entries(
+    reader: &mut Reader<'_>,
+    now: Timestamp,
+) -> Result<Vec<Entry>, DecodeError> {
     let (mut entries, mut last_url) = (Vec::new(), Arc::default());
     let mut last_id = 0;
     while !reader.is_empty() {
@@ -462,8 +486,15 @@ pub(super) fn take_entries(reader: &mut Reader<'_>, now: Timestamp) -> Result<Ve
         let generator_url = reader.repeated_text(&mut last_url, "generator URL")?;
         let starts_at = reader.time("startsAt")?;
         let ends_at = take_ends(reader, tag, now)?;
-        let alert =
-            Alert { labels, annotations, starts_at, ends_at, updated_at: now, generator_url, timeout };
+        let alert = Alert {
+            labels,
+            annotations,
+            starts_at,
+            ends_at,
+            updated_at: now,
+            generator_url,
+            timeout,
+        };
         entries.push(Entry::Unknown { id, alert });
     }
     Ok(entries)

@@ -23,7 +23,12 @@ type RouteName = (Arc<str>, Arc<str>, Option<Arc<str>>, usize);
 
 impl LocalDelivery {
     /// Works by `plan` from now on. `alerts` are those of the store, by id.
-    pub fn apply_plan(&mut self, now: Timestamp, plan: Arc<Plan>, alerts: &[(AlertId, Arc<Alert>)]) {
+    pub fn apply_plan(
+        &mut self,
+        now: Timestamp,
+        plan: Arc<Plan>,
+        alerts: &[(AlertId, Arc<Alert>)],
+    ) {
         if !plan.options().shadow {
             // What a shadow would have sent is known to nobody.
             if self.plan.as_ref().is_some_and(|old| old.options().shadow) {
@@ -50,11 +55,16 @@ impl LocalDelivery {
             }
         }
         let slots = self.dispatcher.slots();
-        self.dispatcher.groups.iter_mut().flatten().for_each(|group| group.note_logged(&self.nflog));
+        self.dispatcher
+            .groups
+            .iter_mut()
+            .flatten()
+            .for_each(|group| group.note_logged(&self.nflog));
         let places = self.route_again(&plan, alerts, now);
         for slot in slots {
             let is_led_elsewhere = self.leave(slot, &places, now);
-            let has_unknown = |group: &AggregationGroup| is_new && group.has_unknown(self.memory, now);
+            let has_unknown =
+                |group: &AggregationGroup| is_new && group.has_unknown(self.memory, now);
             let has_unknown = self.dispatcher.group(slot).is_some_and(has_unknown);
             if is_led_elsewhere || has_unknown {
                 self.on_flush(slot, FlushEvent::Outdated, now);
@@ -81,7 +91,8 @@ impl LocalDelivery {
                 .and_then(|group| group.flush.as_deref())
                 .is_some_and(Flush::is_retrying)
         };
-        let slots: Vec<GroupSlot> = self.dispatcher.slots().into_iter().filter(is_retrying).collect();
+        let slots: Vec<GroupSlot> =
+            self.dispatcher.slots().into_iter().filter(is_retrying).collect();
         slots.iter().for_each(|slot| self.on_flush(*slot, FlushEvent::Outdated, now));
         !slots.is_empty()
     }
@@ -99,7 +110,11 @@ impl LocalDelivery {
         for slot in self.dispatcher.slots() {
             let Some(group) = self.dispatcher.remove(slot) else { continue };
             for (_, pending) in group.pending() {
-                record_outcome(&mut self.balance, Outcome::Expired(Expiry::DestinationGone), pending);
+                record_outcome(
+                    &mut self.balance,
+                    Outcome::Expired(Expiry::DestinationGone),
+                    pending,
+                );
             }
         }
         for delivery in self.outbox.forget_all() {
@@ -133,7 +148,9 @@ impl LocalDelivery {
                 group.change_receiver(receiver, &mut self.balance, &mut self.outbox);
             }
             let flush = group.flush.take();
-            if let Some((place, route)) = place.and_then(|place| Some((place, plan.routes.get(place)?))) {
+            if let Some((place, route)) =
+                place.and_then(|place| Some((place, plan.routes.get(place)?)))
+            {
                 group.options = Arc::clone(&route.options);
                 group.route_id = Arc::clone(&route.id);
                 let labels = group.labels.clone();
@@ -180,7 +197,12 @@ impl LocalDelivery {
 
     /// Looks which alerts of a group do not belong there any more. They leave, unless somebody was notified that they
     /// fire, or is just being notified: those are orphaned. Whether there were any.
-    fn leave(&mut self, slot: GroupSlot, places: &HashMap<AlertId, Vec<GroupSlot>>, now: Timestamp) -> bool {
+    fn leave(
+        &mut self,
+        slot: GroupSlot,
+        places: &HashMap<AlertId, Vec<GroupSlot>>,
+        now: Timestamp,
+    ) -> bool {
         let Some(group) = self.dispatcher.group_mut(slot) else { return false };
         let mut changed = group.flush.as_ref().is_some_and(|flush| flush.is_done());
         for member in &mut group.members {
@@ -193,7 +215,8 @@ impl LocalDelivery {
         let mut ids = Vec::new();
         for member in group.members.iter_mut().filter(|member| member.orphaned) {
             // That it fires is said where it belongs now.
-            let obsolete = if member.alert.is_resolved_at(now) { !member.known_to() } else { u64::MAX };
+            let obsolete =
+                if member.alert.is_resolved_at(now) { !member.known_to() } else { u64::MAX };
             record_outcome(&mut self.balance, Outcome::Superseded, member.pending & obsolete);
             member.pending &= !obsolete;
             ids.push(member.id);
@@ -215,7 +238,9 @@ impl Dispatcher {
 
     /// Says that the group of `route` and its labels is the one in `slot`.
     pub(crate) fn set_route(&mut self, slot: GroupSlot, route: usize) {
-        let Some(group) = self.groups.get_mut(slot as usize).and_then(Option::as_deref_mut) else { return };
+        let Some(group) = self.groups.get_mut(slot as usize).and_then(Option::as_deref_mut) else {
+            return;
+        };
         group.route = Some(route);
         self.lookup.insert((route, group.labels.clone()), slot);
     }
@@ -234,7 +259,8 @@ impl Dispatcher {
             return;
         }
         let group = self.groups.get(slot as usize).and_then(Option::as_deref);
-        for id in ids.into_iter().filter(|id| group.is_none_or(|group| group.member(*id).is_none())) {
+        for id in ids.into_iter().filter(|id| group.is_none_or(|group| group.member(*id).is_none()))
+        {
             if let Some(slots) = self.orphans.get_mut(&id) {
                 slots.retain(|other| *other != slot);
                 if slots.is_empty() {

@@ -84,7 +84,9 @@ impl Engine {
             }
             Fact::Delivery(DeliveryFact::Plan(definition)) => {
                 // A plan that this version cannot read is left out; the plan of the next start follows.
-                let plan = Plan::decode(&definition).ok().and_then(|definition| Plan::new(definition).ok());
+                let plan = Plan::decode(&definition)
+                    .ok()
+                    .and_then(|definition| Plan::new(definition).ok());
                 count(plan.is_some());
                 if let Some(plan) = plan {
                     self.apply_plan(now, Arc::new(plan));
@@ -101,7 +103,12 @@ impl Engine {
         Ok(replayed)
     }
 
-    pub(super) fn replay_entry(&mut self, entry: Entry, path: Option<Arc<str>>, now: Timestamp) -> bool {
+    pub(super) fn replay_entry(
+        &mut self,
+        entry: Entry,
+        path: Option<Arc<str>>,
+        now: Timestamp,
+    ) -> bool {
         match entry {
             Entry::Unknown { id, alert } => {
                 self.make_way(now, id, &alert.labels);
@@ -118,8 +125,10 @@ impl Engine {
 
     /// Removes what stands where an alert of the journal belongs: it is there only if a damaged record was skipped.
     fn make_way(&mut self, now: Timestamp, id: AlertId, labels: &LabelSet) {
-        let by_labels = self.alerts.get(labels).map(|stored| stored.id).filter(|known| *known != id);
-        let by_id = self.alerts.get_by_id(id).filter(|stored| stored.alert.labels != *labels).map(|_| id);
+        let by_labels =
+            self.alerts.get(labels).map(|stored| stored.id).filter(|known| *known != id);
+        let by_id =
+            self.alerts.get_by_id(id).filter(|stored| stored.alert.labels != *labels).map(|_| id);
         for known in [by_labels, by_id].into_iter().flatten() {
             self.evict(now, known, Outcome::Superseded);
         }

@@ -7,8 +7,8 @@ use xxhash_rust::xxh64::xxh64;
 
 use super::flush::{Content, Context, FlushAlert};
 use crate::model::{
-    Alert, Change, DeliveryId, Destination, IntegrationId, LabelSet, NotificationReason, Outcome, Silence,
-    Suppression, Timestamp,
+    Alert, Change, DeliveryId, Destination, IntegrationId, LabelSet, NotificationReason, Outcome,
+    Silence, Suppression, Timestamp,
 };
 
 /// How much is reported.
@@ -260,7 +260,8 @@ pub(super) fn report_muted(content: &Content, context: &mut Context<'_>) {
     for alert in &content.alerts {
         // The Alertmanagers' silences apply to a covered alert, but none of tocsin's rules or time intervals.
         let is_covered = context.coverage.is_some_and(|coverage| !coverage.is_stranded(alert.id));
-        let by = alert.muted_by.as_ref().filter(|by| !is_covered || matches!(by, MutedBy::Silence(_)));
+        let by =
+            alert.muted_by.as_ref().filter(|by| !is_covered || matches!(by, MutedBy::Silence(_)));
         let key = by.map_or(0, MutedBy::key);
         let Some(member) = context.group.member_mut(alert.id) else { continue };
         let is_new = std::mem::replace(&mut member.muted_by, key) != key;
@@ -276,6 +277,9 @@ pub(super) fn report_muted(content: &Content, context: &mut Context<'_>) {
     }
     let group = context.group.origin();
     for (reason, alerts) in muted {
-        context.outbox.reports.push(context.now, Report::Muted { group: group.clone(), reason, alerts });
+        context
+            .outbox
+            .reports
+            .push(context.now, Report::Muted { group: group.clone(), reason, alerts });
     }
 }

@@ -91,7 +91,8 @@ impl Route {
             GroupBy::All => 0,
             GroupBy::Labels(names) => size_of_val(&names[..]),
         };
-        let labels = self.options.labels.iter().map(|(name, value)| size_of_val(name) * 2 + value.len());
+        let labels =
+            self.options.labels.iter().map(|(name, value)| size_of_val(name) * 2 + value.len());
         self.key.len() + self.id.len() + group_by + labels.sum::<usize>()
     }
 }

@@ -70,7 +70,8 @@ impl RuleEngines {
         };
         for alerts in alerts.chunk_by(is_same) {
             let Some(name) = alerts.first().and_then(name) else { continue };
-            let firing = alerts.iter().filter(|alert| is_repeated(alert) && !alert.is_resolved_at(now));
+            let firing =
+                alerts.iter().filter(|alert| is_repeated(alert) && !alert.is_resolved_at(now));
             let patience = firing.map(|alert| alert.ends_at.since(now)).max();
             let is_full = self.0.len() >= MOST;
             let Some(known) = self.0.get_mut(name) else {
@@ -219,7 +220,11 @@ pub(super) fn resolved_alert_of(rule_engine: &str, now: Timestamp) -> Alert {
 }
 
 fn labels_of(rule_engine: &str) -> LabelSet {
-    LabelSet::from_iter([("alertname", ALERT_NAME), ("rule_engine", rule_engine), ("severity", "critical")])
+    LabelSet::from_iter([
+        ("alertname", ALERT_NAME),
+        ("rule_engine", rule_engine),
+        ("severity", "critical"),
+    ])
 }
 
 /// Whether its sender has to repeat the alert while it fires.

@@ -16,8 +16,8 @@ use super::pipeline::set_notifies::{lifetime, set_notifies};
 use super::report::{NotifyAnswer, NotifyRequest, PeerNotification, Report};
 use super::turns::queued_since;
 use crate::model::{
-    Alert, DeliveryId, DeliveryOutcome, FailureReason, IntegrationId, LogEntry, LogKey, Notification,
-    NotificationReason, NotifiedBy, Outcome, ReceiverData, Suppression, Timestamp,
+    Alert, DeliveryId, DeliveryOutcome, FailureReason, IntegrationId, LogEntry, LogKey,
+    Notification, NotificationReason, NotifiedBy, Outcome, ReceiverData, Suppression, Timestamp,
 };
 
 /// For how long it is repeated that an alert is resolved to a receiver that takes it and never answers in time.
@@ -116,13 +116,15 @@ impl Run {
         self.decided_by = entry.as_ref().map(|entry| entry.timestamp).unwrap_or_default();
         content.look(self.mask(), &last, context);
         let entry = entry.map(|entry| self.with_quiet(entry, &last, content, context));
-        self.reason = if content.kept().all(|alert| (alert.firing | alert.over) & self.mask() == 0) {
+        self.reason = if content.kept().all(|alert| (alert.firing | alert.over) & self.mask() == 0)
+        {
             // We only remember these, and it knows of none. What it knows is not over for that.
             NotificationReason::None
         } else if is_left_to_peer(&last, context) {
             // What it does not know of is said from here after that.
-            let is_known =
-                |hash| last.has_firing(hash) || entry.iter().any(|entry| entry.resolved.contains(&hash));
+            let is_known = |hash| {
+                last.has_firing(hash) || entry.iter().any(|entry| entry.resolved.contains(&hash))
+            };
             content
                 .alerts
                 .iter_mut()
@@ -136,7 +138,9 @@ impl Run {
             let nothing_new = Outcome::Suppressed(Suppression::NothingNew);
             self.done(last.is_by_peer(), nothing_new, content, context);
             let next = context.now + content.options.group_interval * 2;
-            if entry.is_some_and(|entry| entry.expires_at <= next) && self.is_quiet(content, context) {
+            if entry.is_some_and(|entry| entry.expires_at <= next)
+                && self.is_quiet(content, context)
+            {
                 self.stay_in_log(content, context);
             }
             return;
@@ -179,10 +183,13 @@ impl Run {
     /// Returns true if a stranded alert's reminder has come due since the last notification.
     fn is_reminder_due(&self, entry: &LogEntry, content: &Content, context: &Context<'_>) -> bool {
         let Some(coverage) = context.coverage else { return false };
-        content.kept().filter(|alert| !alert.remembered && alert.firing & self.mask() != 0).any(|alert| {
-            let at = coverage.reminder_at(alert.id, content.options.group_interval);
-            at.is_some_and(|at| entry.timestamp < at && at <= content.at) && !is_quiet(alert, context)
-        })
+        content.kept().filter(|alert| !alert.remembered && alert.firing & self.mask() != 0).any(
+            |alert| {
+                let at = coverage.reminder_at(alert.id, content.options.group_interval);
+                at.is_some_and(|at| entry.timestamp < at && at <= content.at)
+                    && !is_quiet(alert, context)
+            },
+        )
     }
 
     fn reason(
@@ -222,7 +229,8 @@ impl Run {
                 && alert.over & member.known_to() & mask != 0
                 && !entry.is_some_and(|entry| entry.resolved.contains(&alert.hash));
             let since = end.max(context.memory.ended_before());
-            let was_tried = alert.over & mask != 0 && context.group.unconfirmed_at > since + UNANSWERED;
+            let was_tried =
+                alert.over & mask != 0 && context.group.unconfirmed_at > since + UNANSWERED;
             is_forgotten || (!is_confirmed && !was_tried && member.unconfirmed & mask != 0)
         };
         let mut owed = content.kept().filter(|alert| self.tells(alert)).filter(is_owed).peekable();
@@ -238,11 +246,18 @@ impl Run {
     }
 
     /// The integration knows all that the flush has for it: the group remembers that, and changes get their outcome.
-    fn done(&mut self, by_peer: bool, outcome: Outcome, content: &mut Content, context: &mut Context<'_>) {
+    fn done(
+        &mut self,
+        by_peer: bool,
+        outcome: Outcome,
+        content: &mut Content,
+        context: &mut Context<'_>,
+    ) {
         self.state = RunState::Done(true);
         let mask = self.mask();
         let started_at = context.memory.started_at;
-        let is_known = matches!(outcome, Outcome::Delivered | Outcome::Suppressed(Suppression::Shadow));
+        let is_known =
+            matches!(outcome, Outcome::Delivered | Outcome::Suppressed(Suppression::Shadow));
         if by_peer {
             self.report_peer(content, context);
         }
@@ -276,13 +291,16 @@ impl Run {
 
     /// Reports of which changes a peer has notified the integration.
     fn report_peer(&self, content: &Content, context: &mut Context<'_>) {
-        let is_pending = |alert: &&FlushAlert| alert.decided() & self.mask() != 0 && self.tells(alert);
+        let is_pending =
+            |alert: &&FlushAlert| alert.decided() & self.mask() != 0 && self.tells(alert);
         let alerts: Vec<_> =
             content.kept().filter(is_pending).map(|alert| Arc::clone(&alert.alert)).collect();
         if !alerts.is_empty() {
             let (group, integration) = (context.group.origin(), self.integration.clone());
-            let peer = context.nflog.get(&group.key, &integration).and_then(|entry| entry.peer.clone());
-            let notification = PeerNotification { at: self.decided_by, peer, group, integration, alerts };
+            let peer =
+                context.nflog.get(&group.key, &integration).and_then(|entry| entry.peer.clone());
+            let notification =
+                PeerNotification { at: self.decided_by, peer, group, integration, alerts };
             let report = || Report::NotifiedByPeer(Box::new(notification));
             context.outbox.reports.note(context.now, report);
         }
@@ -295,7 +313,12 @@ impl Run {
             return;
         }
         if self.state == RunState::New {
-            context.counts.integrations.entry(self.integration.clone()).or_default().notifications += 1;
+            context
+                .counts
+                .integrations
+                .entry(self.integration.clone())
+                .or_default()
+                .notifications += 1;
         }
         if !content.kept().any(|alert| self.tells(alert)) {
             // All is resolved, and it does not want to hear that.
@@ -359,7 +382,12 @@ impl Run {
     }
 
     /// Reports how a request is doing.
-    pub(crate) fn report(&self, answer: NotifyAnswer, content: &Content, context: &mut Context<'_>) {
+    pub(crate) fn report(
+        &self,
+        answer: NotifyAnswer,
+        content: &Content,
+        context: &mut Context<'_>,
+    ) {
         if !context.outbox.reports.wanted() {
             return;
         }
@@ -406,7 +434,9 @@ impl Run {
             DeliveryOutcome::Retry { error, reason, unconfirmed, after } => {
                 (error, reason, unconfirmed, Some(after))
             }
-            DeliveryOutcome::Failed { error, reason, unconfirmed } => (error, reason, unconfirmed, None),
+            DeliveryOutcome::Failed { error, reason, unconfirmed } => {
+                (error, reason, unconfirmed, None)
+            }
         };
         self.unconfirmed |= unconfirmed;
         let is_new = self.last_error.as_ref().is_none_or(|(last, _)| *last != error);
@@ -438,15 +468,19 @@ impl Run {
         if let RunState::Queued(since) = self.state {
             context.group.queued_since =
                 Some(context.group.queued_since.map_or(since, |other| other.min(since)));
-            let error = "as many requests are under way as the limit of open files allows (ulimit -n)";
-            self.last_error.get_or_insert_with(|| (error.to_owned(), FailureReason::ContextDeadlineExceeded));
+            let error =
+                "as many requests are under way as the limit of open files allows (ulimit -n)";
+            self.last_error
+                .get_or_insert_with(|| (error.to_owned(), FailureReason::ContextDeadlineExceeded));
         }
     }
 
     pub(crate) fn fail(&mut self, counts: &mut PipelineCounts) {
         self.state = RunState::Done(false);
-        let reason =
-            self.last_error.as_ref().map_or(FailureReason::ContextDeadlineExceeded, |(_, reason)| *reason);
+        let reason = self
+            .last_error
+            .as_ref()
+            .map_or(FailureReason::ContextDeadlineExceeded, |(_, reason)| *reason);
         let counts = counts.integrations.entry(self.integration.clone()).or_default();
         *counts.failed.entry(reason).or_default() += 1;
     }
@@ -475,7 +509,8 @@ impl Run {
     ) {
         let (key, notified) = (self.log_key(context), content.notified(self.mask(), by, data));
         let (now, retention) = (context.now, context.plan.options().retention);
-        let entry = set_notifies(context.nflog, key.clone(), notified, &content.options, now, retention);
+        let entry =
+            set_notifies(context.nflog, key.clone(), notified, &content.options, now, retention);
         context.outbox.share(key, entry);
     }
 
@@ -500,13 +535,17 @@ impl Run {
     pub(crate) fn cancel(&mut self, context: &mut Context<'_>) {
         self.keep_turn(context);
         self.state = RunState::Done(false);
-        let changed = || ("what there was to say has changed".to_owned(), FailureReason::ContextCanceled);
+        let changed =
+            || ("what there was to say has changed".to_owned(), FailureReason::ContextCanceled);
         self.last_error.get_or_insert_with(changed);
     }
 
     /// What a failed flush says of it.
     pub(crate) fn error_text(&self) -> String {
-        let error = self.last_error.as_ref().map_or("context deadline exceeded", |(error, _)| error.as_str());
+        let error = self
+            .last_error
+            .as_ref()
+            .map_or("context deadline exceeded", |(error, _)| error.as_str());
         format!("{}: notify failed after {} attempts: {error}", self.integration, self.attempts)
     }
 }

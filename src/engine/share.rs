@@ -68,7 +68,9 @@ impl Shares {
     pub(super) fn next_turn(&self) -> Share {
         let share = self.next();
         match &share.clock {
-            Some((clock, _)) if clock() < self.rests_until => Share { clock: None, left: 0, ..share },
+            Some((clock, _)) if clock() < self.rests_until => {
+                Share { clock: None, left: 0, ..share }
+            }
             _ => share,
         }
     }
@@ -131,7 +133,8 @@ mod tests {
     fn others_have_as_much_time_as_a_turn_took() {
         let now = Arc::new(AtomicU64::new(3_600_000));
         let clock = Arc::clone(&now);
-        let mut shares = Shares::timed(move || Duration::from_millis(clock.load(Ordering::Relaxed)));
+        let mut shares =
+            Shares::timed(move || Duration::from_millis(clock.load(Ordering::Relaxed)));
         let mut share = shares.next_turn();
         assert!(share.allows(SMALL + 1));
         share.spend(SMALL + 1);

@@ -138,7 +138,10 @@ impl Silences {
             return Ok(SilenceChange { id, changed });
         }
         if options.max_silences > 0 && self.table.len() + 1 > options.max_silences {
-            return Err(SilenceError::TooMany { count: self.table.len(), limit: options.max_silences });
+            return Err(SilenceError::TooMany {
+                count: self.table.len(),
+                limit: options.max_silences,
+            });
         }
         silence.id = new_id.clone();
         silence.starts_at = silence.starts_at.max(now);
@@ -179,7 +182,8 @@ impl Silences {
 
     /// Whether a version is one that [`Self::merge`] takes.
     pub fn is_newer(&self, silence: &Silence, expires_at: Timestamp, now: Timestamp) -> bool {
-        expires_at >= now && self.get(&silence.id).is_none_or(|old| silence.updated_at > old.updated_at)
+        expires_at >= now
+            && self.get(&silence.id).is_none_or(|old| silence.updated_at > old.updated_at)
     }
 
     /// Whether there is room for a silence, or for a version of one that is there. What is over makes room for it.
@@ -244,7 +248,12 @@ impl Silences {
 
     /// An active silence that matches the alert with this number.
     #[must_use]
-    pub fn muted_by(&mut self, id: AlertId, labels: &LabelSet, now: Timestamp) -> Option<Arc<Silence>> {
+    pub fn muted_by(
+        &mut self,
+        id: AlertId,
+        labels: &LabelSet,
+        now: Timestamp,
+    ) -> Option<Arc<Silence>> {
         self.queries += 1;
         let Self { table, matches, stopwatch, .. } = self;
         stopwatch.run(|| matches.first_active(id, labels, table, now)).flatten()
@@ -253,7 +262,10 @@ impl Silences {
     /// Whether somebody works on an alert ([`Silence::is_acknowledgement`]) that [`Self::muted_by`] was asked about.
     #[must_use]
     pub fn is_acknowledged(&self, id: AlertId, starts_at: Timestamp, now: Timestamp) -> bool {
-        self.matches.matching(id).known(&self.table).any(|stored| stored.acknowledges(starts_at, now))
+        self.matches
+            .matching(id)
+            .known(&self.table)
+            .any(|stored| stored.acknowledges(starts_at, now))
     }
 
     /// The store has a new alert there.
@@ -324,7 +336,12 @@ impl Silences {
         self.table.counts(now)
     }
 
-    fn keep_own(&mut self, silence: Silence, now: Timestamp, retention: Duration) -> Vec<Arc<Silence>> {
+    fn keep_own(
+        &mut self,
+        silence: Silence,
+        now: Timestamp,
+        retention: Duration,
+    ) -> Vec<Arc<Silence>> {
         let id = silence.id.clone();
         let expires_at = silence.ends_at + retention;
         // A clock that was set back must not let an edit lose against the version it edits.

@@ -88,7 +88,13 @@ impl SilenceMatches {
     ) -> bool {
         table.next() == 0
             || alerts.all(|(id, labels)| {
-                self.alerts.entry(id.0).or_default().catch_up(labels, table, now, share, &mut self.candidates)
+                self.alerts.entry(id.0).or_default().catch_up(
+                    labels,
+                    table,
+                    now,
+                    share,
+                    &mut self.candidates,
+                )
             })
     }
 
@@ -192,7 +198,8 @@ mod tests {
     const NOW: Timestamp = Timestamp::from_unix(1_000_000, 0);
 
     fn silence(id: usize, pattern: &str) -> Silence {
-        let matcher = SilenceMatcher { kind: MatchType::Regex, name: "v".into(), value: pattern.into() };
+        let matcher =
+            SilenceMatcher { kind: MatchType::Regex, name: "v".into(), value: pattern.into() };
         Silence {
             id: format!("{id}").into(),
             matcher_sets: vec![vec![matcher]].into(),
@@ -243,7 +250,8 @@ mod tests {
         let mut done = 0;
         while silences.matches.is_behind() {
             silences.compare_ahead(&store, NOW);
-            let steps = silences.matches.steps - std::mem::replace(&mut done, silences.matches.steps);
+            let steps =
+                silences.matches.steps - std::mem::replace(&mut done, silences.matches.steps);
             assert!(steps < SHARE + MOST_WORK, "{steps}");
             shares += 1;
         }
@@ -267,11 +275,18 @@ mod tests {
         let later = |minutes| NOW + Duration::from_mins(minutes);
         let store = store(std::slice::from_ref(&labels));
         for id in 0..100 {
-            silences.merge(Silence { ends_at: later(id as u64 + 1), ..silence(id, "one") }, later(600), NOW);
+            silences.merge(
+                Silence { ends_at: later(id as u64 + 1), ..silence(id, "one") },
+                later(600),
+                NOW,
+            );
         }
         silences.compare_ahead(&store, NOW);
         assert_eq!(silences.compared(), ENOUGH as u64);
-        assert_eq!(silences.table().muting(&labels, &silences.matches.matching(AlertId(1)), NOW).len(), 100);
+        assert_eq!(
+            silences.table().muting(&labels, &silences.matches.matching(AlertId(1)), NOW).len(),
+            100
+        );
         assert!(silences.muted_by(AlertId(1), &labels, later(99)).is_some());
         assert!(silences.muted_by(AlertId(1), &labels, later(101)).is_none());
     }
@@ -284,9 +299,14 @@ mod tests {
             silences.merge(silence, Timestamp::MAX, NOW);
         }
         let new = Silence { ends_at: later + Duration::from_hours(1), ..large(3) };
-        assert!(silences.check_room(&new, NOW).is_err() && silences.check_room(&new, later).is_ok());
+        assert!(
+            silences.check_room(&new, NOW).is_err() && silences.check_room(&new, later).is_ok()
+        );
         silences.merge(new, Timestamp::MAX, later);
-        assert_eq!(["0", "1", "2", "3"].map(|id| silences.get(id).is_some()), [true, false, true, true]);
+        assert_eq!(
+            ["0", "1", "2", "3"].map(|id| silences.get(id).is_some()),
+            [true, false, true, true]
+        );
     }
 
     #[test]
@@ -303,7 +323,11 @@ mod tests {
                 expected,
                 "{why}: an unknown alert"
             );
-            assert_eq!(!silences.muting(&labels, now).is_empty(), expected, "{why}: as readers see it");
+            assert_eq!(
+                !silences.muting(&labels, now).is_empty(),
+                expected,
+                "{why}: as readers see it"
+            );
             let known = silences.matches.matching(AlertId(1));
             let mut known = known.known(silences.table());
             assert_eq!(known.any(|stored| stored.silences_at(now)), expected, "{why}: for readers");

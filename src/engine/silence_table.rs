@@ -73,7 +73,12 @@ impl SilenceTable {
     }
 
     /// The ids of the active silences that match `labels`, in the order of the table.
-    pub(super) fn muting(&self, labels: &LabelSet, known: &Matching, now: Timestamp) -> Vec<SmolStr> {
+    pub(super) fn muting(
+        &self,
+        labels: &LabelSet,
+        known: &Matching,
+        now: Timestamp,
+    ) -> Vec<SmolStr> {
         let muting = self.matching(labels, known, |stored| stored.silences_at(now)).into_iter();
         muting.map(|stored| stored.silence.id.clone()).collect()
     }
@@ -219,7 +224,8 @@ impl SilenceTable {
             }
         }
         self.by_id.insert(silence.id.clone(), number);
-        self.bytes += self.stored.entry(number).or_insert_with(|| Stored::new(silence, expires_at)).bytes;
+        self.bytes +=
+            self.stored.entry(number).or_insert_with(|| Stored::new(silence, expires_at)).bytes;
         errors
     }
 
@@ -233,8 +239,10 @@ impl SilenceTable {
 
     /// The bytes and the numbers of those that are over.
     pub(super) fn expired(&self, now: Timestamp) -> impl Iterator<Item = (usize, u32)> {
-        let expired =
-            self.stored.iter().filter(move |(_, stored)| stored.state_at(now) == SilenceState::Expired);
+        let expired = self
+            .stored
+            .iter()
+            .filter(move |(_, stored)| stored.state_at(now) == SilenceState::Expired);
         expired.map(|(number, stored)| (stored.bytes, *number))
     }
 
@@ -312,7 +320,9 @@ pub(super) fn bytes_of(silence: &Silence) -> usize {
     let steps = usize::try_from(silence.matcher_sets.compiled().steps).unwrap_or(usize::MAX);
     let wire = silence.wire.as_ref().map_or(0, |wire| wire.len());
     let parts = 2 + silence.matcher_sets.iter().flatten().count() + silence.annotations.len();
-    wire + parts * PART + statepb::silence_len(silence, silence.ends_at) + steps.saturating_mul(STEP)
+    wire + parts * PART
+        + statepb::silence_len(silence, silence.ends_at)
+        + steps.saturating_mul(STEP)
 }
 
 fn has_matchers(silence: &Silence, wanted: &[SilenceMatcher]) -> bool {

@@ -30,7 +30,9 @@ use super::ledger::{DURABLE, DestinationState, Ledger};
 use super::local_delivery::LocalDelivery;
 use super::record::{READABLE, VERSION, push_destination, take_destination};
 use crate::lz4::{Compressor, expand};
-use crate::model::{Alert, AlertId, Balance, Change, Destination, RejectedAlert, Sequence, Timestamp};
+use crate::model::{
+    Alert, AlertId, Balance, Change, Destination, RejectedAlert, Sequence, Timestamp,
+};
 
 pub(super) const MAGIC: &[u8] = b"tocsin";
 const CLOCK: u8 = 1;
@@ -83,7 +85,8 @@ impl Snapshot {
     pub(super) fn of(engine: &Engine) -> Self {
         let Engine { alerts, ledger, delivery, .. } = engine;
         let stored = alerts.slots().map(|(slot, stored)| {
-            let flags = ledger.destinations().iter().map(|state| state.durable_flags(slot)).collect();
+            let flags =
+                ledger.destinations().iter().map(|state| state.durable_flags(slot)).collect();
             (stored.clone(), flags)
         });
         Self {
@@ -160,9 +163,15 @@ impl Snapshot {
     }
 
     /// Reads a snapshot, and gives away its alerts, some at a time.
-    fn read(mut input: impl io::BufRead, alerts: &SyncSender<SomeAlerts>) -> Result<Self, DecodeError> {
+    fn read(
+        mut input: impl io::BufRead,
+        alerts: &SyncSender<SomeAlerts>,
+    ) -> Result<Self, DecodeError> {
         let (mut beginning, mut version) = ([0; MAGIC.len()], [0]);
-        input.read_exact(&mut beginning).and_then(|()| input.read_exact(&mut version)).map_err(unreadable)?;
+        input
+            .read_exact(&mut beginning)
+            .and_then(|()| input.read_exact(&mut version))
+            .map_err(unreadable)?;
         if beginning != MAGIC {
             return Err(DecodeError::Invalid("beginning"));
         }
@@ -202,7 +211,8 @@ impl Snapshot {
         let (sender, parts) = sync_channel(PARTS);
         thread::scope(|scope| {
             let read = move || Self::read(input, &sender);
-            let reading = thread::Builder::new().name("snapshot".to_owned()).spawn_scoped(scope, read);
+            let reading =
+                thread::Builder::new().name("snapshot".to_owned()).spawn_scoped(scope, read);
             let reading = reading.map_err(unreadable)?;
             let (mut alerts, mut flags) = (Alerts::default(), Vec::new());
             for (stored, own) in parts.into_iter().flatten() {
@@ -249,13 +259,21 @@ impl Snapshot {
         Ok(())
     }
 
-    fn into_parts(self, mut alerts: Alerts, flags: Vec<(Slot, Vec<u8>)>) -> Result<Restored, DecodeError> {
+    fn into_parts(
+        self,
+        mut alerts: Alerts,
+        flags: Vec<(Slot, Vec<u8>)>,
+    ) -> Result<Restored, DecodeError> {
         alerts.reserve_ids(self.next_id);
         let states = self.destinations.into_iter();
-        let mut destinations: Vec<DestinationState> =
-            states.map(|(destination, balance)| DestinationState::new(destination, balance)).collect();
+        let mut destinations: Vec<DestinationState> = states
+            .map(|(destination, balance)| DestinationState::new(destination, balance))
+            .collect();
         for (slot, flags) in flags {
-            destinations.iter_mut().zip(flags).for_each(|(state, flags)| state.set_flags(slot, flags));
+            destinations
+                .iter_mut()
+                .zip(flags)
+                .for_each(|(state, flags)| state.set_flags(slot, flags));
         }
         destinations.iter_mut().for_each(DestinationState::recount);
         Ok(Restored {
@@ -274,12 +292,15 @@ fn unreadable(error: io::Error) -> DecodeError {
 }
 
 /// The number of the next section and its content; `None` at the end.
-pub(super) fn next_section(input: &mut impl io::BufRead) -> Result<Option<(u8, Vec<u8>)>, DecodeError> {
+pub(super) fn next_section(
+    input: &mut impl io::BufRead,
+) -> Result<Option<(u8, Vec<u8>)>, DecodeError> {
     let mut head = Vec::new();
     for byte in input.by_ref().bytes() {
         head.push(byte.map_err(unreadable)?);
         // The length ends with its first byte below 128.
-        if head.len() > MAX_HEAD || (head.len() > 1 && head.last().is_some_and(|last| *last < 0x80)) {
+        if head.len() > MAX_HEAD || (head.len() > 1 && head.last().is_some_and(|last| *last < 0x80))
+        {
             break;
         }
     }
@@ -337,7 +358,8 @@ pub(super) fn take_balance(reader: &mut Reader<'_>) -> Result<Balance, DecodeErr
         let place = usize::try_from(place).unwrap_or(usize::MAX);
         *balance.outcomes.get_mut(place).ok_or(DecodeError::Invalid("outcome"))? = value;
     }
-    let sum = balance.outcomes.iter().try_fold(balance.pending, |sum, count| sum.checked_add(*count));
+    let sum =
+        balance.outcomes.iter().try_fold(balance.pending, |sum, count| sum.checked_add(*count));
     if sum != Some(balance.accepted) || balance.accepted >= LARGEST_COUNT {
         return Err(DecodeError::Invalid("balance"));
     }
@@ -361,7 +383,10 @@ fn push_alert(writer: &mut Writer, stored: &Stored, flags: &[u8]) {
     writer.bytes.extend_from_slice(flags);
 }
 
-pub(super) fn take_alert(reader: &mut Reader<'_>, last_url: &mut Arc<str>) -> Result<Stored, DecodeError> {
+pub(super) fn take_alert(
+    reader: &mut Reader<'_>,
+    last_url: &mut Arc<str>,
+) -> Result<Stored, DecodeError> {
     let id = AlertId(reader.number("id")?);
     let changed = Sequence(reader.number("sequence")?);
     let newest = Sequence(reader.number("sequence")?);

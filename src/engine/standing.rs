@@ -94,8 +94,11 @@ impl LocalDelivery {
         });
         // What a flush before this one could not say counts until somebody was notified.
         let failed_before = |bit: u8, id| {
-            let counts = self.counts.integrations.get(id).filter(|_| group.failing & (1 << bit) != 0);
-            counts.and_then(|counts| counts.trouble.as_ref()).map(|trouble| Arc::from(trouble.error.as_str()))
+            let counts =
+                self.counts.integrations.get(id).filter(|_| group.failing & (1 << bit) != 0);
+            counts
+                .and_then(|counts| counts.trouble.as_ref())
+                .map(|trouble| Arc::from(trouble.error.as_str()))
         };
         let integrations = (0..).zip(&group.receiver.integrations).map(|(bit, (id, _))| {
             let entry = self.nflog.get(&group.key, id);
@@ -142,8 +145,15 @@ impl LocalDelivery {
     }
 }
 
-fn firing(group: &AggregationGroup, memory: Memory, now: Timestamp) -> impl Iterator<Item = &Member> {
-    group.members.iter().filter(move |member| !member.orphaned && memory.is_firing(&member.alert, now))
+fn firing(
+    group: &AggregationGroup,
+    memory: Memory,
+    now: Timestamp,
+) -> impl Iterator<Item = &Member> {
+    group
+        .members
+        .iter()
+        .filter(move |member| !member.orphaned && memory.is_firing(&member.alert, now))
 }
 
 /// Whether the log has as firing all that an integration was not notified of by the group.
@@ -161,7 +171,12 @@ fn error_of(run: &Run) -> Option<Arc<str>> {
 }
 
 impl LiveIntegration {
-    fn at_work(run: &Run, notified_at: Option<Timestamp>, error: Option<Arc<str>>, now: Timestamp) -> Self {
+    fn at_work(
+        run: &Run,
+        notified_at: Option<Timestamp>,
+        error: Option<Arc<str>>,
+        now: Timestamp,
+    ) -> Self {
         let attempt_at = match run.state {
             RunState::BackOff(at) => Some(at),
             RunState::InFlight | RunState::Queued(_) => Some(now),
@@ -219,12 +234,18 @@ impl LiveGroup {
             return Standing::PeersFirst { next };
         }
         if member.notified & mask == 0 && !integration.is_known {
-            return if integration.is_queued { Standing::Queued } else { Standing::Pending { next } };
+            return if integration.is_queued {
+                Standing::Queued
+            } else {
+                Standing::Pending { next }
+            };
         }
         let at = integration.notified_at;
         let next = at.and_then(|at| self.repeat_after(at));
         match at {
-            _ if integration.notified_by == Some(NotifiedBy::Nobody) => Standing::Withheld { at, next },
+            _ if integration.notified_by == Some(NotifiedBy::Nobody) => {
+                Standing::Withheld { at, next }
+            }
             // A peer may have heard of it earlier, from another rule engine.
             Some(at) if at < starts_at && integration.notified_by != Some(NotifiedBy::Peer) => {
                 Standing::NotifiedBefore { at, next }
@@ -240,8 +261,11 @@ impl LiveGroup {
             return None;
         }
         let (tick, interval) = (self.next_flush?, self.options.group_interval);
-        let reminders =
-            self.reminders.iter().filter(|due| **due > at).map(|due| *due - Duration::from_nanos(1));
+        let reminders = self
+            .reminders
+            .iter()
+            .filter(|due| **due > at)
+            .map(|due| *due - Duration::from_nanos(1));
         let due = reminders.fold(at + self.options.repeat_interval, Timestamp::min);
         if tick > due {
             return Some(tick);

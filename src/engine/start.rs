@@ -31,9 +31,12 @@ impl LocalDelivery {
         self.remember(now - length, now);
         for slot in self.dispatcher.slots() {
             let flush = self.dispatcher.group(slot).and_then(|group| group.flush.as_ref());
-            if flush.is_some_and(|flush| flush.runs.iter().any(|run| run.state == RunState::InFlight)) {
-                self.dispatcher
-                    .change_flush(slot, |flush| flush.content.deadline = flush.content.deadline + length);
+            if flush
+                .is_some_and(|flush| flush.runs.iter().any(|run| run.state == RunState::InFlight))
+            {
+                self.dispatcher.change_flush(slot, |flush| {
+                    flush.content.deadline = flush.content.deadline + length
+                });
                 self.on_flush(slot, FlushEvent::Outdated, now);
             } else {
                 self.decide_anew(slot, now);
@@ -66,7 +69,8 @@ impl LocalDelivery {
             return;
         }
         group.awaits_change = !owes(group, &self.nflog, now);
-        let at = if group.awaits_change { self.memory.ends_at() } else { now + Duration::from_nanos(1) };
+        let at =
+            if group.awaits_change { self.memory.ends_at() } else { now + Duration::from_nanos(1) };
         self.dispatcher.schedule(slot, Some(at));
     }
 }

@@ -4,7 +4,9 @@ use std::time::Duration;
 use proptest::prelude::*;
 
 use super::*;
-use crate::model::{Alert, Change, Destination, ForwardOutcome, LabelSet, Outcome, Sequence, Timestamp};
+use crate::model::{
+    Alert, Change, Destination, ForwardOutcome, LabelSet, Outcome, Sequence, Timestamp,
+};
 
 fn at(seconds: i64) -> Timestamp {
     Timestamp::from_unix(1_700_000_000 + seconds, 0)
@@ -35,8 +37,12 @@ fn active(names: &[&str]) -> Event {
 }
 
 fn outcome(name: &str, accepted: &crate::model::Accepted, outcome: Outcome) -> Event {
-    let outcome =
-        ForwardOutcome { id: accepted.id, sequence: accepted.sequence, change: accepted.change, outcome };
+    let outcome = ForwardOutcome {
+        id: accepted.id,
+        sequence: accepted.sequence,
+        change: accepted.change,
+        outcome,
+    };
     Event::Outcomes { destination: destination(name), outcomes: vec![outcome], notifies: true }
 }
 
@@ -47,13 +53,15 @@ fn count(engine: &Engine, outcome: Outcome) -> u64 {
 #[test]
 fn a_repeat_costs_under_ten_bytes_and_a_changed_annotation_costs_itself() {
     let mut engine = Engine::new(StoreLimits::default());
-    let many = |ends: i64| (0..100).map(|n| alert(&format!("alert{n}"), 0, ends)).collect::<Vec<_>>();
+    let many =
+        |ends: i64| (0..100).map(|n| alert(&format!("alert{n}"), 0, ends)).collect::<Vec<_>>();
     engine.handle(at(0), alerts(many(240)));
     let empty = 20;
     let repeat = engine.handle(at(60), alerts(many(300))).record.expect("something changed");
     assert!(repeat.len() < empty + 100 * 6, "{} bytes", repeat.len());
     let off_the_millisecond = Timestamp::from_unix(1_700_000_120, 123_456_789);
-    let repeat = engine.handle(off_the_millisecond, alerts(many(360))).record.expect("something changed");
+    let repeat =
+        engine.handle(off_the_millisecond, alerts(many(360))).record.expect("something changed");
     assert!(repeat.len() < empty + 100 * 10, "{} bytes", repeat.len());
 
     let mut changed = alert("alert7", 0, 420);
@@ -90,8 +98,8 @@ fn after_a_million_states_a_snapshot_is_due_once() {
 #[test]
 fn refuses_unknown_alerts_beyond_the_limit() {
     let mut engine = Engine::new(StoreLimits { alerts_max: 2, ..StoreLimits::default() });
-    let handled =
-        engine.handle(at(0), alerts(vec![alert("a", 0, 240), alert("b", 0, 240), alert("c", 0, 240)]));
+    let handled = engine
+        .handle(at(0), alerts(vec![alert("a", 0, 240), alert("b", 0, 240), alert("c", 0, 240)]));
     assert_eq!((handled.accepted.len(), handled.refused), (2, 1));
     let handled = engine.handle(at(60), alerts(vec![alert("a", 0, 300), alert("c", 0, 300)]));
     assert_eq!((handled.accepted.len(), handled.refused), (1, 1));
@@ -110,7 +118,8 @@ fn full_of_resolves() -> Engine {
 #[test]
 fn the_resolve_of_an_unknown_alert_evicts_no_pending_alert() {
     let mut engine = full_of_resolves();
-    let handled = engine.handle(at(1), alerts(vec![alert("fits", -10, -1), alert("unknown", -10, -1)]));
+    let handled =
+        engine.handle(at(1), alerts(vec![alert("fits", -10, -1), alert("unknown", -10, -1)]));
     assert_eq!((handled.accepted.len(), handled.refused), (1, 1));
     assert_eq!(engine.ledger().balance().pending, 200);
 }
@@ -118,10 +127,12 @@ fn the_resolve_of_an_unknown_alert_evicts_no_pending_alert() {
 #[test]
 fn a_firing_alert_evicts_pending_resolves_only_when_nothing_else_is_left() {
     let mut engine = full_of_resolves();
-    let evicted = |engine: &Engine| count(engine, Outcome::Expired(crate::model::Expiry::StoreFull));
+    let evicted =
+        |engine: &Engine| count(engine, Outcome::Expired(crate::model::Expiry::StoreFull));
     assert_eq!(engine.handle(at(1), alerts(vec![alert("first", 0, 240)])).refused, 0);
     assert_eq!(evicted(&engine), 0);
-    let handled = engine.handle(at(2), alerts(vec![alert("unknown", -10, -1), alert("second", 0, 240)]));
+    let handled =
+        engine.handle(at(2), alerts(vec![alert("unknown", -10, -1), alert("second", 0, 240)]));
     assert_eq!((handled.accepted[0].alert.name(), handled.refused), ("second", 1));
     assert!(evicted(&engine) > 0);
 }
@@ -194,11 +205,8 @@ fn deeds() -> impl Strategy<Value = Vec<(i64, Deed)>> {
             timeout,
         },
     );
-    let outcomes = (0..3_u8, 0..100_usize, 0..16_u8).prop_map(|(destination, nth, outcome)| Deed::Outcome {
-        destination,
-        nth,
-        outcome,
-    });
+    let outcomes = (0..3_u8, 0..100_usize, 0..16_u8)
+        .prop_map(|(destination, nth, outcome)| Deed::Outcome { destination, nth, outcome });
     let deed = prop_oneof![
         6 => push,
         4 => outcomes,
@@ -216,12 +224,14 @@ fn event(deed: &Deed, now: i64, outcomes: &[crate::model::Accepted]) -> Option<E
     match *deed {
         Deed::Push { alert: number, starts, lasts, annotation, timeout } => {
             let mut state = alert(&format!("alert{number}"), now + starts, now + starts.max(lasts));
-            state.annotations = (0..annotation).map(|n| (format!("a{n}"), format!("{now}"))).collect();
+            state.annotations =
+                (0..annotation).map(|n| (format!("a{n}"), format!("{now}"))).collect();
             state.timeout = timeout;
             Some(alerts(vec![state]))
         }
         Deed::Outcome { destination: which, nth, outcome: index } => {
-            let accepted = outcomes.get(outcomes.len().checked_sub(nth % outcomes.len().max(1) + 1)?)?;
+            let accepted =
+                outcomes.get(outcomes.len().checked_sub(nth % outcomes.len().max(1) + 1)?)?;
             Some(outcome(NAMES[usize::from(which)], accepted, Outcome::from_index(index)?))
         }
         Deed::Active { which } => {
@@ -235,7 +245,11 @@ fn event(deed: &Deed, now: i64, outcomes: &[crate::model::Accepted]) -> Option<E
         Deed::Rejected { destination: which, nth } => {
             let id = outcomes.get(nth % outcomes.len().max(1))?.id;
             let reason = format!("no {nth}");
-            Some(Event::Rejected { destination: destination(NAMES[usize::from(which)]), id, reason })
+            Some(Event::Rejected {
+                destination: destination(NAMES[usize::from(which)]),
+                id,
+                reason,
+            })
         }
         Deed::Owed { .. } | Deed::Poll => None,
     }
@@ -307,12 +321,15 @@ proptest! {
 
 #[test]
 fn sweeps_are_not_late_however_long_the_pause() {
-    let mut engine =
-        Engine::new(StoreLimits { resolved_retention: Duration::from_secs(900), ..StoreLimits::default() });
+    let mut engine = Engine::new(StoreLimits {
+        resolved_retention: Duration::from_secs(900),
+        ..StoreLimits::default()
+    });
     engine.handle(at(0), alerts(vec![alert("a", 0, 60)]));
     let next = engine.next_timeout().expect("there is an alert");
     assert!(next > at(0) && next <= at(60));
-    let again = engine.handle(at(86_400), alerts(vec![alert("a", 86_400, 86_640)])).accepted.remove(0);
+    let again =
+        engine.handle(at(86_400), alerts(vec![alert("a", 86_400, 86_640)])).accepted.remove(0);
     assert_eq!((again.change, again.sequence), (Some(Change::Firing), Sequence(2)));
     assert_ne!(again.id.0, 1, "the old one had left");
 }
@@ -320,8 +337,10 @@ fn sweeps_are_not_late_however_long_the_pause() {
 /// It fired again before it would have left, and would leave now.
 #[test]
 fn a_shorter_retention_removes_nothing_that_fires() {
-    let limits =
-        |seconds| StoreLimits { resolved_retention: Duration::from_secs(seconds), ..StoreLimits::default() };
+    let limits = |seconds| StoreLimits {
+        resolved_retention: Duration::from_secs(seconds),
+        ..StoreLimits::default()
+    };
     let mut engine = Engine::new(limits(900));
     let mut records = Vec::new();
     for (now, ends) in [(0, 240), (60, 60), (600, 1000)] {
@@ -353,7 +372,12 @@ fn an_alertname_has_its_limit_and_what_has_ended_makes_room() {
         let handled = engine.handle(at(now), Event::Alerts { alerts, path: None });
         (handled.accepted.len(), handled.limited, handled.refused)
     };
-    let three = vec![alert("1", "A", 100), alert("2", "A", 500), alert("3", "A", 500), alert("3", "B", 500)];
+    let three = vec![
+        alert("1", "A", 100),
+        alert("2", "A", 500),
+        alert("3", "A", 500),
+        alert("3", "B", 500),
+    ];
     assert_eq!(push(&mut engine, 1, three), (3, 1, 0));
     // A known one always passes; a restart does not change what counts.
     assert_eq!(push(&mut engine, 2, vec![alert("2", "A", 600)]), (1, 0, 0));

@@ -44,7 +44,8 @@ impl LocalDelivery {
         let mut alerts = group.take_alerts(orphans_too, at, self.memory);
         if is_fallback || self.coverage.is_some() || plan.options().resolve_when_muted {
             for alert in alerts.iter_mut().filter(|alert| alert.resolved && !alert.remembered) {
-                alert.unmutable |= group.member(alert.id).is_some_and(|member| member.known_to() != 0);
+                alert.unmutable |=
+                    group.member(alert.id).is_some_and(|member| member.known_to() != 0);
             }
         }
         let (options, next) = (Arc::clone(&group.options), group.tick_after(at, self.memory));
@@ -63,11 +64,15 @@ impl LocalDelivery {
     /// Whether it is time to say that the orphaned alerts of a group are resolved. Services know an incident by the group's
     /// key, which does not name the receiver: an old group would close that of the group which has followed it.
     fn are_orphans_due(&self, slot: GroupSlot, at: Timestamp) -> bool {
-        let (Some(plan), Some(group)) = (&self.plan, self.dispatcher.group(slot)) else { return false };
+        let (Some(plan), Some(group)) = (&self.plan, self.dispatcher.group(slot)) else {
+            return false;
+        };
         let is_incident_open = || {
-            let routes = plan.routes.iter().enumerate().filter(|(_, route)| route.key == group.route_key);
-            let groups = routes
-                .filter_map(|(place, _)| self.dispatcher.group(self.dispatcher.find(place, &group.labels)?));
+            let routes =
+                plan.routes.iter().enumerate().filter(|(_, route)| route.key == group.route_key);
+            let groups = routes.filter_map(|(place, _)| {
+                self.dispatcher.group(self.dispatcher.find(place, &group.labels)?)
+            });
             let is_notified = |member: &Member| {
                 member.known_to() != 0
                     || self.coverage.as_ref().is_none_or(|coverage| coverage.is_stranded(member.id))
@@ -77,9 +82,12 @@ impl LocalDelivery {
             groups
                 .filter(|other| is_shared || other.key == group.key)
                 .flat_map(|other| &other.members)
-                .any(|member| self.memory.is_firing(&member.alert, at) && (is_shared || is_notified(member)))
+                .any(|member| {
+                    self.memory.is_firing(&member.alert, at) && (is_shared || is_notified(member))
+                })
         };
-        group.orphans_due(self.memory).is_some_and(|due| due <= at) && !(group.is_old() && is_incident_open())
+        group.orphans_due(self.memory).is_some_and(|due| due <= at)
+            && !(group.is_old() && is_incident_open())
     }
 
     /// Something happens to a group's flush; if that was the last, it ends.
@@ -95,7 +103,9 @@ impl LocalDelivery {
     }
 
     fn go_on(&mut self, slot: GroupSlot, mut flush: Box<Flush>, event: FlushEvent, now: Timestamp) {
-        let (Some(plan), Some(group)) = (&self.plan, self.dispatcher.group_mut(slot)) else { return };
+        let (Some(plan), Some(group)) = (&self.plan, self.dispatcher.group_mut(slot)) else {
+            return;
+        };
         flush.on(
             event,
             &mut Context {

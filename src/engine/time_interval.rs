@@ -133,7 +133,8 @@ mod tests {
             ((10, -10), "2020-04-22T12:00:00Z", false),
         ];
         for ((begin, end), time, expected) in cases {
-            let interval = TimeInterval { days_of_month: ranges(&[(begin, end)]), ..TimeInterval::default() };
+            let interval =
+                TimeInterval { days_of_month: ranges(&[(begin, end)]), ..TimeInterval::default() };
             assert_eq!(contains(&interval, time), expected, "{begin}:{end} at {time}");
         }
     }
@@ -141,7 +142,10 @@ mod tests {
     #[test]
     fn all_fields_must_match() {
         let interval = TimeInterval {
-            times: Some(vec![TimeRange { start: 0, end: 60 }, TimeRange { start: 5 * 60, end: 9 * 60 }]),
+            times: Some(vec![
+                TimeRange { start: 0, end: 60 },
+                TimeRange { start: 5 * 60, end: 9 * 60 },
+            ]),
             months: ranges(&[(1, 3), (12, 12)]),
             years: ranges(&[(2019, 2020)]),
             ..TimeInterval::default()
@@ -177,14 +181,16 @@ mod tests {
         let always = [TimeInterval::default(), TimeInterval::default()];
         let none = [TimeInterval { months: Some(Vec::new()), ..TimeInterval::default() }];
         let intervals = TimeIntervals::new([(&twice, &always[..]), (&never, &none[..])]).unwrap();
-        let found = intervals.containing(&[Arc::clone(&never), Arc::clone(&twice)], at("2020-01-01"));
+        let found =
+            intervals.containing(&[Arc::clone(&never), Arc::clone(&twice)], at("2020-01-01"));
         assert_eq!(found, [Arc::clone(&twice), twice]);
     }
 
     #[test]
     fn an_unknown_zone_is_an_error() {
         let name: Arc<str> = Arc::from("it");
-        let lost = TimeInterval { location: Some("Mars/Olympus".to_owned()), ..TimeInterval::default() };
+        let lost =
+            TimeInterval { location: Some("Mars/Olympus".to_owned()), ..TimeInterval::default() };
         let error = TimeIntervals::new([(&name, std::slice::from_ref(&lost))]).unwrap_err();
         assert_eq!(error.name, "Mars/Olympus");
     }

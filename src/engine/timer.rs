@@ -32,7 +32,9 @@ pub(crate) enum TimerKind {
 impl Dispatcher {
     /// Sets the time of a group's next tick, or none.
     pub(crate) fn schedule(&mut self, slot: GroupSlot, at: Option<Timestamp>) {
-        let Some(group) = self.groups.get_mut(slot as usize).and_then(Option::as_deref_mut) else { return };
+        let Some(group) = self.groups.get_mut(slot as usize).and_then(Option::as_deref_mut) else {
+            return;
+        };
         let serial = group.serial;
         let timer = |at| Timer { at, serial, kind: TimerKind::Tick, slot };
         if let Some(old) = group.next_flush {
@@ -46,7 +48,9 @@ impl Dispatcher {
 
     /// Puts a flush at work into its group and sets the timers that it needs.
     pub(crate) fn put_flush(&mut self, slot: GroupSlot, flush: Box<Flush>) {
-        let Some(group) = self.groups.get_mut(slot as usize).and_then(Option::as_deref_mut) else { return };
+        let Some(group) = self.groups.get_mut(slot as usize).and_then(Option::as_deref_mut) else {
+            return;
+        };
         self.timers.extend(flush_timers(group.serial, slot, &flush));
         self.turns.add(group.serial, slot, &flush);
         group.flush = Some(flush);
@@ -90,7 +94,10 @@ impl Dispatcher {
     /// Moves everything that waits back with the clock.
     pub(crate) fn set_clock_back(&mut self, now: Timestamp, by: Duration) {
         for group in self.groups.iter_mut().flatten() {
-            group.members.iter_mut().for_each(|member| member.alert = member.alert.set_back(now, by));
+            group
+                .members
+                .iter_mut()
+                .for_each(|member| member.alert = member.alert.set_back(now, by));
             group.unconfirmed_at = (group.unconfirmed_at - by).max(Timestamp::ZERO);
             group.queued_since = group.queued_since.map(|since| since - by);
         }
@@ -100,7 +107,10 @@ impl Dispatcher {
             self.change_flush(slot, |flush| {
                 let content = &mut flush.content;
                 (content.at, content.deadline) = (content.at - by, content.deadline - by);
-                content.alerts.iter_mut().for_each(|alert| alert.alert = alert.alert.set_back(now, by));
+                content
+                    .alerts
+                    .iter_mut()
+                    .for_each(|alert| alert.alert = alert.alert.set_back(now, by));
                 if let Phase::Waiting(until) | Phase::Settled(until) = &mut flush.phase {
                     *until = *until - by;
                 }

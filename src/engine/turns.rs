@@ -23,7 +23,9 @@ pub(super) fn queued_since(context: &Context<'_>) -> Timestamp {
         0 => context.now,
         position => {
             context.now
-                + Duration::from_millis(scatter(context.group.serial ^ (position << 48)) % SHUFFLE_MILLIS)
+                + Duration::from_millis(
+                    scatter(context.group.serial ^ (position << 48)) % SHUFFLE_MILLIS,
+                )
         }
     }
 }
@@ -50,7 +52,11 @@ impl Turns {
 
     pub(super) fn remove(&mut self, serial: u64, slot: GroupSlot, flush: &Flush) {
         for (integration, turn) in turns_of(serial, slot, flush) {
-            if self.0.get_mut(integration).is_some_and(|queue| queue.remove(&turn) && queue.is_empty()) {
+            if self
+                .0
+                .get_mut(integration)
+                .is_some_and(|queue| queue.remove(&turn) && queue.is_empty())
+            {
                 self.0.remove(integration);
             }
         }
@@ -68,13 +74,21 @@ impl LocalDelivery {
     /// Who has been queued for longest, of the integrations that have room.
     fn next_turn(&self) -> Option<Turn> {
         let most = self.plan.as_ref()?.options().max_requests;
-        let queues =
-            self.dispatcher.turns.0.iter().filter(|(integration, _)| self.outbox.has_room(integration, most));
+        let queues = self
+            .dispatcher
+            .turns
+            .0
+            .iter()
+            .filter(|(integration, _)| self.outbox.has_room(integration, most));
         queues.filter_map(|(_, queue)| queue.first()).min().copied()
     }
 }
 
-fn turns_of(serial: u64, slot: GroupSlot, flush: &Flush) -> impl Iterator<Item = (&IntegrationId, Turn)> {
+fn turns_of(
+    serial: u64,
+    slot: GroupSlot,
+    flush: &Flush,
+) -> impl Iterator<Item = (&IntegrationId, Turn)> {
     (0_u8..).zip(&flush.runs).filter_map(move |(place, run)| match run.state {
         RunState::Queued(since) => Some((&run.integration, Turn { since, serial, slot, place })),
         _ => None,

@@ -28,8 +28,10 @@ impl Engine {
         let of = |balance: &Balance| balance.count(Outcome::Unnoticed);
         let counted = ledger.balances().map(|(_, balance)| of(balance)).max().unwrap_or_default();
         Unheard {
-            unnoticed: of(ledger.gone()).max(counted) + self.delivery().balance().count(Outcome::Unnoticed),
-            refused: ledger.rejected().filter_map(refused).collect::<BTreeSet<AlertId>>().len() as u64,
+            unnoticed: of(ledger.gone()).max(counted)
+                + self.delivery().balance().count(Outcome::Unnoticed),
+            refused: ledger.rejected().filter_map(refused).collect::<BTreeSet<AlertId>>().len()
+                as u64,
         }
     }
 }

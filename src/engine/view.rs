@@ -94,7 +94,11 @@ impl DeliveryView {
     /// The inhibition rules that an alert with `labels` is a target of: those in `before`, if that was said of the same
     /// alert by the view `of`, and the rules are the same.
     #[must_use]
-    pub fn targets(&self, labels: &LabelSet, before: Option<(&Self, &Arc<[Target]>)>) -> Arc<[Target]> {
+    pub fn targets(
+        &self,
+        labels: &LabelSet,
+        before: Option<(&Self, &Arc<[Target]>)>,
+    ) -> Arc<[Target]> {
         match before {
             Some((view, targets)) if Arc::ptr_eq(&view.plan, &self.plan) => Arc::clone(targets),
             _ => self.inhibitor.targets(&self.plan, labels, &mut Vec::new()).collect(),
@@ -110,8 +114,9 @@ impl DeliveryView {
         labels: &LabelSet,
         now: Timestamp,
     ) -> Option<(usize, Arc<Alert>)> {
-        let mut found =
-            targets.iter().filter_map(|target| self.inhibitor.muted_as(&self.plan, *target, labels, now));
+        let mut found = targets
+            .iter()
+            .filter_map(|target| self.inhibitor.muted_as(&self.plan, *target, labels, now));
         found.next().map(|(rule, source)| (rule, Arc::clone(source)))
     }
 
@@ -157,7 +162,8 @@ impl Engine {
     /// The alerts that fire, in no particular order.
     #[must_use]
     pub fn firing(&self, now: Timestamp) -> Vec<AlertView> {
-        let firing = self.alerts.iter().filter(|stored| self.delivery.memory.is_firing(&stored.alert, now));
+        let firing =
+            self.alerts.iter().filter(|stored| self.delivery.memory.is_firing(&stored.alert, now));
         firing.map(|stored| self.delivery.alert_view(stored.id, &stored.alert)).collect()
     }
 
@@ -166,8 +172,8 @@ impl Engine {
     pub fn edition(&self, now: Timestamp, configuration: u64) -> Edition {
         let (delivery, memory) = (&self.delivery, self.delivery.memory);
         let alerts = self.alerts.iter().map(|stored| &stored.alert);
-        let ends =
-            alerts.flat_map(|alert| [alert.ends_at, memory.end_of(alert), memory.inhibits_until(alert)]);
+        let ends = alerts
+            .flat_map(|alert| [alert.ends_at, memory.end_of(alert), memory.inhibits_until(alert)]);
         let silences = delivery.silences().table().iter();
         let silences = silences.flat_map(|(silence, _)| [silence.starts_at, silence.ends_at]);
         // The labels of a route are templates, which may look at the clock.
@@ -203,7 +209,8 @@ impl LocalDelivery {
     /// The groups as they are now, oldest first, without those that wait for room.
     #[must_use]
     pub fn groups(&self) -> Vec<GroupView> {
-        let groups = self.dispatcher().groups().filter(|group| group.admitted && !group.members.is_empty());
+        let groups =
+            self.dispatcher().groups().filter(|group| group.admitted && !group.members.is_empty());
         groups
             .map(|group| GroupView {
                 labels: group.labels().clone(),

@@ -5,7 +5,9 @@ use std::sync::Arc;
 use serde_json::{Map, Value, json};
 
 use crate::engine::{GroupOrigin, MutedBy, NotifyAnswer, NotifyRequest, Plan, Report, alert_hash};
-use crate::model::{Alert, LabelSet, MatchType, NotificationReason, Silence, SilenceMatcher, Timestamp};
+use crate::model::{
+    Alert, LabelSet, MatchType, NotificationReason, Silence, SilenceMatcher, Timestamp,
+};
 use crate::notify::key_hash;
 
 /// The kind of the events that a report is about; `None` if it is about none.
@@ -46,7 +48,9 @@ pub(super) fn events(at: Timestamp, report: &Report, plan: Option<&Plan>) -> Vec
                     "fingerprint": muted.alert.fingerprint().0.to_string(),
                 });
                 match &muted.by {
-                    MutedBy::Silence(by) => Some(json!({ "silence": silence(by), "mutedAlert": alert })),
+                    MutedBy::Silence(by) => {
+                        Some(json!({ "silence": silence(by), "mutedAlert": alert }))
+                    }
                     MutedBy::Inhibition { rule, source } => Some(json!({
                         "inhibitRules": [inhibit_rule(plan, *rule)],
                         "mutedAlert": alert,
@@ -62,7 +66,13 @@ pub(super) fn events(at: Timestamp, report: &Report, plan: Option<&Plan>) -> Vec
 }
 
 /// The line for an event: who has seen it and when, and what it is.
-pub(super) fn line(at: Timestamp, instance: &str, position: u32, kind: &str, event: Value) -> Vec<u8> {
+pub(super) fn line(
+    at: Timestamp,
+    instance: &str,
+    position: u32,
+    kind: &str,
+    event: Value,
+) -> Vec<u8> {
     let mut whole = json!({
         "@timestamp": at.to_string(),
         "instance": instance,
@@ -193,8 +203,9 @@ fn labels(labels: &LabelSet) -> Value {
 
 fn silence(silence: &Silence) -> Value {
     let sets = silence.matcher_sets.iter().map(|set| {
-        let matchers =
-            set.iter().map(|by: &SilenceMatcher| matcher(by.kind, &by.name, &by.value, by.to_string()));
+        let matchers = set
+            .iter()
+            .map(|by: &SilenceMatcher| matcher(by.kind, &by.name, &by.value, by.to_string()));
         json!({ "matchers": matchers.collect::<Vec<_>>() })
     });
     let sets: Vec<Value> = sets.collect();
@@ -214,7 +225,10 @@ fn inhibit_rule(plan: Option<&Plan>, place: usize) -> Value {
     let Some(plan) = plan else { return json!({}) };
     let Some(rule) = plan.inhibit_rules.get(place) else { return json!({}) };
     let matchers = |matchers: &[crate::model::Matcher]| -> Vec<Value> {
-        matchers.iter().map(|by| matcher(by.kind(), by.name(), by.value(), by.to_string())).collect()
+        matchers
+            .iter()
+            .map(|by| matcher(by.kind(), by.name(), by.value(), by.to_string()))
+            .collect()
     };
     let mut equal = rule.equal.clone();
     equal.sort();

@@ -42,7 +42,8 @@ impl Output {
                 }
             }
         });
-        let stdout = config.stdout_outputs.iter().map(|_| Self::new("stdout".to_owned(), Target::Stdout));
+        let stdout =
+            config.stdout_outputs.iter().map(|_| Self::new("stdout".to_owned(), Target::Stdout));
         files.chain(webhooks).chain(stdout).collect()
     }
 
@@ -74,7 +75,11 @@ impl Output {
                 tracing::error!(component = "eventrecorder", output = self.name, %err, "Failed to write event");
             }
             (Ok(()), false) => {
-                tracing::info!(component = "eventrecorder", output = self.name, "Events are written again");
+                tracing::info!(
+                    component = "eventrecorder",
+                    output = self.name,
+                    "Events are written again"
+                );
             }
             _ => {}
         }
@@ -93,7 +98,8 @@ impl LogFile {
     fn write(&mut self, line: &[u8]) -> io::Result<()> {
         let is_there = |file: &File| {
             let identity = |file: std::fs::Metadata| (file.dev(), file.ino());
-            let (open, named) = (file.metadata().map(identity), Path::metadata(&self.path).map(identity));
+            let (open, named) =
+                (file.metadata().map(identity), Path::metadata(&self.path).map(identity));
             matches!((open, named), (Ok(open), Ok(named)) if open == named)
         };
         let file = match self.open.take().filter(is_there) {

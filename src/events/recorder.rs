@@ -49,8 +49,13 @@ impl Recorder {
         let (waiting, items) = sync_channel(MOST);
         let (config, outputs) = watch::channel(None);
         let metrics = Metrics::new(registry)?;
-        let writer =
-            Writer { instance, position: 0, metrics: metrics.clone(), config: outputs, outputs: Vec::new() };
+        let writer = Writer {
+            instance,
+            position: 0,
+            metrics: metrics.clone(),
+            config: outputs,
+            outputs: Vec::new(),
+        };
         let runtime = Handle::current();
         std::thread::Builder::new().name("events".to_owned()).spawn(move || {
             let _entered = runtime.enter();
@@ -123,7 +128,8 @@ impl Writer {
         while let Ok(item) = items.recv() {
             if self.config.has_changed().unwrap_or(false) {
                 let config = self.config.borrow_and_update().clone();
-                let new = config.map(|config| Output::all(&config, &self.metrics)).unwrap_or_default();
+                let new =
+                    config.map(|config| Output::all(&config, &self.metrics)).unwrap_or_default();
                 // The old ones end by themselves.
                 for old in std::mem::replace(&mut self.outputs, new) {
                     drop(old.close());
@@ -138,7 +144,8 @@ impl Writer {
                 }
                 Item::Event(at, kind, event) => self.write(at, kind, event),
                 Item::Stop(done) => {
-                    let closing = std::mem::take(&mut self.outputs).into_iter().filter_map(Output::close);
+                    let closing =
+                        std::mem::take(&mut self.outputs).into_iter().filter_map(Output::close);
                     let closing: Vec<_> = closing.collect();
                     Handle::current().block_on(async {
                         for output in closing {

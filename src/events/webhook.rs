@@ -38,7 +38,8 @@ impl Webhook {
     pub(super) fn new(config: &WebhookOutputConfig, drops: IntCounter) -> anyhow::Result<Self> {
         let http = config.http_config.clone().unwrap_or_default();
         let client = HttpClient::new(&http, ClientOptions::default())?;
-        let server = Server { client, url: Url::parse(config.url.expose())?, config: config.clone() };
+        let server =
+            Server { client, url: Url::parse(config.url.expose())?, config: config.clone() };
         let (events, waiting) = mpsc::channel(MOST);
         let sending = AbortOnDropHandle::new(tokio::spawn(run(Arc::new(server), waiting)));
         Ok(Self { events, drops, sending })
@@ -109,13 +110,19 @@ impl Server {
         let attempts = self.config.max_retries.unwrap_or(3);
         let mut pause = self.config.retry_backoff.unwrap_or(Duration::from_millis(500));
         for attempt in 1..=attempts {
-            let answer = self.client.post(&self.url, body.clone(), "application/json", timeout).await;
+            let answer =
+                self.client.post(&self.url, body.clone(), "application/json", timeout).await;
             let err = match answer {
                 Ok(answer) if answer.status.is_success() => return,
                 Ok(answer) => answer.status_text(),
                 Err(error) => error.to_string(),
             };
-            tracing::warn!(component = "eventrecorder", attempt, err, "Events were not taken by the server");
+            tracing::warn!(
+                component = "eventrecorder",
+                attempt,
+                err,
+                "Events were not taken by the server"
+            );
             if attempt < attempts {
                 tokio::time::sleep(pause.min(LONGEST_PAUSE)).await;
                 pause = pause.saturating_mul(2);

@@ -15,7 +15,8 @@ use crate::backoff::Backoff;
 use crate::model::{AlertId, Destination, Owed, Sequence, Timestamp};
 
 /// The pauses that we take by ourselves: an Alertmanager that is back is heard within the longest.
-const BACK_OFF: Backoff = Backoff { first: Duration::from_millis(500), longest: Duration::from_secs(4) };
+const BACK_OFF: Backoff =
+    Backoff { first: Duration::from_millis(500), longest: Duration::from_secs(4) };
 /// The longest that we wait because an Alertmanager says so.
 const LONGEST_RETRY_AFTER: Duration = Duration::from_secs(30);
 /// How many requests may fail in a row, lists without alerts too, before all that was halved is sent whole again: an
@@ -165,9 +166,14 @@ impl Alertmanager {
     }
 
     /// When there is something to do that waits for its time.
-    pub(super) fn next_timeout(&self, now: Instant, probe_interval: Option<Duration>) -> Option<Instant> {
+    pub(super) fn next_timeout(
+        &self,
+        now: Instant,
+        probe_interval: Option<Duration>,
+    ) -> Option<Instant> {
         let due = [self.suspects.next_due(), self.ask_again_at, self.probe_at(probe_interval, now)];
-        self.back_off(now).or_else(|| due.into_iter().flatten().min().filter(|_| self.busy.is_none()))
+        self.back_off(now)
+            .or_else(|| due.into_iter().flatten().min().filter(|_| self.busy.is_none()))
     }
 
     fn probe_at(&self, interval: Option<Duration>, now: Instant) -> Option<Instant> {
@@ -188,7 +194,8 @@ impl Alertmanager {
             return Some(Step::Owed { has_restarted: false });
         }
         // A request asks by itself, once relabelling has said who is not to hear of what is queued.
-        if (std::mem::take(&mut self.is_unmet) && self.len() == 0) | std::mem::take(&mut self.has_new_process)
+        if (std::mem::take(&mut self.is_unmet) && self.len() == 0)
+            | std::mem::take(&mut self.has_new_process)
         {
             return Some(Step::Meet);
         }
@@ -199,7 +206,8 @@ impl Alertmanager {
             self.ask_again_at = None;
             return Some(Step::Owed { has_restarted: true });
         }
-        if self.ask_again_at.is_some_and(|at| at <= now) || (self.queue.is_empty() && self.queue.is_behind())
+        if self.ask_again_at.is_some_and(|at| at <= now)
+            || (self.queue.is_empty() && self.queue.is_behind())
         {
             return Some(Step::Owed { has_restarted: false });
         }
@@ -283,7 +291,9 @@ impl Alertmanager {
         instant: Instant,
     ) -> Option<Rejected> {
         let sequence = batch.newest;
-        if verdict != Verdict::Delivered && !self.carries_suspects && self.suspects.waiting().next().is_none()
+        if verdict != Verdict::Delivered
+            && !self.carries_suspects
+            && self.suspects.waiting().next().is_none()
         {
             self.suspects_since = self.queue.taken_since();
         }

@@ -54,7 +54,11 @@ impl HttpPost {
     /// A certificate, key or credential that the entry names cannot be used.
     pub fn new(config: &AlertmanagerConfig, clock: fn() -> Timestamp) -> Result<Self, NetError> {
         let options = ClientOptions { sigv4: config.sigv4.clone(), ..ClientOptions::default() };
-        Ok(Self { client: HttpClient::new(&config.http_client, options)?, clock, silent: Silent::default() })
+        Ok(Self {
+            client: HttpClient::new(&config.http_client, options)?,
+            clock,
+            silent: Silent::default(),
+        })
     }
 }
 
@@ -87,7 +91,11 @@ impl Post for HttpPost {
         })
     }
 
-    fn started_at(&self, url: Arc<str>, timeout: Duration) -> BoxFuture<Result<Option<Timestamp>, String>> {
+    fn started_at(
+        &self,
+        url: Arc<str>,
+        timeout: Duration,
+    ) -> BoxFuture<Result<Option<Timestamp>, String>> {
         let (client, silent) = (self.client.clone(), self.silent.clone());
         Box::pin(async move {
             // A path that relabelling made is no API that could be asked.
@@ -170,7 +178,8 @@ mod tests {
     }
 
     async fn post(server: &Server, extra: &str) -> Result<Answer, PostError> {
-        let client = HttpPost::new(&entry(extra), || Timestamp::UNIX_EPOCH).expect("it can be built");
+        let client =
+            HttpPost::new(&entry(extra), || Timestamp::UNIX_EPOCH).expect("it can be built");
         let request = PostRequest {
             url: Arc::from(server.url("/api/v2/alerts").as_str()),
             body: Bytes::from_static(b"[{}]"),
@@ -184,17 +193,25 @@ mod tests {
     /// TestCustomDo, and the credentials of TestHandlerSendAll.
     #[tokio::test]
     async fn posts_what_alertmanager_expects() {
-        let server = Server::start(|_| (200, vec![(TOCSIN_ID, "them".to_owned())], String::new())).await;
-        let answer = post(&server, "basic_auth: {username: prometheus, password: testing_password}").await;
+        let server =
+            Server::start(|_| (200, vec![(TOCSIN_ID, "them".to_owned())], String::new())).await;
+        let answer =
+            post(&server, "basic_auth: {username: prometheus, password: testing_password}").await;
         let answer = answer.expect("it answers");
-        assert_eq!((answer.status, answer.tocsin.map(|tocsin| tocsin.id).as_deref()), (200, Some("them")));
+        assert_eq!(
+            (answer.status, answer.tocsin.map(|tocsin| tocsin.id).as_deref()),
+            (200, Some("them"))
+        );
         let seen = server.seen().remove(0);
         assert_eq!((seen.method.as_str(), seen.uri.path()), ("POST", "/api/v2/alerts"));
         assert_eq!(seen.header("content-type"), Some("application/json"));
         assert_eq!(seen.header(TOCSIN_PATH), Some("them,us"));
         assert_eq!(seen.header("content-length"), Some("4"));
         assert_eq!(seen.header("accept-encoding"), None);
-        assert_eq!(seen.header("authorization"), Some("Basic cHJvbWV0aGV1czp0ZXN0aW5nX3Bhc3N3b3Jk"));
+        assert_eq!(
+            seen.header("authorization"),
+            Some("Basic cHJvbWV0aGV1czp0ZXN0aW5nX3Bhc3N3b3Jk")
+        );
         assert_eq!(seen.body, &b"[{}]"[..]);
     }
 
@@ -212,8 +229,10 @@ mod tests {
 
     #[tokio::test]
     async fn refusals_carry_their_text_and_overload_its_patience() {
-        let server =
-            Server::start(|_| (503, vec![("retry-after", "7".to_owned())], "\"too busy\"".to_owned())).await;
+        let server = Server::start(|_| {
+            (503, vec![("retry-after", "7".to_owned())], "\"too busy\"".to_owned())
+        })
+        .await;
         let answer = post(&server, "").await.expect("it answers");
         assert_eq!(answer.status_text, "503 Service Unavailable");
         assert_eq!(answer.retry_after, Some(Duration::from_secs(7)));
@@ -222,10 +241,14 @@ mod tests {
 
     #[tokio::test]
     async fn a_refusal_repeats_no_secret() {
-        let server = Server::start(|seen| (400, Vec::new(), format!("hunter2 {:?}", seen.headers))).await;
+        let server =
+            Server::start(|seen| (400, Vec::new(), format!("hunter2 {:?}", seen.headers))).await;
         for login in [
             "basic_auth: {username: tim, password: hunter2}".to_owned(),
-            format!("oauth2: {{client_id: tim, client_secret: hunter2, token_url: '{}'}}", server.url("/")),
+            format!(
+                "oauth2: {{client_id: tim, client_secret: hunter2, token_url: '{}'}}",
+                server.url("/")
+            ),
             format!("proxy_url: '{}'", server.url("/").as_str().replace("//", "//tim:hunter2@")),
         ] {
             let said = format!("{:?}", post(&server, &login).await);
@@ -262,7 +285,8 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn whoever_does_not_say_it_is_not_asked_each_time() {
         let silence = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let url: Arc<str> = format!("http://{}/api/v2/alerts", silence.local_addr().unwrap()).into();
+        let url: Arc<str> =
+            format!("http://{}/api/v2/alerts", silence.local_addr().unwrap()).into();
         let client = HttpPost::new(&entry(""), || Timestamp::UNIX_EPOCH).unwrap();
         let ask = async || {
             let began = Instant::now();
@@ -273,7 +297,8 @@ mod tests {
         tokio::time::sleep(NOT_ASKED).await;
         assert_eq!((ask().await, ask().await), (3, 0));
         let (body, timeout) = (Bytes::new(), Duration::from_secs(1));
-        let request = PostRequest { url: Arc::clone(&url), body, timeout, path: "us".into(), opens: true };
+        let request =
+            PostRequest { url: Arc::clone(&url), body, timeout, path: "us".into(), opens: true };
         assert!(client.post(request).await.is_err());
         assert_eq!(ask().await, 3);
     }

@@ -47,7 +47,8 @@ impl Written {
         let start = body.len();
         push_alert(&state.alert, body);
         let json = &body[start..];
-        *place = (json.len() <= LONGEST).then(|| (state.id, state.sequence, Bytes::copy_from_slice(json)));
+        *place = (json.len() <= LONGEST)
+            .then(|| (state.id, state.sequence, Bytes::copy_from_slice(json)));
     }
 }
 
@@ -90,7 +91,10 @@ mod tests {
             r#"[{"annotations":{"summary":"1 \u003cb\u003e"},"endsAt":"2026-08-21T10:15:12.345Z","startsAt":"2026-08-21T10:11:12.345Z","generatorURL":"http://h:9090/graph?g0.expr=up+%3D%3D+0\u0026g0.tab=1","labels":{"alertname":"x1"}}]"#
         );
         // An end that was left out stays out: the receiver's own `resolve_timeout` rules.
-        assert!(text(&mut written, &[state(2, 2, true)]).contains(r#""endsAt":"0001-01-01T00:00:00.000Z""#));
+        assert!(
+            text(&mut written, &[state(2, 2, true)])
+                .contains(r#""endsAt":"0001-01-01T00:00:00.000Z""#)
+        );
     }
 
     #[test]
@@ -98,7 +102,11 @@ mod tests {
         let mut written = Written::default();
         for (id, sequence) in [(1, 1), (1, 1), (1, 2), (1 + KEPT as u64, 3), (1, 2)] {
             let one = [state(id, sequence, false)];
-            assert_eq!(text(&mut written, &one), text(&mut Written::default(), &one), "{id} {sequence}");
+            assert_eq!(
+                text(&mut written, &one),
+                text(&mut Written::default(), &one),
+                "{id} {sequence}"
+            );
         }
     }
 }

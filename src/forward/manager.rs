@@ -27,7 +27,9 @@ use super::store::{Options, Prepared, Store};
 use super::view::{Discovered, QueueView};
 use crate::config::ConfigHash;
 use crate::discovery::TargetSets;
-use crate::model::{Accepted, AlertId, Destination, ForwardOutcome, Outcome, Suppression, Timestamp};
+use crate::model::{
+    Accepted, AlertId, Destination, ForwardOutcome, Outcome, Suppression, Timestamp,
+};
 
 /// How many alerts may wait for the manager's task. It takes them at once, whatever the Alertmanagers do; if more arrive
 /// before it runs, they are left to the store.
@@ -269,13 +271,20 @@ impl Manager {
                 let store = Arc::clone(&self.0.store);
                 let (task, count) = match step {
                     Step::Meet => (state.tasks.spawn(self.clone().reporting(to.meet(store))), 0),
-                    Step::Probe => (state.tasks.spawn(self.clone().reporting(self.clone().probe(to))), 0),
+                    Step::Probe => {
+                        (state.tasks.spawn(self.clone().reporting(self.clone().probe(to))), 0)
+                    }
                     Step::Owed { has_restarted } => {
                         (state.tasks.spawn(to.owed(store, has_restarted, limit)), 0)
                     }
                     Step::Post(ids) => {
                         let count = ids.len();
-                        (state.tasks.spawn(self.clone().reporting(self.clone().send_one(to, ids))), count)
+                        (
+                            state
+                                .tasks
+                                .spawn(self.clone().reporting(self.clone().send_one(to, ids))),
+                            count,
+                        )
                     }
                 };
                 alertmanager.busy = Some(Busy { task: task.id(), count });
@@ -298,17 +307,24 @@ impl Manager {
             nothing => {
                 let sent = nothing.err().unwrap_or(Sent::Nothing);
                 let batch = Batch { ids, ..Batch::default() };
-                return Done::Posted { destination: to.destination, batch, later: Vec::new(), sent };
+                return Done::Posted {
+                    destination: to.destination,
+                    batch,
+                    later: Vec::new(),
+                    sent,
+                };
             }
         };
         // One request has one path.
         let through = states.first().and_then(|first| first.path.clone());
-        let (states, others): (Vec<_>, Vec<_>) = states.into_iter().partition(|state| state.path == through);
+        let (states, others): (Vec<_>, Vec<_>) =
+            states.into_iter().partition(|state| state.path == through);
         let later = others.iter().map(|state| state.id).collect();
         let newest = states.last().map(|state| state.sequence).unwrap_or_default();
         let batch = Batch { ids: states.iter().map(|state| state.id).collect(), newest };
         let own = &self.0.options.id;
-        let path = through.map_or_else(|| Arc::clone(own), |through| Arc::from(format!("{through},{own}")));
+        let path = through
+            .map_or_else(|| Arc::clone(own), |through| Arc::from(format!("{through},{own}")));
         let body = self.body(&to, &states);
         let timeout = to.entry.config.timeout;
         let sent = self.post(&to, body, Arc::clone(&path), timeout, first_timeout(&states)).await;
@@ -329,10 +345,15 @@ impl Manager {
 
     /// What comes late, since this one could not be reached or we were away, is not always so any more: an alert that was
     /// resolved may fire again, and others may have said so. An Alertmanager believes whoever comes last.
-    async fn without_outdated(&self, to: &Recipient, states: Vec<Accepted>) -> Result<Vec<Accepted>, Sent> {
+    async fn without_outdated(
+        &self,
+        to: &Recipient,
+        states: Vec<Accepted>,
+    ) -> Result<Vec<Accepted>, Sent> {
         let now = (self.0.options.clock)();
-        let is_late =
-            |state: &Accepted| state.alert.updated_at < to.works_since && state.alert.is_resolved_at(now);
+        let is_late = |state: &Accepted| {
+            state.alert.updated_at < to.works_since && state.alert.is_resolved_at(now)
+        };
         if !states.iter().any(is_late) {
             return Ok(states);
         }
@@ -340,7 +361,8 @@ impl Manager {
             Sent::Met => {}
             nobody => return Err(nobody),
         }
-        let firing = to.entry.client.firing(Arc::clone(&to.destination.url), to.entry.config.timeout).await;
+        let firing =
+            to.entry.client.firing(Arc::clone(&to.destination.url), to.entry.config.timeout).await;
         let fires_again = |state: &Accepted| {
             let heard_at = firing.get(&state.alert.labels);
             is_late(state) && heard_at.is_some_and(|at| *at > state.alert.updated_at)
@@ -377,8 +399,11 @@ impl Manager {
         let started = Instant::now();
         let mut request =
             PostRequest { url: Arc::clone(&to.destination.url), body, timeout, path, opens: false };
-        let mut answer =
-            if to.is_failing { Err(PostError::NoConnection) } else { client.post(request.clone()).await };
+        let mut answer = if to.is_failing {
+            Err(PostError::NoConnection)
+        } else {
+            client.post(request.clone()).await
+        };
         if answer.as_ref().is_err_and(|error| *error == PostError::NoConnection) {
             answer = match to.greet(&*self.0.store).await {
                 Sent::Met if is_outdated() => return Sent::Outdated,
@@ -400,8 +425,11 @@ impl Manager {
     /// Many an answer does not say whose fault it is. Whoever takes a list without alerts works: it is the fault of those
     /// that it did not take.
     async fn find_fault(&self, to: &Recipient, sent: Sent, path: Arc<str>) -> Sent {
-        let Sent::Answered { verdict: Verdict::Failed { reason, is_its_fault: false, .. }, tocsin, took } =
-            sent
+        let Sent::Answered {
+            verdict: Verdict::Failed { reason, is_its_fault: false, .. },
+            tocsin,
+            took,
+        } = sent
         else {
             return sent;
         };
@@ -409,9 +437,9 @@ impl Manager {
         let probed = self.post(to, Bytes::from_static(b"[]"), path, timeout, Timestamp::MAX).await;
         self.report_attempt(&to.destination, &probed).await;
         let verdict = match probed {
-            Sent::Answered { verdict: Verdict::Failed { is_its_fault, retry_after, .. }, .. } => {
-                Verdict::Failed { reason, is_its_fault, retry_after }
-            }
+            Sent::Answered {
+                verdict: Verdict::Failed { is_its_fault, retry_after, .. }, ..
+            } => Verdict::Failed { reason, is_its_fault, retry_after },
             Sent::Answered { .. } => Verdict::Refused { reason, for_good: false },
             // It is gone, or has started anew.
             other => return other,
@@ -426,7 +454,8 @@ impl Manager {
 
 /// When the first of those that fire times out.
 fn first_timeout(states: &[Accepted]) -> Timestamp {
-    let firing = states.iter().map(|state| &state.alert).filter(|alert| alert.ends_at > alert.updated_at);
+    let firing =
+        states.iter().map(|state| &state.alert).filter(|alert| alert.ends_at > alert.updated_at);
     firing.map(|alert| alert.ends_at).min().unwrap_or(Timestamp::MAX)
 }
 

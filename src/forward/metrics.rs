@@ -68,7 +68,10 @@ impl Metrics {
                 "Latency quantiles for sending alert notifications.",
                 &["alertmanager"],
             )?,
-            latency_histogram: HistogramVec::new(histogram.buckets(vec![0.01, 0.1, 1.0, 10.0]), label)?,
+            latency_histogram: HistogramVec::new(
+                histogram.buckets(vec![0.01, 0.1, 1.0, 10.0]),
+                label,
+            )?,
             discovered: IntGaugeVec::new(
                 Opts::new(
                     "prometheus_notifications_alertmanagers_discovered",
@@ -93,7 +96,9 @@ impl Metrics {
         for vector in [&metrics.sent, &metrics.errors, &metrics.dropped] {
             registry.register(Box::new(vector.clone()))?;
         }
-        for vector in [&metrics.queue_length, &metrics.queue_capacity, &metrics.behind, &metrics.failing] {
+        for vector in
+            [&metrics.queue_length, &metrics.queue_capacity, &metrics.behind, &metrics.failing]
+        {
             registry.register(Box::new(vector.clone()))?;
         }
         registry.register(Box::new(metrics.latency.clone()))?;
@@ -105,7 +110,12 @@ impl Metrics {
 
     /// Makes the series of an Alertmanager, all zero.
     pub(super) fn add(&self, url: &str, capacity: usize) {
-        *self.users.lock().unwrap_or_else(PoisonError::into_inner).entry(url.to_owned()).or_default() += 1;
+        *self
+            .users
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .entry(url.to_owned())
+            .or_default() += 1;
         let label = &[url];
         for vector in [&self.sent, &self.errors, &self.dropped] {
             vector.with_label_values(label).inc_by(0.0);

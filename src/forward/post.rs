@@ -49,7 +49,8 @@ impl Answer {
     /// Whether the body is a page for people: nothing that takes alerts answers so.
     fn is_web_page(&self) -> bool {
         let body = self.body.trim_start();
-        let begins = |tag: &str| body.get(..tag.len()).is_some_and(|text| text.eq_ignore_ascii_case(tag));
+        let begins =
+            |tag: &str| body.get(..tag.len()).is_some_and(|text| text.eq_ignore_ascii_case(tag));
         begins("<!doctype html") || begins("<html")
     }
 }
@@ -70,7 +71,11 @@ pub trait Post: Send + Sync {
 
     /// Asks the Alertmanager behind a push URL since when its process runs; `None` if it does not say. An error is the
     /// reason why nobody is there to be asked.
-    fn started_at(&self, url: Arc<str>, timeout: Duration) -> BoxFuture<Result<Option<Timestamp>, String>>;
+    fn started_at(
+        &self,
+        url: Arc<str>,
+        timeout: Duration,
+    ) -> BoxFuture<Result<Option<Timestamp>, String>>;
 
     /// Asks it which alerts fire there, and when it heard of each last; nothing if it does not say.
     fn firing(&self, url: Arc<str>, timeout: Duration) -> BoxFuture<HashMap<LabelSet, Timestamp>>;
@@ -102,13 +107,18 @@ impl Verdict {
         let answer = match answer {
             Ok(answer) => answer,
             Err(reason) => {
-                return Self::Failed { reason: reason.clone(), is_its_fault: false, retry_after: None };
+                return Self::Failed {
+                    reason: reason.clone(),
+                    is_its_fault: false,
+                    retry_after: None,
+                };
             }
         };
         let mut reason = format!("bad response status {}", answer.status_text);
         match answer.status {
             200..300 if answer.is_web_page() => {
-                let reason = "answered with a web page, as a proxy does that asks for a login".to_owned();
+                let reason =
+                    "answered with a web page, as a proxy does that asks for a login".to_owned();
                 Self::Failed { reason, is_its_fault: false, retry_after: None }
             }
             200..300 => Self::Delivered,

@@ -132,8 +132,12 @@ impl AlertmanagerSet {
             active.into_iter().partition(|url| is_own(url, listeners));
         self.dropped.extend(own.iter().cloned());
         synced.own.extend(own);
-        synced.appeared.extend(active.iter().filter(|url| !self.alertmanagers.contains_key(*url)).cloned());
-        synced.disappeared.extend(self.alertmanagers.keys().filter(|url| !active.contains(*url)).cloned());
+        synced
+            .appeared
+            .extend(active.iter().filter(|url| !self.alertmanagers.contains_key(*url)).cloned());
+        synced
+            .disappeared
+            .extend(self.alertmanagers.keys().filter(|url| !active.contains(*url)).cloned());
         synced
     }
 

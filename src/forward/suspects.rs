@@ -17,7 +17,8 @@ use crate::model::AlertId;
 /// How often an alert fails alone before it is rejected.
 const ATTEMPTS: u32 = 5;
 /// How long it waits between them.
-const PAUSE: Backoff = Backoff { first: Duration::from_millis(500), longest: Duration::from_secs(20) };
+const PAUSE: Backoff =
+    Backoff { first: Duration::from_millis(500), longest: Duration::from_secs(20) };
 /// How long failures of an Alertmanager say nothing about alerts after it refused one at random.
 const DISTRUST: Duration = Duration::from_mins(5);
 
@@ -145,7 +146,8 @@ impl Suspects {
         let alone = self.alone.entry(id).or_insert(new);
         alone.attempts += 1;
         let is_trusted = self.distrusted_until.is_none_or(|until| until <= now);
-        let is_its_fault = alone.attempts >= ATTEMPTS && self.acknowledged > alone.since && is_trusted;
+        let is_its_fault =
+            alone.attempts >= ATTEMPTS && self.acknowledged > alone.since && is_trusted;
         if for_good || is_its_fault {
             alone.due = None;
             return Some((id, std::mem::replace(&mut alone.is_rejected, true)));
@@ -213,6 +215,9 @@ mod tests {
         for _ in 0..20 {
             assert_eq!(suspects.refused(vec![AlertId(2)], false, now), None);
         }
-        assert_eq!(suspects.refused(vec![AlertId(2)], false, now + DISTRUST), Some((AlertId(2), false)));
+        assert_eq!(
+            suspects.refused(vec![AlertId(2)], false, now + DISTRUST),
+            Some((AlertId(2), false))
+        );
     }
 }

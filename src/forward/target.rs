@@ -122,7 +122,8 @@ pub fn is_own(url: &str, listeners: &[SocketAddr]) -> bool {
             && match ip {
                 Some(ip) => {
                     listener.ip() == ip
-                        || (listener.ip().is_unspecified() && (ip.is_loopback() || ip.is_unspecified()))
+                        || (listener.ip().is_unspecified()
+                            && (ip.is_loopback() || ip.is_unspecified()))
                 }
                 None => listener.ip().is_loopback() || listener.ip().is_unspecified(),
             }

@@ -29,7 +29,8 @@ pub fn tocsin_path(headers: &HeaderMap) -> Arc<str> {
             && id.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-')
     };
     let values = headers.get_all(TOCSIN_PATH).iter().filter_map(|value| value.to_str().ok());
-    let ids: Vec<&str> = values.flat_map(|value| value.split(',')).map(str::trim).filter(is_id).collect();
+    let ids: Vec<&str> =
+        values.flat_map(|value| value.split(',')).map(str::trim).filter(is_id).collect();
     Arc::from(ids[ids.len().saturating_sub(PATH_MAX)..].join(","))
 }
 
@@ -69,7 +70,10 @@ mod tests {
     use crate::forward::view::Discovered;
 
     fn tocsin(path: &str) -> Option<Tocsin> {
-        Some(Tocsin { id: Arc::from(path.split(',').next().unwrap_or_default()), path: Arc::from(path) })
+        Some(Tocsin {
+            id: Arc::from(path.split(',').next().unwrap_or_default()),
+            path: Arc::from(path),
+        })
     }
 
     fn path(answering: &[Option<Tocsin>], asking: &str) -> Option<String> {

@@ -5,8 +5,10 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 use super::GossipError;
 
 /// Addresses outside; connecting a UDP socket to one sends nothing, and shows which of our addresses would be used.
-const OUTSIDE: [IpAddr; 2] =
-    [IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1)), IpAddr::V6(Ipv6Addr::new(0x2001, 0xdb8, 0, 0, 0, 0, 0, 1))];
+const OUTSIDE: [IpAddr; 2] = [
+    IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1)),
+    IpAddr::V6(Ipv6Addr::new(0x2001, 0xdb8, 0, 0, 0, 0, 0, 1)),
+];
 
 /// The address to tell others: `explicit` (`--cluster.advertise-address`), else the one we listen on, else, listening
 /// on all, a private one that traffic to the outside leaves from, by IPv4 or IPv6, or a public one if `allow_public`.
@@ -33,7 +35,8 @@ fn chosen(ours: &[IpAddr], allow_public: bool) -> Option<IpAddr> {
 }
 
 fn outgoing_ip(outside: IpAddr) -> Option<IpAddr> {
-    let any = if outside.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
+    let any =
+        if outside.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
     let socket = UdpSocket::bind(SocketAddr::new(any, 0)).ok()?;
     socket.connect((outside, 9)).ok()?;
     let ip = socket.local_addr().ok()?.ip();
@@ -68,7 +71,8 @@ mod tests {
 
     #[test]
     fn a_private_address_is_preferred() {
-        let [public, private]: [IpAddr; 2] = ["203.0.113.7", "fd00::7"].map(|ip| ip.parse().unwrap());
+        let [public, private]: [IpAddr; 2] =
+            ["203.0.113.7", "fd00::7"].map(|ip| ip.parse().unwrap());
         assert_eq!(chosen(&[public, private], false), Some(private));
         assert_eq!(chosen(&[public], false), None);
         assert_eq!(chosen(&[public], true), Some(public));
@@ -76,7 +80,9 @@ mod tests {
 
     #[test]
     fn private_addresses() {
-        for ip in ["10.0.0.1", "172.16.0.1", "192.168.1.1", "100.64.0.1", "100.127.255.255", "fd00::1"] {
+        for ip in
+            ["10.0.0.1", "172.16.0.1", "192.168.1.1", "100.64.0.1", "100.127.255.255", "fd00::1"]
+        {
             assert!(is_private(ip.parse().unwrap()), "{ip}");
         }
         for ip in ["8.8.8.8", "100.63.0.1", "100.128.0.1", "2001:db8::1"] {

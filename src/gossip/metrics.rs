@@ -65,7 +65,8 @@ impl ClusterCollector {
     /// For the node behind `peer`; to be registered.
     pub fn new(peer: Peer) -> Result<Self, prometheus::Error> {
         let help = "Number indicating current number of members in cluster.";
-        let desc = Desc::new("alertmanager_cluster_members".into(), help.into(), vec![], HashMap::new())?;
+        let desc =
+            Desc::new("alertmanager_cluster_members".into(), help.into(), vec![], HashMap::new())?;
         Ok(Self { peer, desc })
     }
 }
@@ -116,7 +117,8 @@ impl Families {
         family.set_name(name.to_owned());
         family.set_help(help.to_owned());
         family.set_field_type(kind);
-        let metrics = samples.into_iter().map(|(labels, value)| sample(kind, labels, value)).collect();
+        let metrics =
+            samples.into_iter().map(|(labels, value)| sample(kind, labels, value)).collect();
         family.set_metric(metrics);
         self.0.push(family);
     }
@@ -206,7 +208,12 @@ fn messages(families: &mut Families, snapshot: &Snapshot) {
             cluster.full_state_bytes_received,
             cluster.update_bytes_received,
         ),
-        ("sent_total", "Total number of cluster messages sent.", cluster.full_states_sent, updates_sent),
+        (
+            "sent_total",
+            "Total number of cluster messages sent.",
+            cluster.full_states_sent,
+            updates_sent,
+        ),
         (
             "sent_size_total",
             "Total size of cluster messages sent.",
@@ -216,7 +223,12 @@ fn messages(families: &mut Families, snapshot: &Snapshot) {
     ];
     for (name, help, full_state, update) in metrics {
         let values = [("full_state", full_state), ("update", update)];
-        families.by_label(&format!("alertmanager_cluster_messages_{name}"), help, "msg_type", &values);
+        families.by_label(
+            &format!("alertmanager_cluster_messages_{name}"),
+            help,
+            "msg_type",
+            &values,
+        );
     }
     let help = "Total number of cluster messages pruned.";
     families.counter("alertmanager_cluster_messages_pruned_total", help, snapshot.messages_pruned);
@@ -225,8 +237,16 @@ fn messages(families: &mut Families, snapshot: &Snapshot) {
 fn peers(families: &mut Families, snapshot: &Snapshot) {
     let (cluster, membership) = (&snapshot.cluster, &snapshot.membership);
     let counters = [
-        ("peers_joined_total", "A counter of the number of peers that have joined.", cluster.peers_joined),
-        ("peers_left_total", "A counter of the number of peers that have left.", cluster.peers_left),
+        (
+            "peers_joined_total",
+            "A counter of the number of peers that have joined.",
+            cluster.peers_joined,
+        ),
+        (
+            "peers_left_total",
+            "A counter of the number of peers that have left.",
+            cluster.peers_left,
+        ),
         (
             "peers_update_total",
             "A counter of the number of peers that have updated metadata.",
@@ -281,7 +301,11 @@ fn peers(families: &mut Families, snapshot: &Snapshot) {
             "Rumours about nodes that were refused: bad versions or addresses, or too many nodes.",
             membership.nodes_refused,
         ),
-        ("tocsin_cluster_probes_failed_total", "Probes that nobody answered.", membership.probes_failed),
+        (
+            "tocsin_cluster_probes_failed_total",
+            "Probes that nobody answered.",
+            membership.probes_failed,
+        ),
     ];
     for (name, help, value) in own {
         families.counter(name, help, value);
@@ -352,5 +376,10 @@ fn transport(families: &mut Families, tls: &TlsCounters) {
     }
     let help = "The number of errors encountered while writing to outgoing connections.";
     let values = [("packet", tls.packet_write_errors), ("stream", tls.stream_write_errors)];
-    families.by_label("alertmanager_tls_transport_write_errors_total", help, "connection_type", &values);
+    families.by_label(
+        "alertmanager_tls_transport_write_errors_total",
+        help,
+        "connection_type",
+        &values,
+    );
 }

@@ -13,7 +13,10 @@ const LAST: char = '~';
 pub fn ulid(now: Timestamp, rng: &mut fastrand::Rng) -> String {
     let millis = u128::from(now.unix_millis().max(0) as u64 & ((1 << 48) - 1));
     let value = millis << 80 | (rng.u128(..) & ((1 << 80) - 1));
-    (0..DIGITS).rev().map(|digit| char::from(ALPHABET[(value >> (5 * digit)) as usize & 31])).collect()
+    (0..DIGITS)
+        .rev()
+        .map(|digit| char::from(ALPHABET[(value >> (5 * digit)) as usize & 31]))
+        .collect()
 }
 
 /// `name` changed so that it sorts behind the names of all who deliver at once: a member that delivers as a fallback

@@ -38,11 +38,21 @@ pub struct ClusterOptions {
     pub peers: Vec<String>,
 
     /// Our name among the peers. Default: a new one with every start, which sorts behind those of older processes.
-    #[arg(long = "cluster.peer-name", value_name = "NAME", default_value = "", hide_default_value = true)]
+    #[arg(
+        long = "cluster.peer-name",
+        value_name = "NAME",
+        default_value = "",
+        hide_default_value = true
+    )]
     pub peer_name: String,
 
     /// A name of the cluster: only members with the same one meet.
-    #[arg(long = "cluster.label", value_name = "LABEL", default_value = "", hide_default_value = true)]
+    #[arg(
+        long = "cluster.label",
+        value_name = "LABEL",
+        default_value = "",
+        hide_default_value = true
+    )]
     pub label: String,
 
     /// How long each member waits for those before it to notify.
@@ -142,7 +152,8 @@ impl ClusterOptions {
     ///
     /// An address that is none, or an interval of nothing.
     pub fn peer_options(&self, context: &Context) -> Result<PeerOptions, GossipError> {
-        let listen = parse_addr("--cluster.listen-address", self.listen_address().unwrap_or_default())?;
+        let listen =
+            parse_addr("--cluster.listen-address", self.listen_address().unwrap_or_default())?;
         let advertise = match self.advertise_address.as_str() {
             "" => None,
             text => Some(parse_addr("--cluster.advertise-address", text)?),
@@ -202,7 +213,10 @@ impl ClusterOptions {
 fn parse_addr(flag: &'static str, text: &str) -> Result<SocketAddr, GossipError> {
     let bad = || GossipError::BadAddress { flag, text: text.to_owned() };
     if let Some(port) = text.strip_prefix(':') {
-        return Ok(SocketAddr::new(IpAddr::V4(Ipv4Addr::UNSPECIFIED), port.parse().map_err(|_error| bad())?));
+        return Ok(SocketAddr::new(
+            IpAddr::V4(Ipv4Addr::UNSPECIFIED),
+            port.parse().map_err(|_error| bad())?,
+        ));
     }
     text.parse().map_err(|_error| bad())
 }
@@ -223,7 +237,8 @@ mod tests {
 
     impl Default for ClusterOptions {
         fn default() -> Self {
-            let none = Self::augment_args(clap::Command::new("tocsin")).get_matches_from(["tocsin"]);
+            let none =
+                Self::augment_args(clap::Command::new("tocsin")).get_matches_from(["tocsin"]);
             Self::from_arg_matches(&none).unwrap()
         }
     }
@@ -256,7 +271,9 @@ mod tests {
         assert_eq!(&options.cluster.name[..6], "01M7YN");
         assert!(!ClusterOptions::default().is_enabled());
         assert!(ClusterOptions::default().or_by_default().is_enabled());
-        assert!(ClusterOptions { peers: vec!["a:1".into()], ..ClusterOptions::default() }.is_enabled());
+        assert!(
+            ClusterOptions { peers: vec!["a:1".into()], ..ClusterOptions::default() }.is_enabled()
+        );
         assert!(!listening("").or_by_default().is_enabled());
     }
 
@@ -270,12 +287,14 @@ mod tests {
 
     #[test]
     fn what_is_no_address_is_refused() {
-        let refused = |options: ClusterOptions| options.peer_options(&context()).unwrap_err().to_string();
+        let refused =
+            |options: ClusterOptions| options.peer_options(&context()).unwrap_err().to_string();
         assert_eq!(
             refused(listening("localhost:9094")),
             "--cluster.listen-address \"localhost:9094\" is not IP:PORT"
         );
-        let advertise = ClusterOptions { advertise_address: "10.0.0.1".into(), ..listening(":9094") };
+        let advertise =
+            ClusterOptions { advertise_address: "10.0.0.1".into(), ..listening(":9094") };
         assert_eq!(refused(advertise), "--cluster.advertise-address \"10.0.0.1\" is not IP:PORT");
         for peer in ["a", "a:", ":1", "a:b", "a:65536", "::1:9094"] {
             let options = ClusterOptions { peers: vec![peer.to_owned()], ..listening(":9094") };

@@ -180,8 +180,11 @@ impl Peer {
         let (mut transport, inbound) =
             Transport::bind(options.listen, &label, timeout, options.tls.take()).await?;
         let listening = transport.listening();
-        let advertised =
-            advertise::advertise_addr(options.advertise, listening, options.allow_public_advertise)?;
+        let advertised = advertise::advertise_addr(
+            options.advertise,
+            listening,
+            options.allow_public_advertise,
+        )?;
         transport.set_advertised(advertised);
         options.cluster.advertise = advertised;
         let peers: Arc<[String]> = options.cluster.peers.clone().into();
@@ -211,7 +214,14 @@ impl Peer {
             only_tcp: HashSet::new(),
         };
         tokio::spawn(node.run(command_queue, inbound, reports));
-        Ok(Self { commands, view, shared, peers, resolve_timeout: options.resolve_timeout, listening })
+        Ok(Self {
+            commands,
+            view,
+            shared,
+            peers,
+            resolve_timeout: options.resolve_timeout,
+            listening,
+        })
     }
 
     /// Shares the state `key`. What is broadcast into the channel goes to everybody; what others send comes from it.
@@ -432,7 +442,8 @@ impl Node {
             }
             #[cfg(feature = "internals")]
             Command::Entries { key, answer } => {
-                let entries = self.cluster.state(key).into_iter().flat_map(super::state::Replica::entries);
+                let entries =
+                    self.cluster.state(key).into_iter().flat_map(super::state::Replica::entries);
                 answer.send(entries.cloned().collect()).ok();
             }
         }
@@ -497,7 +508,9 @@ impl Node {
                 self.only_tcp.remove(name);
                 tracing::info!(component = "cluster", peer = %name, address = %addr, gracefully, "peer left");
             }
-            Event::Updated { name } => tracing::debug!(component = "cluster", peer = %name, "peer updated"),
+            Event::Updated { name } => {
+                tracing::debug!(component = "cluster", peer = %name, "peer updated")
+            }
             Event::Suspected { name, from } => {
                 tracing::debug!(component = "cluster", peer = %name, from, "peer suspected");
             }

@@ -17,7 +17,9 @@ pub(super) async fn resolve(peers: &[String]) -> Vec<SocketAddr> {
     for peer in peers {
         match tokio::net::lookup_host(peer.as_str()).await {
             Ok(found) => {
-                addrs.extend(found.map(|addr| SocketAddr::new(addr.ip().to_canonical(), addr.port())));
+                addrs.extend(
+                    found.map(|addr| SocketAddr::new(addr.ip().to_canonical(), addr.port())),
+                );
             }
             Err(err) => tracing::warn!(component = "cluster", peer, %err, "failed to resolve peer"),
         }

@@ -269,7 +269,10 @@ impl Replica {
 }
 
 /// The entries of a peer's run of bytes, each read or refused alone.
-pub fn decode_entries(key: StateKey, data: Bytes) -> impl Iterator<Item = Result<Entry, StateError>> {
+pub fn decode_entries(
+    key: StateKey,
+    data: Bytes,
+) -> impl Iterator<Item = Result<Entry, StateError>> {
     statepb::entries(data).map(move |bytes| {
         let entry = Entry::decode(key, bytes?)?;
         if key == StateKey::Silences {
@@ -354,14 +357,19 @@ mod tests {
         assert_eq!(replica.merge(at(50), silence("s", 9, 1_000_000)), Merged::Old);
         assert_eq!(replica.merge(at(50), silence("s", 11, 1_000_000)), Merged::Changed);
         assert_eq!(replica.restore(at(5000), silence("t", 10, 40)), Merged::Expired);
-        assert_eq!(replica.merge(at(5000), silence("t", 9, 1_000_000)), Merged::Changed, "an hour is over");
+        assert_eq!(
+            replica.merge(at(5000), silence("t", 9, 1_000_000)),
+            Merged::Changed,
+            "an hour is over"
+        );
     }
 
     #[test]
     fn the_bound_refuses_new_entries_and_takes_newer_versions() {
         let mut replica = replica();
-        let count =
-            (0..).take_while(|n| replica.merge(at(0), silence(&format!("{n:036}"), 1, 9)) != Merged::Full);
+        let count = (0..).take_while(|n| {
+            replica.merge(at(0), silence(&format!("{n:036}"), 1, 9)) != Merged::Full
+        });
         let count = count.count();
         assert!((10..20).contains(&count), "{count}");
         assert_eq!(replica.merge(at(0), silence(&format!("{:036}", 0), 2, 9)), Merged::Changed);
@@ -412,7 +420,10 @@ mod tests {
                 .collect();
             let silence = silencepb::Silence { id: "s".into(), matchers, ..Default::default() };
             let mut data = BytesMut::new();
-            push_entry(&mut data, &MeshSilence { silence: Some(silence), expires_at: None }.encode_to_vec());
+            push_entry(
+                &mut data,
+                &MeshSilence { silence: Some(silence), expires_at: None }.encode_to_vec(),
+            );
             decode_entries(StateKey::Silences, data.freeze()).next().unwrap().is_ok()
         };
         use MatcherType::{Equal, NotEqual, NotRegexp, Regexp};
@@ -420,7 +431,9 @@ mod tests {
         assert!(with(&[(Regexp, "a", r"\Qa.b\E|c")]), "Go reads it");
         assert!(with(&[(NotEqual, "a", "b")]));
         assert!(with(&[(Regexp, "a", ".*")]), "a user may not set it, and that is not asked here");
-        for bad in [&[][..], &[(Regexp, "a", "(")], &[(Regexp, "a", "b"), (NotRegexp, "a", "x{1001}")]] {
+        for bad in
+            [&[][..], &[(Regexp, "a", "(")], &[(Regexp, "a", "b"), (NotRegexp, "a", "x{1001}")]]
+        {
             assert!(!with(bad), "{bad:?}");
         }
     }

@@ -25,10 +25,15 @@ impl History {
         until: Option<Timestamp>,
     ) -> Result<Vec<(Timestamp, LabelSet)>, HistoryError> {
         let mut found = Vec::new();
-        visit(&self.open()?, (i64::MIN, until.map_or(i64::MAX, millis)), labels, |last, labels, _| {
-            found.push((timestamp(last.since), labels));
-            Ok(())
-        })?;
+        visit(
+            &self.open()?,
+            (i64::MIN, until.map_or(i64::MAX, millis)),
+            labels,
+            |last, labels, _| {
+                found.push((timestamp(last.since), labels));
+                Ok(())
+            },
+        )?;
         Ok(found)
     }
 
@@ -46,7 +51,10 @@ impl History {
 }
 
 /// The alerts that a search is about, by the hashes of their labels.
-pub(super) fn searched(connection: &Connection, search: &Search) -> Result<HashedMap<()>, HistoryError> {
+pub(super) fn searched(
+    connection: &Connection,
+    search: &Search,
+) -> Result<HashedMap<()>, HistoryError> {
     let mut found = HashedMap::default();
     let text = search.text.to_lowercase();
     // Of an alert that fired later there was no notification before.
@@ -58,8 +66,11 @@ pub(super) fn searched(connection: &Connection, search: &Search) -> Result<Hashe
             || (has_text(labels.as_packed()) && labels.iter().any(|(_, value)| has_text(value)))
             || match last.texts {
                 Some(place) => {
-                    let annotations = Some(texts.annotations(place)?).filter(|packed| has_text(packed));
-                    annotations.and_then(LabelSet::from_packed).is_some_and(|found| has_text(summary(&found)))
+                    let annotations =
+                        Some(texts.annotations(place)?).filter(|packed| has_text(packed));
+                    annotations
+                        .and_then(LabelSet::from_packed)
+                        .is_some_and(|found| has_text(summary(&found)))
                 }
                 None => false,
             };

@@ -89,12 +89,14 @@ impl Block {
         if self.changes.len() == self.written {
             return Ok(());
         }
-        let mut put = connection
-            .prepare_cached("INSERT OR REPLACE INTO changes (id, until, changes) VALUES (?, ?, ?)")?;
+        let mut put = connection.prepare_cached(
+            "INSERT OR REPLACE INTO changes (id, until, changes) VALUES (?, ?, ?)",
+        )?;
         let id = put.insert(params![self.id, self.until, self.changes])?;
         if let Some((labels, texts)) = self.texts.pack() {
-            let mut put = connection
-                .prepare_cached("INSERT OR REPLACE INTO texts (id, labels, texts) VALUES (?, ?, ?)")?;
+            let mut put = connection.prepare_cached(
+                "INSERT OR REPLACE INTO texts (id, labels, texts) VALUES (?, ?, ?)",
+            )?;
             put.execute(params![id, labels, texts])?;
         }
         (self.id, self.written) = (Some(id), self.changes.len());
@@ -156,7 +158,11 @@ pub(super) struct Span {
 }
 
 /// The firings as they were known at `until`: of the alert whose labels have this hash, or of all.
-pub(super) fn firings(connection: &Connection, of: Option<u64>, until: i64) -> rusqlite::Result<Vec<Span>> {
+pub(super) fn firings(
+    connection: &Connection,
+    of: Option<u64>,
+    until: i64,
+) -> rusqlite::Result<Vec<Span>> {
     let mut query = connection.prepare("SELECT id, changes FROM changes ORDER BY id")?;
     let mut blocks = query.query([])?;
     let (mut firings, mut last): (Vec<Span>, HashedMap<usize>) = (Vec::new(), HashedMap::default());
@@ -188,7 +194,8 @@ pub(super) fn firings(connection: &Connection, of: Option<u64>, until: i64) -> r
             };
             let span = Span { alert: change.alert, times, texts: (id, number - 1) };
             if let Some(known) = known {
-                let fires_on = change.kind == Kind::StillFiring as u8 || known.times.resolved_at.is_none();
+                let fires_on =
+                    change.kind == Kind::StillFiring as u8 || known.times.resolved_at.is_none();
                 if fires_on && span.times.starts_at <= known.times.starts_at {
                     (known.times.resolved_at, known.times.timed_out) = (None, false);
                     continue;
@@ -225,7 +232,8 @@ pub(super) fn visit_back<E: From<rusqlite::Error>>(
     let mut blocks = query.query([])?;
     while let Some(block) = blocks.next()? {
         let id = block.get(0)?;
-        let changes = block.get_ref(1)?.as_blob().map_err(rusqlite::Error::from)?.as_chunks::<CHANGE>().0;
+        let changes =
+            block.get_ref(1)?.as_blob().map_err(rusqlite::Error::from)?.as_chunks::<CHANGE>().0;
         let is_firing = |bytes: &&[u8; CHANGE]| Kind::is_firing(bytes[CHANGE - 1]);
         let mut number = changes.iter().filter(is_firing).count() as u32;
         for change in changes.iter().rev().map(Packed::new) {
@@ -244,7 +252,12 @@ mod tests {
     use super::*;
     use crate::model::Matchers;
 
-    fn alert(labels: &[(&str, &str)], annotations: &[(&str, &str)], url: &str, starts_at: i64) -> Alert {
+    fn alert(
+        labels: &[(&str, &str)],
+        annotations: &[(&str, &str)],
+        url: &str,
+        starts_at: i64,
+    ) -> Alert {
         Alert {
             labels: labels.iter().copied().collect(),
             annotations: annotations.iter().copied().collect(),
@@ -277,10 +290,20 @@ mod tests {
         let (file, mut block) = (file(), Block::default());
         let alerts: Vec<Alert> = (0..1000)
             .map(|number| match number % 4 {
-                0 => alert(&[("a", "1"), ("b", "aa")], &[("summary", &long)], "http://p/graph", number),
+                0 => alert(
+                    &[("a", "1"), ("b", "aa")],
+                    &[("summary", &long)],
+                    "http://p/graph",
+                    number,
+                ),
                 1 => alert(&[("a", "1"), ("b", "aaa")], &[("summary", "")], "", number),
                 2 => alert(&[], &[], "http://p", number),
-                _ => alert(&[("b", "ü")], &[("description", &number.to_string())], "http://q", number),
+                _ => alert(
+                    &[("b", "ü")],
+                    &[("description", &number.to_string())],
+                    "http://q",
+                    number,
+                ),
             })
             .collect();
         for (key, alert) in (0..).zip(&alerts) {
@@ -290,7 +313,8 @@ mod tests {
             }
         }
         block.write(&file).unwrap();
-        let rows: i64 = file.query_row("SELECT count(*) FROM changes", [], |row| row.get(0)).unwrap();
+        let rows: i64 =
+            file.query_row("SELECT count(*) FROM changes", [], |row| row.get(0)).unwrap();
         assert!((5..100).contains(&rows), "{rows}");
         let found = firings(&file, None, i64::MAX).unwrap();
         assert_eq!(found.len(), alerts.len());
@@ -300,8 +324,10 @@ mod tests {
             assert_eq!(reader.get(span.texts).unwrap(), Texts::of(alert));
             assert_eq!(span.times.starts_at, alert.starts_at);
         }
-        file.execute_batch("UPDATE texts SET labels = x'0100ffff010000000000', texts = x'ffffff0f01020304'")
-            .unwrap();
+        file.execute_batch(
+            "UPDATE texts SET labels = x'0100ffff010000000000', texts = x'ffffff0f01020304'",
+        )
+        .unwrap();
         assert_eq!(TextsReader::new(&file).get(found[3].texts).unwrap(), Texts::default());
         assert_eq!(TextsReader::new(&file).get((5000, 1)).unwrap(), Texts::default());
     }

@@ -21,7 +21,11 @@ pub struct Dropped {
 
 impl History {
     /// The last alert with such labels that was not accepted, at `since` or later. Reads the disk.
-    pub fn dropped(&self, wanted: &Matchers, since: Timestamp) -> Result<Option<Dropped>, HistoryError> {
+    pub fn dropped(
+        &self,
+        wanted: &Matchers,
+        since: Timestamp,
+    ) -> Result<Option<Dropped>, HistoryError> {
         let connection = self.open()?;
         let mut query = connection.prepare(
             "SELECT labels, reason, at, times FROM dropped WHERE at >= ? ORDER BY at DESC LIMIT ?",

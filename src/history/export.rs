@@ -89,7 +89,9 @@ pub(super) fn export(history: &Path, copy: &Path) -> Result<(), HistoryError> {
 fn write(history: &Path, copy: &Path) -> Result<(), HistoryError> {
     let mut connection = Connection::open_with_flags(
         copy,
-        OpenFlags::SQLITE_OPEN_READ_WRITE | OpenFlags::SQLITE_OPEN_NO_MUTEX | OpenFlags::SQLITE_OPEN_URI,
+        OpenFlags::SQLITE_OPEN_READ_WRITE
+            | OpenFlags::SQLITE_OPEN_NO_MUTEX
+            | OpenFlags::SQLITE_OPEN_URI,
     )?;
     // If the machine fails now, the copy is made again.
     connection.pragma_update(None, "journal_mode", "OFF")?;
@@ -159,8 +161,13 @@ fn copy_notified_alerts(transaction: &Transaction<'_>) -> rusqlite::Result<()> {
     notified::visit(transaction, i64::MIN, |item, alerts| {
         for (alert, firing) in alerts.iter() {
             if written.is_ok() {
-                let row =
-                    params![alert.cast_signed(), item.id, firing, item.at, OUTCOMES[usize::from(item.what)]];
+                let row = params![
+                    alert.cast_signed(),
+                    item.id,
+                    firing,
+                    item.at,
+                    OUTCOMES[usize::from(item.what)]
+                ];
                 written = put.execute(row);
             }
         }
@@ -173,16 +180,27 @@ fn copy_forwarded(transaction: &Transaction<'_>) -> rusqlite::Result<()> {
     let refusals = forwarded::refusals(transaction)?;
     let mut put = transaction.prepare("INSERT INTO forwarded VALUES (?, ?, ?, ?, ?, ?)")?;
     let mut written = Ok(0);
-    lists::visit(transaction, &format!("history.{}", forwarded::TABLE), i64::MIN, |item, alerts| {
-        let Some((outcome, reason)) = forwarded::said(item, &refusals) else { return };
-        for (alert, firing) in alerts.iter() {
-            if written.is_ok() {
-                let change = if firing { "firing" } else { "resolved" };
-                written =
-                    put.execute(params![alert.cast_signed(), item.at, item.who, change, outcome, reason]);
+    lists::visit(
+        transaction,
+        &format!("history.{}", forwarded::TABLE),
+        i64::MIN,
+        |item, alerts| {
+            let Some((outcome, reason)) = forwarded::said(item, &refusals) else { return };
+            for (alert, firing) in alerts.iter() {
+                if written.is_ok() {
+                    let change = if firing { "firing" } else { "resolved" };
+                    written = put.execute(params![
+                        alert.cast_signed(),
+                        item.at,
+                        item.who,
+                        change,
+                        outcome,
+                        reason
+                    ]);
+                }
             }
-        }
-    })?;
+        },
+    )?;
     written.map(drop)
 }
 

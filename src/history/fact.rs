@@ -27,18 +27,26 @@ impl Fact {
 
     /// About how much memory it holds. The alerts in a list are the store's, unless it `is_late`: they may have left by then.
     pub(super) fn bytes(&self, is_late: bool) -> usize {
-        let listed = |alert: &Arc<Alert>| size_of_val(alert) + if is_late { alert.text_bytes() } else { 0 };
+        let listed =
+            |alert: &Arc<Alert>| size_of_val(alert) + if is_late { alert.text_bytes() } else { 0 };
         size_of::<Self>()
             + match &self.report {
                 Report::Changed { alert, .. } => {
-                    alert.text_bytes() + self.push.as_ref().map_or(0, |push| push.before(alert).len())
+                    alert.text_bytes()
+                        + self.push.as_ref().map_or(0, |push| push.before(alert).len())
                 }
                 Report::Dropped { labels, .. } => labels.as_packed().len(),
                 Report::Silence(silence) => statepb::silence_len(silence, silence.ends_at),
                 Report::TimedOut(alert) | Report::Rejected { alert, .. } => listed(alert),
-                Report::Forwarded { outcomes, .. } => outcomes.iter().map(|(alert, ..)| listed(alert)).sum(),
-                Report::Muted { alerts, .. } => alerts.iter().map(|muted| listed(&muted.alert)).sum(),
-                Report::NotifiedByPeer(notification) => notification.alerts.iter().map(listed).sum(),
+                Report::Forwarded { outcomes, .. } => {
+                    outcomes.iter().map(|(alert, ..)| listed(alert)).sum()
+                }
+                Report::Muted { alerts, .. } => {
+                    alerts.iter().map(|muted| listed(&muted.alert)).sum()
+                }
+                Report::NotifiedByPeer(notification) => {
+                    notification.alerts.iter().map(listed).sum()
+                }
                 Report::Notify { request, .. } => request.alerts.iter().map(listed).sum(),
                 Report::Flushing { alerts, .. } | Report::Ungrouped { alerts, .. } => {
                     alerts.iter().map(listed).sum()
@@ -73,8 +81,10 @@ impl Push {
     /// The same of these alerts alone. Most of a request is repeats, and a fact may wait for long.
     #[must_use]
     pub fn of<'a>(&self, alerts: impl Iterator<Item = &'a Alert>) -> Self {
-        let hashes = alerts.take_while(|_| !self.before.is_empty()).map(|alert| hash_labels(&alert.labels));
-        let before = hashes.filter_map(|hash| Some((hash, self.before.get(&hash)?.clone()))).collect();
+        let hashes =
+            alerts.take_while(|_| !self.before.is_empty()).map(|alert| hash_labels(&alert.labels));
+        let before =
+            hashes.filter_map(|hash| Some((hash, self.before.get(&hash)?.clone()))).collect();
         Self { sender: Arc::clone(&self.sender), before }
     }
 

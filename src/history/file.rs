@@ -36,7 +36,10 @@ impl FileError {
     /// Whether the file can never be used as it is.
     pub(super) fn is_damage(&self) -> bool {
         let Self::Sqlite(error) = self else { return false };
-        matches!(error.sqlite_error_code(), Some(ErrorCode::DatabaseCorrupt | ErrorCode::NotADatabase))
+        matches!(
+            error.sqlite_error_code(),
+            Some(ErrorCode::DatabaseCorrupt | ErrorCode::NotADatabase)
+        )
     }
 }
 
@@ -142,8 +145,9 @@ pub(super) fn in_memory(connection: &Connection) -> rusqlite::Result<()> {
 
 /// Moves the write-ahead log into the file. Returns false if a reader kept part of it from being moved.
 pub(super) fn checkpoint(connection: &Connection) -> rusqlite::Result<bool> {
-    connection
-        .query_row("PRAGMA wal_checkpoint(TRUNCATE)", [], |row| row.get(0).map(|is_busy: bool| !is_busy))
+    connection.query_row("PRAGMA wal_checkpoint(TRUNCATE)", [], |row| {
+        row.get(0).map(|is_busy: bool| !is_busy)
+    })
 }
 
 /// By which the file and SQLite's log differ from others at the same place; `None` if one is gone, or the file emptied.
@@ -161,8 +165,9 @@ pub(super) fn beside(path: &Path, suffix: &str) -> PathBuf {
 
 fn damaged_names(path: &Path) -> impl Iterator<Item = PathBuf> + use<> {
     let first = beside(path, ".damaged");
-    (1..=MAX_DAMAGED_FILES)
-        .map(move |number| if number == 1 { first.clone() } else { beside(&first, &format!("-{number}")) })
+    (1..=MAX_DAMAGED_FILES).map(move |number| {
+        if number == 1 { first.clone() } else { beside(&first, &format!("-{number}")) }
+    })
 }
 
 /// Renames a damaged file and its log to an unused name, which it returns.

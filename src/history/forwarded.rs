@@ -45,20 +45,26 @@ impl Tables<'_> {
     }
 
     /// The row of the relabelling rule that has dropped an alert.
-    fn relabelling(&mut self, fact: &Fact, to: &Destination, alert: &Alert) -> rusqlite::Result<i64> {
+    fn relabelling(
+        &mut self,
+        fact: &Fact,
+        to: &Destination,
+        alert: &Alert,
+    ) -> rusqlite::Result<i64> {
         let Some(rule) = fact.rules.relabelling(to.set, &alert.labels) else { return Ok(0) };
         if let Some(refusal) = self.known.relabelling.get(&rule) {
             return Ok(*refusal);
         }
-        let refusal = self.refusal(fact.at, Outcome::Suppressed(Suppression::Relabel).reason(), &rule)?;
+        let refusal =
+            self.refusal(fact.at, Outcome::Suppressed(Suppression::Relabel).reason(), &rule)?;
         self.known.relabelling.insert(rule, refusal);
         Ok(refusal)
     }
 
     fn refusal(&self, at: Timestamp, reason: &str, rule: &Rule) -> rusqlite::Result<i64> {
-        let mut insert = self
-            .transaction
-            .prepare_cached("INSERT INTO refusals (at, reason, rule, file, line) VALUES (?, ?, ?, ?, ?)")?;
+        let mut insert = self.transaction.prepare_cached(
+            "INSERT INTO refusals (at, reason, rule, file, line) VALUES (?, ?, ?, ?, ?)",
+        )?;
         insert.insert(params![millis(at), reason, rule.text, rule.file, rule.line])
     }
 
@@ -97,8 +103,7 @@ impl Tables<'_> {
         if let Some(id) = self.known.alertmanagers.get(url) {
             return Ok(*id);
         }
-        let insert =
-            "INSERT INTO alertmanagers (url) VALUES (?) ON CONFLICT DO UPDATE SET url = url RETURNING id";
+        let insert = "INSERT INTO alertmanagers (url) VALUES (?) ON CONFLICT DO UPDATE SET url = url RETURNING id";
         let id = self.transaction.query_row(insert, [url], |row| row.get(0))?;
         self.known.alertmanagers.insert(url.to_owned(), id);
         Ok(id)

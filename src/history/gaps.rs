@@ -44,13 +44,27 @@ impl fmt::Display for Gap {
         let shown = |at: &Timestamp| at.to_rfc3339_millis();
         match self {
             Self::Removed(before) => {
-                write!(f, "notifications before {} have expired (--history.retention.*)", shown(before))
+                write!(
+                    f,
+                    "notifications before {} have expired (--history.retention.*)",
+                    shown(before)
+                )
             }
             Self::Dropped(since, end) => {
-                write!(f, "the history could not keep all between {} and {}", shown(since), shown(end))
+                write!(
+                    f,
+                    "the history could not keep all between {} and {}",
+                    shown(since),
+                    shown(end)
+                )
             }
             Self::Away(since, end) => {
-                write!(f, "tocsin stopped at {} or later, and was back at {}", shown(since), shown(end))
+                write!(
+                    f,
+                    "tocsin stopped at {} or later, and was back at {}",
+                    shown(since),
+                    shown(end)
+                )
             }
             Self::Unwritten(since, why) if since.is_zero() => {
                 write!(f, "the history is not written yet ({why})")
@@ -93,7 +107,7 @@ pub(super) fn write(
     [since, end]: [i64; 2],
     facts: u64,
 ) -> rusqlite::Result<()> {
-    let mut insert =
-        connection.prepare_cached("INSERT INTO gaps (since, at, cause, facts) VALUES (?, ?, ?, ?)")?;
+    let mut insert = connection
+        .prepare_cached("INSERT INTO gaps (since, at, cause, facts) VALUES (?, ?, ?, ?)")?;
     insert.execute(params![since, end, cause, facts.cast_signed()]).map(drop)
 }

@@ -22,7 +22,8 @@ pub fn replay_journal(
     most_bytes: usize,
     mut decided: impl FnMut(&mut Engine) -> bool,
 ) -> io::Result<Vec<RangeInclusive<Timestamp>>> {
-    let since = SystemTime::UNIX_EPOCH + Duration::from_secs(since.unix_seconds().try_into().unwrap_or(0));
+    let since =
+        SystemTime::UNIX_EPOCH + Duration::from_secs(since.unix_seconds().try_into().unwrap_or(0));
     let (disk, mut replayed, mut wants_more) = (Disk::in_storage(storage), Vec::new(), true);
     for stretch in Stretch::all(&disk)?.iter().filter(|stretch| stretch.written >= since) {
         if !wants_more {

@@ -87,7 +87,8 @@ impl History {
     pub fn start(settings: &Settings, rules: Rules, is_behind: bool) -> std::io::Result<Self> {
         let path: Arc<Path> = file::path(&settings.directory).into();
         let shared = Arc::new(Shared::default());
-        let writer = Writer::new(Arc::clone(&path), settings.clone(), rules, is_behind, Arc::clone(&shared));
+        let writer =
+            Writer::new(Arc::clone(&path), settings.clone(), rules, is_behind, Arc::clone(&shared));
         std::thread::Builder::new().name("history".to_owned()).spawn(move || writer.run())?;
         Ok(Self { shared, path })
     }
@@ -142,7 +143,12 @@ impl History {
         self.shared.changed.notify_all();
         while !state.has_stopped && Instant::now() < deadline {
             let left = deadline.saturating_duration_since(Instant::now());
-            state = self.shared.changed.wait_timeout(state, left).unwrap_or_else(PoisonError::into_inner).0;
+            state = self
+                .shared
+                .changed
+                .wait_timeout(state, left)
+                .unwrap_or_else(PoisonError::into_inner)
+                .0;
         }
         if !state.has_stopped {
             tracing::warn!(
@@ -171,7 +177,11 @@ impl Shared {
     pub(super) fn next(&self, patience: Duration) -> Option<(Vec<Vec<Fact>>, u64)> {
         let mut state = self.lock();
         if state.count == 0 && !state.is_stopping && !state.is_missed {
-            state = self.changed.wait_timeout(state, patience).unwrap_or_else(PoisonError::into_inner).0;
+            state = self
+                .changed
+                .wait_timeout(state, patience)
+                .unwrap_or_else(PoisonError::into_inner)
+                .0;
         }
         let deadline = Instant::now() + GATHERED.0;
         while (1..GATHERED.1).contains(&state.count) && !state.is_stopping && !state.is_missed {
@@ -179,7 +189,8 @@ impl Shared {
             if left.is_zero() {
                 break;
             }
-            state = self.changed.wait_timeout(state, left).unwrap_or_else(PoisonError::into_inner).0;
+            state =
+                self.changed.wait_timeout(state, left).unwrap_or_else(PoisonError::into_inner).0;
         }
         if state.count == 0 && state.is_stopping {
             return None;
@@ -203,7 +214,8 @@ impl Shared {
             if left.is_zero() {
                 break;
             }
-            state = self.changed.wait_timeout(state, left).unwrap_or_else(PoisonError::into_inner).0;
+            state =
+                self.changed.wait_timeout(state, left).unwrap_or_else(PoisonError::into_inner).0;
         }
         state.is_stopping
     }
@@ -216,7 +228,8 @@ impl Shared {
         self.changed.notify_all();
         while state.is_missed && !state.has_stopped && Instant::now() < deadline {
             let left = deadline.saturating_duration_since(Instant::now());
-            state = self.changed.wait_timeout(state, left).unwrap_or_else(PoisonError::into_inner).0;
+            state =
+                self.changed.wait_timeout(state, left).unwrap_or_else(PoisonError::into_inner).0;
         }
     }
 

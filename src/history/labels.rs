@@ -35,7 +35,9 @@ impl LabelsWriter {
         let start = common(text.as_chunks::<8>().0.iter(), last.as_chunks::<8>().0.iter()) * 8;
         let start = start + common(text[start..].iter(), last[start..].iter());
         let (rest, last) = (&text[start..], &last[start..]);
-        let end = common(rest.as_rchunks::<8>().1.iter().rev(), last.as_rchunks::<8>().1.iter().rev()) * 8;
+        let end =
+            common(rest.as_rchunks::<8>().1.iter().rev(), last.as_rchunks::<8>().1.iter().rev())
+                * 8;
         let end = end + common(rest.iter().rev().skip(end), last.iter().rev().skip(end));
         let [start, end] = [start, end].map(|length| u16::try_from(length).unwrap_or(u16::MAX));
         let between = &text[start.into()..text.len() - usize::from(end)];
@@ -85,7 +87,9 @@ impl Labels {
             let like = match number(0) {
                 0 if name.is_empty() || contains(between, name) => Some(0..0),
                 0 => None,
-                back => self.alerts.len().checked_sub(back).and_then(|place| self.alerts[place].clone()),
+                back => {
+                    self.alerts.len().checked_sub(back).and_then(|place| self.alerts[place].clone())
+                }
             };
             let alert = like.and_then(|like| self.put(&like, [number(2), number(4)], between));
             self.alerts.push(alert);
@@ -93,9 +97,15 @@ impl Labels {
     }
 
     /// Adds what begins and ends as another one.
-    fn put(&mut self, like: &Range<usize>, [start, end]: [usize; 2], between: &[u8]) -> Option<Range<usize>> {
+    fn put(
+        &mut self,
+        like: &Range<usize>,
+        [start, end]: [usize; 2],
+        between: &[u8],
+    ) -> Option<Range<usize>> {
         let last = like.end.checked_sub(end)?;
-        let first = Some(like.start + start).filter(|first| *first <= like.end && last >= like.start)?;
+        let first =
+            Some(like.start + start).filter(|first| *first <= like.end && last >= like.start)?;
         let begin = self.texts.len();
         self.texts.extend_from_within(like.start..first);
         self.texts.extend_from_slice(between);

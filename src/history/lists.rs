@@ -90,8 +90,10 @@ impl List {
         if self.items.len() == self.written {
             return Ok(());
         }
-        let put = format!("INSERT OR REPLACE INTO {} (id, until, items) VALUES (?, ?, ?)", self.table);
-        let id = connection.prepare_cached(&put)?.insert(params![self.id, self.until, self.items])?;
+        let put =
+            format!("INSERT OR REPLACE INTO {} (id, until, items) VALUES (?, ?, ?)", self.table);
+        let id =
+            connection.prepare_cached(&put)?.insert(params![self.id, self.until, self.items])?;
         (self.id, self.written) = (Some(id), self.items.len());
         // All of it is written each time.
         if self.written >= PAGE / 2 {

@@ -18,7 +18,12 @@ type Members<'a> = Vec<(&'a Alert, bool)>;
 
 /// What keeps people from being notified: in words, and the rule.
 #[must_use]
-pub fn held_back(rules: &Rules, group: &GroupOrigin, reason: Suppression, by: &MutedBy) -> (String, Rule) {
+pub fn held_back(
+    rules: &Rules,
+    group: &GroupOrigin,
+    reason: Suppression,
+    by: &MutedBy,
+) -> (String, Rule) {
     let row = row(rules, group, reason, by);
     (row.reason, row.rule.into_owned())
 }
@@ -55,7 +60,9 @@ impl Tables<'_> {
 
     /// Whether the last that is known of the alert since it fires is just that: after a start the engine says it again.
     fn is_known_as(&self, row: &Row<'_>, alert: &Alert) -> rusqlite::Result<bool> {
-        let Some(last) = self.last.of(hash_labels(&alert.labels), row.receiver) else { return Ok(false) };
+        let Some(last) = self.last.of(hash_labels(&alert.labels), row.receiver) else {
+            return Ok(false);
+        };
         let mut is_same = self.transaction.prepare_cached(
             "SELECT outcome = ? AND reason = ? AND cause = ? AND at >= ? FROM notifications WHERE id = ?",
         )?;
@@ -114,7 +121,10 @@ fn row<'a>(rules: &Rules, group: &'a GroupOrigin, reason: Suppression, by: &Mute
             outcome: "silenced",
             reason: format!("silenced by {}", short(&silence.created_by)),
             cause: silence.id.to_string(),
-            rule: Cow::Owned(Rule { text: short(&matchers(silence)).into_owned(), ..Rule::default() }),
+            rule: Cow::Owned(Rule {
+                text: short(&matchers(silence)).into_owned(),
+                ..Rule::default()
+            }),
             ..row
         },
         MutedBy::Inhibition { rule, source } => Row {

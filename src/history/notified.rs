@@ -75,13 +75,20 @@ mod tests {
             let mut found = Vec::new();
             visit(&file, since, |item, alerts| {
                 assert_eq!(item.who, receiver("team"));
-                found.push((item.id, OUTCOMES[usize::from(item.what)], alerts.iter().collect::<Vec<_>>()));
+                found.push((
+                    item.id,
+                    OUTCOMES[usize::from(item.what)],
+                    alerts.iter().collect::<Vec<_>>(),
+                ));
             })
             .unwrap();
             found
         };
         let second = (2, "notified", vec![(8, true), (7, false)]);
-        assert_eq!(found(0), [(4, "resolved", vec![(7, false)]), (3, "muted", vec![(9, true)]), second]);
+        assert_eq!(
+            found(0),
+            [(4, "resolved", vec![(7, false)]), (3, "muted", vec![(9, true)]), second]
+        );
         assert_eq!(found(35).len(), 1);
     }
 }

@@ -82,7 +82,8 @@ impl Event {
     /// A notification whose last answer came later was on its way; or it was failing, if it took several attempts; or
     /// it had not left yet, since its only attempt took no more than `duration`.
     fn known_at(self, until: i64, duration: Option<i64>) -> Option<Self> {
-        let has_left = duration.is_none_or(|duration| millis(self.at).saturating_sub(duration) <= until);
+        let has_left =
+            duration.is_none_or(|duration| millis(self.at).saturating_sub(duration) <= until);
         let (outcome, reason) = match (self.attempts, &*self.outcome) {
             _ if millis(self.at) <= until => return Some(self),
             (..=1, _) if !has_left => return None,
@@ -112,7 +113,8 @@ impl History {
         let mut query = connection.prepare(
             "SELECT receiver FROM notifications WHERE id = ?1 AND attempts > 1 AND (answered_at > ?2 OR retried)",
         )?;
-        let found = ids.into_iter().map(|id| query.query_row((id, at), |row| row.get(0)).optional());
+        let found =
+            ids.into_iter().map(|id| query.query_row((id, at), |row| row.get(0)).optional());
         Ok(found.filter_map(Result::transpose).collect::<rusqlite::Result<_>>()?)
     }
 }

@@ -20,10 +20,12 @@ impl Tables<'_> {
         let which = peer.as_ref().map(|peer| format!(": {peer}")).unwrap_or_default();
         let alerts = alerts.iter().map(|alert| (&**alert, !alert.is_resolved_at(fact.at)));
         // The peer's rule engine may have been the first. What is older than an alert is not found with it.
-        let (mut late, known): (Vec<_>, Vec<_>) = alerts.partition(|(alert, _)| alert.starts_at > *at);
+        let (mut late, known): (Vec<_>, Vec<_>) =
+            alerts.partition(|(alert, _)| alert.starts_at > *at);
         let to = xxh64(integration.to_string().as_bytes(), 0);
         let mut is_new = |alert: &Alert| {
-            self.known.by_peers.insert(hash_labels(&alert.labels) ^ to, millis(*at)) != Some(millis(*at))
+            self.known.by_peers.insert(hash_labels(&alert.labels) ^ to, millis(*at))
+                != Some(millis(*at))
         };
         // One that fires again is still in the peer's log from the time before: that is no second notification.
         late.retain(|(alert, _)| is_new(alert));

@@ -66,7 +66,8 @@ pub struct Recording {
 impl Recording {
     /// Opens a copy (`tocsin history export`), or the history in `--storage.path`.
     pub fn open(copy: Option<&Path>, storage: &Path) -> Result<Self, HistoryError> {
-        let connection = file::open_for_reading(&copy.map_or_else(|| file::path(storage), Path::to_owned))?;
+        let connection =
+            file::open_for_reading(&copy.map_or_else(|| file::path(storage), Path::to_owned))?;
         let is_copy = connection.table_exists(None, "alerts")?;
         Ok(Self { connection, is_copy })
     }
@@ -78,7 +79,8 @@ impl Recording {
 
     /// The `alertmanager.yml` that has decided last, and its MD5.
     pub fn configuration(&self) -> Result<Option<(PathBuf, String)>, HistoryError> {
-        let last = "SELECT file, md5 FROM configurations WHERE kind = ? ORDER BY rowid DESC LIMIT 1";
+        let last =
+            "SELECT file, md5 FROM configurations WHERE kind = ? ORDER BY rowid DESC LIMIT 1";
         let read = |row: &Row<'_>| Ok((PathBuf::from(row.get::<_, String>(0)?), row.get(1)?));
         Ok(self.connection.query_row(last, [FileKind::Alertmanager.name()], read).optional()?)
     }
@@ -88,10 +90,11 @@ impl Recording {
     pub fn last(&self, length: Duration, before: Duration) -> Result<Recorded, HistoryError> {
         let until = "SELECT until FROM recorded";
         let until = self.connection.query_row(until, [], |row| row.get(0).map(from_nanos))?;
-        let since = gaps::read(&self.connection)?.iter().fold(until - length, |since, gap| match gap {
-            Gap::Removed(before) => since.max(*before),
-            _ => since,
-        });
+        let since =
+            gaps::read(&self.connection)?.iter().fold(until - length, |since, gap| match gap {
+                Gap::Removed(before) => since.max(*before),
+                _ => since,
+            });
         Ok(Recorded {
             since,
             until,
@@ -104,12 +107,18 @@ impl Recording {
     }
 
     /// The notification with this number, or the decision not to notify: that names no integration.
-    pub(super) fn notification(&self, id: i64) -> Result<Option<RecordedNotification>, HistoryError> {
+    pub(super) fn notification(
+        &self,
+        id: i64,
+    ) -> Result<Option<RecordedNotification>, HistoryError> {
         Ok(self.notifications(i64::MIN, Some(id))?.pop())
     }
 
     /// Who was notified since then, the oldest first.
-    pub fn notifications_since(&self, since: Timestamp) -> Result<Vec<RecordedNotification>, HistoryError> {
+    pub fn notifications_since(
+        &self,
+        since: Timestamp,
+    ) -> Result<Vec<RecordedNotification>, HistoryError> {
         Ok(self.notifications(millis(since), None)?)
     }
 
@@ -162,7 +171,8 @@ impl Recording {
 
     /// All silences.
     pub fn silences(&self) -> Result<Vec<Silence>, HistoryError> {
-        let silences = self.definitions("SELECT starts_at, definition FROM silences ORDER BY starts_at")?;
+        let silences =
+            self.definitions("SELECT starts_at, definition FROM silences ORDER BY starts_at")?;
         Ok(silences.into_iter().map(|(_, silence)| silence).collect())
     }
 
@@ -176,7 +186,11 @@ impl Recording {
     }
 
     /// Those from `since` on, or that with this number, the oldest first.
-    fn notifications(&self, since: i64, id: Option<i64>) -> rusqlite::Result<Vec<RecordedNotification>> {
+    fn notifications(
+        &self,
+        since: i64,
+        id: Option<i64>,
+    ) -> rusqlite::Result<Vec<RecordedNotification>> {
         let mut alerts = self.alerts_notified(since, id)?;
         let mut query = self.connection.prepare(
             "SELECT id, at, receiver, integration, why, reason, attempts, answered_at IS NOT NULL, cause \
@@ -185,20 +199,21 @@ impl Recording {
              AND (?4 OR integration != '') ORDER BY at, id",
         )?;
         let first = id.or_else(|| alerts.keys().copied().min()).unwrap_or(i64::MAX);
-        let rows = query.query_map((first, id.unwrap_or(i64::MAX), since, id.is_some()), |row| {
-            Ok(RecordedNotification {
-                id: row.get(0)?,
-                at: timestamp(row.get(1)?),
-                receiver: row.get(2)?,
-                integration: row.get(3)?,
-                why: row.get(4)?,
-                reason: row.get(5)?,
-                alerts: alerts.remove(&row.get(0)?).unwrap_or_default(),
-                attempts: row.get(6)?,
-                has_ended: row.get(7)?,
-                cause: row.get(8)?,
-            })
-        })?;
+        let rows =
+            query.query_map((first, id.unwrap_or(i64::MAX), since, id.is_some()), |row| {
+                Ok(RecordedNotification {
+                    id: row.get(0)?,
+                    at: timestamp(row.get(1)?),
+                    receiver: row.get(2)?,
+                    integration: row.get(3)?,
+                    why: row.get(4)?,
+                    reason: row.get(5)?,
+                    alerts: alerts.remove(&row.get(0)?).unwrap_or_default(),
+                    attempts: row.get(6)?,
+                    has_ended: row.get(7)?,
+                    cause: row.get(8)?,
+                })
+            })?;
         rows.collect()
     }
 

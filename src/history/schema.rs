@@ -109,7 +109,8 @@ INSERT INTO recorded VALUES (0);
 
 /// The schema version, or `None` if the database has no tables yet.
 pub(super) fn version(connection: &Connection) -> rusqlite::Result<Option<i64>> {
-    let query = "SELECT (SELECT count(*) FROM sqlite_schema), user_version FROM pragma_user_version";
+    let query =
+        "SELECT (SELECT count(*) FROM sqlite_schema), user_version FROM pragma_user_version";
     let (objects, version): (i64, i64) = connection.query_row(query, [], |row| row.try_into())?;
     Ok((objects > 0).then_some(version))
 }
@@ -179,7 +180,8 @@ mod tests {
     ];
 
     fn frozen(version: i64) -> Connection {
-        let path = format!("{}/src/history/testdata/schema-{version}.sql", env!("CARGO_MANIFEST_DIR"));
+        let path =
+            format!("{}/src/history/testdata/schema-{version}.sql", env!("CARGO_MANIFEST_DIR"));
         let sql = std::fs::read_to_string(&path).unwrap_or_else(|error| panic!("{path}: {error}"));
         let connection = Connection::open_in_memory().unwrap();
         connection.execute_batch(&sql).unwrap();
@@ -206,7 +208,11 @@ mod tests {
         for (steps, version) in SUPPORTED.enumerate() {
             let mut created = Connection::open_in_memory().unwrap();
             apply(&mut created, &MIGRATIONS[..steps]).unwrap();
-            assert_eq!(schema(&created), schema(&frozen(version)), "add a step to MIGRATIONS instead");
+            assert_eq!(
+                schema(&created),
+                schema(&frozen(version)),
+                "add a step to MIGRATIONS instead"
+            );
         }
     }
 
@@ -224,7 +230,8 @@ mod tests {
 
     #[test]
     fn a_new_database_equals_a_migrated_one() {
-        let (mut new, mut migrated) = (Connection::open_in_memory().unwrap(), released_with_a_row());
+        let (mut new, mut migrated) =
+            (Connection::open_in_memory().unwrap(), released_with_a_row());
         apply(&mut new, &STEPS).unwrap();
         apply(&mut migrated, &STEPS).unwrap();
         assert_eq!(schema(&new), schema(&migrated));
@@ -233,7 +240,8 @@ mod tests {
     #[test]
     fn a_failing_step_rolls_back_the_whole_migration() {
         let mut connection = released_with_a_row();
-        let error = apply(&mut connection, &[STEPS[0], "DELETE FROM alertmanagers; DROP TABLE missing"]);
+        let error =
+            apply(&mut connection, &[STEPS[0], "DELETE FROM alertmanagers; DROP TABLE missing"]);
         assert!(error.unwrap_err().to_string().contains("missing"));
         assert_eq!(schema(&connection), schema(&frozen(FIRST_VERSION)));
         apply(&mut connection, &STEPS).unwrap();

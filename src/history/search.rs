@@ -109,7 +109,8 @@ fn find(connection: &Connection, search: &Search) -> Result<Found, HistoryError>
     let receiver = search.receiver.as_deref().map(notified::receiver);
     let outcome = search.outcome.as_deref();
     let outcomes = OUTCOMES.map(|name| outcome.is_none_or(|outcome| outcome == name));
-    let (since, until) = (search.since.map_or(i64::MIN, millis), search.until.map_or(i64::MAX, millis));
+    let (since, until) =
+        (search.since.map_or(i64::MIN, millis), search.until.map_or(i64::MAX, millis));
     let hours_from = search.hours_from.map_or(i64::MAX, millis);
     let most = search.limit.unwrap_or(PAGE).min(MOST);
     let (mut counts, mut hours) = ([0; OUTCOMES.len()], BTreeMap::new());
@@ -133,8 +134,12 @@ fn find(connection: &Connection, search: &Search) -> Result<Found, HistoryError>
             *hours.entry((item.at - hours_from).cast_unsigned() / 3_600_000).or_default() += 1;
         }
     })?;
-    let all: u64 =
-        outcomes.iter().zip(counts).filter(|(is_wanted, _)| **is_wanted).map(|(_, count)| count).sum();
+    let all: u64 = outcomes
+        .iter()
+        .zip(counts)
+        .filter(|(is_wanted, _)| **is_wanted)
+        .map(|(_, count)| count)
+        .sum();
     let (entries, shown) = page(connection, newest, most)?;
     let counts = OUTCOMES.into_iter().zip(counts).filter(|(_, count)| *count > 0).collect();
     Ok(Found { counts, entries, more: all.saturating_sub(shown), hours })
@@ -162,7 +167,11 @@ impl Newest {
 }
 
 /// Makes entries of the newest rows, and says of how many.
-fn page(connection: &Connection, newest: Newest, most: usize) -> rusqlite::Result<(Vec<Entry>, u64)> {
+fn page(
+    connection: &Connection,
+    newest: Newest,
+    most: usize,
+) -> rusqlite::Result<(Vec<Entry>, u64)> {
     let mut query = connection.prepare(
         "SELECT id, at, outcome, receiver, name, summary, fingerprint, alerts, why, reason, attempts, \
          rule, file, line, fallback, integration FROM notifications WHERE id = ?",
@@ -187,7 +196,9 @@ fn entry(row: &Row<'_>) -> rusqlite::Result<Entry> {
         id: row.get(0)?,
         at: timestamp(row.get(1)?),
         outcome: row.get(2)?,
-        integrations: Vec::from_iter((!integration.is_empty()).then(|| format!("{receiver}/{integration}"))),
+        integrations: Vec::from_iter(
+            (!integration.is_empty()).then(|| format!("{receiver}/{integration}")),
+        ),
         receivers: vec![receiver],
         alertname: row.get(4)?,
         summary: row.get(5)?,

@@ -29,12 +29,14 @@ impl History {
         let recording = Recording::of(self.open()?);
         let Some(notification) = recording.notification(id)? else { return Ok(None) };
         let at = notification.at;
-        let mut missing: HashSet<u64> = notification.alerts.iter().map(|(alert, _)| *alert).collect();
+        let mut missing: HashSet<u64> =
+            notification.alerts.iter().map(|(alert, _)| *alert).collect();
         let mut firings = recording.firings(at - RECENT, at)?;
         firings.reverse();
         let mut inhibitor = notification.cause.parse::<Fingerprint>().ok();
         firings.retain(|(labels, _)| {
-            let inhibits = inhibitor.take_if(|inhibitor| *inhibitor == Fingerprint::of(labels)).is_some();
+            let inhibits =
+                inhibitor.take_if(|inhibitor| *inhibitor == Fingerprint::of(labels)).is_some();
             missing.remove(&hash_labels(labels)) || inhibits
         });
         firings.reverse();

@@ -15,8 +15,8 @@ use super::schema::{key, millis, nanos};
 use super::writer::Known;
 use crate::engine::{NotifyAnswer, NotifyRequest, Report};
 use crate::model::{
-    Alert, Change, HashedMap, IntegrationId, Receipt, Silence, Timestamp, format_label_set, hash_labels,
-    short,
+    Alert, Change, HashedMap, IntegrationId, Receipt, Silence, Timestamp, format_label_set,
+    hash_labels, short,
 };
 
 /// What became of a notification that was on its way when we were killed.
@@ -53,9 +53,13 @@ impl<'a> Tables<'a> {
         self.known.notified.write(self.transaction)?;
         self.known.forwarded.write(self.transaction)?;
         // Relabelling has a clock of its own, and the journal knows nothing of it.
-        let last = facts.iter().flatten().rfind(|fact| !matches!(fact.report, Report::Dropped { .. }));
+        let last =
+            facts.iter().flatten().rfind(|fact| !matches!(fact.report, Report::Dropped { .. }));
         let Some(last) = last else { return Ok(()) };
-        self.transaction.prepare_cached("UPDATE recorded SET until = ?")?.execute([nanos(last.at)]).map(drop)
+        self.transaction
+            .prepare_cached("UPDATE recorded SET until = ?")?
+            .execute([nanos(last.at)])
+            .map(drop)
     }
 
     fn put_one(&mut self, fact: &Fact) -> rusqlite::Result<()> {
@@ -91,7 +95,9 @@ impl<'a> Tables<'a> {
                     "INSERT INTO dropped (labels, reason, at, times) VALUES (?, ?, ?, 1) \
                      ON CONFLICT DO UPDATE SET at = excluded.at, times = times + 1",
                 )?;
-                insert.execute(params![format_label_set(&labels.shortened()), by, millis(fact.at)]).map(drop)
+                insert
+                    .execute(params![format_label_set(&labels.shortened()), by, millis(fact.at)])
+                    .map(drop)
             }
         }
     }
@@ -109,7 +115,13 @@ impl<'a> Tables<'a> {
         self.known.block.push(self.transaction, change, alert, push)
     }
 
-    fn resolved(&mut self, key: u64, alert: &Alert, kind: Kind, at: Timestamp) -> rusqlite::Result<()> {
+    fn resolved(
+        &mut self,
+        key: u64,
+        alert: &Alert,
+        kind: Kind,
+        at: Timestamp,
+    ) -> rusqlite::Result<()> {
         if !self.known.alerts.contains_key(&key) {
             self.fires(key, alert, Kind::StillFiring, at, None)?;
         }
@@ -127,7 +139,8 @@ impl<'a> Tables<'a> {
     }
 
     fn configured(&self, fact: &Fact) -> rusqlite::Result<()> {
-        let mut insert = self.transaction.prepare("INSERT INTO configurations VALUES (?, ?, ?, ?, ?)")?;
+        let mut insert =
+            self.transaction.prepare("INSERT INTO configurations VALUES (?, ?, ?, ?, ?)")?;
         for (kind, file, md5) in fact.rules.files() {
             let file = std::path::absolute(file).unwrap_or_else(|_| file.clone());
             insert.execute(params![
@@ -147,8 +160,9 @@ impl<'a> Tables<'a> {
             "UPDATE notifications SET outcome = 'failed', reason = ?1, unconfirmed = TRUE, retried = FALSE \
              WHERE {UNFINISHED} AND answered_at IS NULL RETURNING id"
         ))?;
-        let ids =
-            pending.query_map([UNANSWERED], |row| row.get(0))?.collect::<rusqlite::Result<Vec<i64>>>()?;
+        let ids = pending
+            .query_map([UNANSWERED], |row| row.get(0))?
+            .collect::<rusqlite::Result<Vec<i64>>>()?;
         self.known.open.clear();
         ids.into_iter().try_for_each(|id| self.note(now, id, ("", "failed"), &[]))
     }
@@ -182,14 +196,24 @@ impl<'a> Tables<'a> {
             NotifyAnswer::Failed { is_retried, unconfirmed, .. } => (*is_retried, *unconfirmed),
             _ => (false, false),
         };
-        let duration = receipt.map(|receipt| i64::try_from(receipt.duration.as_millis()).unwrap_or(i64::MAX));
+        let duration =
+            receipt.map(|receipt| i64::try_from(receipt.duration.as_millis()).unwrap_or(i64::MAX));
         let id = if let Some(id) = known {
             let mut update = self.transaction.prepare_cached(
                 "UPDATE notifications SET outcome = ?2, reason = ?3, answered_at = ?4, duration = ?5, attempts = ?6, \
                  unconfirmed = ?7, retried = ?8 WHERE id = ?1",
             )?;
             let (at, attempts) = (millis(fact.at), request.attempts);
-            update.execute(params![id, outcome, reason, at, duration, attempts, unconfirmed, retried])?;
+            update.execute(params![
+                id,
+                outcome,
+                reason,
+                at,
+                duration,
+                attempts,
+                unconfirmed,
+                retried
+            ])?;
             self.note(fact.at, id, ("", outcome), &[])?;
             id
         } else {
@@ -208,7 +232,8 @@ impl<'a> Tables<'a> {
                 rule: Cow::Borrowed(fact.rules.route(request.group.route)),
                 ..Row::default()
             };
-            let alerts: Vec<_> = request.alerts.iter().map(|alert| (&**alert, is_firing(alert))).collect();
+            let alerts: Vec<_> =
+                request.alerts.iter().map(|alert| (&**alert, is_firing(alert))).collect();
             self.insert(request.flushed_at, &row, &alerts)?
         };
         match answer {
@@ -239,10 +264,10 @@ impl<'a> Tables<'a> {
         ))?;
         let alert = request.alerts.first().map_or(0, |alert| key(&alert.labels));
         let integration = format!("{kind}[{index}]");
-        let rows = find
-            .query_map(params![millis(request.flushed_at), &**receiver, integration, alert], |row| {
-                row.get(0)
-            })?;
+        let rows = find.query_map(
+            params![millis(request.flushed_at), &**receiver, integration, alert],
+            |row| row.get(0),
+        )?;
         // Two routes may lead an alert to one receiver at the same moment.
         let is_anothers = |id: &i64| self.known.open.values().any(|other| other == id);
         rows.filter(|id| !id.as_ref().is_ok_and(is_anothers)).last().transpose()
@@ -303,7 +328,11 @@ impl<'a> Tables<'a> {
         (receiver, outcome): (&str, &str),
         alerts: &[(u64, bool)],
     ) -> rusqlite::Result<()> {
-        self.known.notified.push(self.transaction, notified::item(millis(at), id, receiver, outcome), alerts)
+        self.known.notified.push(
+            self.transaction,
+            notified::item(millis(at), id, receiver, outcome),
+            alerts,
+        )
     }
 
     fn silence(&self, at: Timestamp, silence: &Silence) -> rusqlite::Result<()> {
@@ -317,7 +346,8 @@ impl<'a> Tables<'a> {
         // Texts and numbers: it cannot fail.
         let definition =
             serde_json::to_string(&Silence { wire: None, ..silence.clone() }).unwrap_or_default();
-        let mut version = self.transaction.prepare_cached("INSERT INTO silence_versions VALUES (?, ?)")?;
+        let mut version =
+            self.transaction.prepare_cached("INSERT INTO silence_versions VALUES (?, ?)")?;
         version.execute(params![millis(at), definition])?;
         insert
             .execute(params![
@@ -369,10 +399,13 @@ fn accepted(receipt: Option<&Receipt>) -> String {
 
 /// The places of the last answers, by delivery. One from the journal, without a receipt, looks for its request's row.
 fn answered(facts: &[Vec<Fact>]) -> HashedMap<usize> {
-    let answers = facts.iter().flatten().enumerate().filter_map(|(place, fact)| match &fact.report {
-        Report::Notify { answer: NotifyAnswer::Awaited, .. } => None,
-        Report::Notify { request, .. } => fact.receipt.as_ref().map(|_| (request.delivery.0, place)),
-        _ => None,
-    });
+    let answers =
+        facts.iter().flatten().enumerate().filter_map(|(place, fact)| match &fact.report {
+            Report::Notify { answer: NotifyAnswer::Awaited, .. } => None,
+            Report::Notify { request, .. } => {
+                fact.receipt.as_ref().map(|_| (request.delivery.0, place))
+            }
+            _ => None,
+        });
     answers.collect()
 }

@@ -16,8 +16,9 @@ use crate::engine::{
     GroupOrigin, MutedAlert, MutedBy, NotifyAnswer, NotifyRequest, PeerNotification, Report,
 };
 use crate::model::{
-    Alert, Change, DeliveryId, Destination, IntegrationId, LabelSet, MatcherMode, NotificationReason,
-    Outcome, Receipt, Silence, SilenceMatcher, Suppression, Timestamp, hash_labels,
+    Alert, Change, DeliveryId, Destination, IntegrationId, LabelSet, MatcherMode,
+    NotificationReason, Outcome, Receipt, Silence, SilenceMatcher, Suppression, Timestamp,
+    hash_labels,
 };
 
 const NOW: Timestamp = Timestamp::from_unix(1_767_700_800, 0);
@@ -64,7 +65,12 @@ fn fired(name: &str) -> Fact {
 }
 
 fn group() -> GroupOrigin {
-    GroupOrigin { key: "{}:{}".into(), labels: LabelSet::default(), receiver: "team".into(), route: Some(0) }
+    GroupOrigin {
+        key: "{}:{}".into(),
+        labels: LabelSet::default(),
+        receiver: "team".into(),
+        route: Some(0),
+    }
 }
 
 fn notified(delivery: u64, seconds: u64, name: &str, answer: NotifyAnswer) -> Fact {
@@ -137,7 +143,10 @@ fn tells_who_was_notified_and_who_was_not() {
         ),
         notified(1, 30, "Disk", NotifyAnswer::Awaited),
         notified(1, 31, "Disk", NotifyAnswer::Accepted),
-        fact(32, Report::Muted { group: group(), reason: Suppression::Silence, alerts: vec![muted] }),
+        fact(
+            32,
+            Report::Muted { group: group(), reason: Suppression::Silence, alerts: vec![muted] },
+        ),
         fact(
             100,
             Report::Changed {
@@ -159,11 +168,16 @@ fn tells_who_was_notified_and_who_was_not() {
         ..Search::default()
     };
     let found = history.search(&search).unwrap();
-    assert_eq!((found.entries.len(), found.hours), (1, [(2, 2)].into()), "the hours are of the whole day");
+    assert_eq!(
+        (found.entries.len(), found.hours),
+        (1, [(2, 2)].into()),
+        "the hours are of the whole day"
+    );
     let mut since = Vec::new();
     history.visit_since(later(101), |_, labels| since.push(labels.clone())).unwrap();
     assert_eq!(since, [alert("Quiet", NOW).labels.clone()], "Disk was resolved before");
-    let found = history.search(&Search { text: "QUIET is".to_owned(), ..Search::default() }).unwrap();
+    let found =
+        history.search(&Search { text: "QUIET is".to_owned(), ..Search::default() }).unwrap();
     assert_eq!(found.counts, [("silenced", 1)].into());
 
     let past = history.past(&alert("Disk", NOW).labels, None).unwrap();
@@ -172,7 +186,10 @@ fn tells_who_was_notified_and_who_was_not() {
     let events: Vec<&str> = past.events.iter().map(|event| event.outcome.as_str()).collect();
     assert_eq!(events, ["notified", "delivered"]);
     let past = history.past(&alert("Quiet", NOW).labels, None).unwrap();
-    assert_eq!((&*past.events[0].comment, past.events[0].until), ("moving disks", Some(later(7200))));
+    assert_eq!(
+        (&*past.events[0].comment, past.events[0].until),
+        ("moving disks", Some(later(7200)))
+    );
     let past = history.past(&alert("Disk", NOW).labels, Some(later(10))).unwrap();
     assert_eq!((past.firings[0].resolved_at, past.events.len()), (None, 1), "as of then");
     assert!(history.past(&alert("Other", NOW).labels, None).unwrap().alert.is_none());
@@ -184,11 +201,15 @@ fn a_request_without_an_answer_stays_visible() {
     let history = start(directory.path());
     history.record([notified(1, 30, "Disk", NotifyAnswer::Awaited)]);
     assert_eq!(outcomes(&history, &Search::default(), 1), [entry("pending", "on its way")]);
-    let failed = NotifyAnswer::Failed { error: "503".to_owned(), is_retried: true, unconfirmed: false };
+    let failed =
+        NotifyAnswer::Failed { error: "503".to_owned(), is_retried: true, unconfirmed: false };
     history.record([notified(1, 31, "Disk", failed)]);
     history.record([notified(2, 31, "Other", NotifyAnswer::Awaited)]);
     assert_eq!(outcomes(&history, &Search::default(), 2)[1], entry("failed", "503"));
-    assert_eq!(history.search(&Search::default()).unwrap().counts, [("failed", 1), ("pending", 1)].into());
+    assert_eq!(
+        history.search(&Search::default()).unwrap().counts,
+        [("failed", 1), ("pending", 1)].into()
+    );
     history.stop();
     let history = start(directory.path());
     history.record([fact(40, Report::Started)]);
@@ -213,8 +234,14 @@ fn alerts_are_found_by_their_labels_alone() {
     connection.execute_batch("UPDATE texts SET texts = x''").unwrap();
     for text in ["{alertname=\"Disk\"}", "{team=~\"d.\",alertname=~\"Di.*\"}"] {
         let labels = MatcherMode::default().parse_list(text).unwrap().value;
-        assert_eq!(history.alerts(&labels, None).unwrap(), [(NOW, alert("Disk", NOW).labels.clone())]);
-        assert_eq!(history.search(&Search { labels, ..Search::default() }).unwrap().entries.len(), 1);
+        assert_eq!(
+            history.alerts(&labels, None).unwrap(),
+            [(NOW, alert("Disk", NOW).labels.clone())]
+        );
+        assert_eq!(
+            history.search(&Search { labels, ..Search::default() }).unwrap().entries.len(),
+            1
+        );
     }
 }
 
@@ -245,7 +272,9 @@ fn a_locked_file_holds_up_nobody_and_loses_nothing() {
         assert!(Instant::now() < deadline, "the fault is said");
         std::thread::sleep(Duration::from_millis(20));
     }
-    assert!(matches!(history.gaps().unwrap()[..], [Gap::Unwritten(since, _)] if since == later(30)));
+    assert!(
+        matches!(history.gaps().unwrap()[..], [Gap::Unwritten(since, _)] if since == later(30))
+    );
     other.execute_batch("ROLLBACK").unwrap();
     while history.search(&Search::default()).unwrap().counts["notified"] < 99
         || history.health().error.is_some()
@@ -261,20 +290,33 @@ fn run_once(directory: &Path, seconds: u64, name: &str) -> Vec<String> {
     let history = start(directory);
     history.record([notified(seconds, seconds, name, NotifyAnswer::Accepted)]);
     history.stop_within(Duration::from_mins(1));
-    history.search(&Search::default()).unwrap().entries.into_iter().map(|entry| entry.alertname).collect()
+    history
+        .search(&Search::default())
+        .unwrap()
+        .entries
+        .into_iter()
+        .map(|entry| entry.alertname)
+        .collect()
 }
 
 #[test]
 fn damaged_files_are_kept_and_never_overwritten() {
     let directory = tempfile::tempdir().unwrap();
-    let contents = ["first", "second"].map(|name| format!("{name} file that is no database").repeat(100));
+    let contents =
+        ["first", "second"].map(|name| format!("{name} file that is no database").repeat(100));
     for content in &contents {
         std::fs::write(directory.path().join(FILE), content).unwrap();
         assert_eq!(run_once(directory.path(), 30, "Disk"), ["Disk"]);
     }
     let kept = unreadable_files(directory.path());
-    assert_eq!(kept, ["history.db.damaged", "history.db.damaged-2"].map(|name| directory.path().join(name)));
-    assert_eq!(kept.iter().map(|path| std::fs::read_to_string(path).unwrap()).collect::<Vec<_>>(), contents);
+    assert_eq!(
+        kept,
+        ["history.db.damaged", "history.db.damaged-2"].map(|name| directory.path().join(name))
+    );
+    assert_eq!(
+        kept.iter().map(|path| std::fs::read_to_string(path).unwrap()).collect::<Vec<_>>(),
+        contents
+    );
 }
 
 #[test]
@@ -359,7 +401,10 @@ fn what_the_journal_has_is_recorded_after_a_kill() {
     history.record(reports.map(|fact| Fact { receipt: None, ..fact }));
     let found = outcomes(&history, &Search::default(), 2);
     let lost = "sent; tocsin was stopped before the answer came";
-    assert_eq!(found, [entry("failed", lost), entry("notified", "accepted; the answer was not kept")]);
+    assert_eq!(
+        found,
+        [entry("failed", lost), entry("notified", "accepted; the answer was not kept")]
+    );
     assert_eq!(history.past(&alert("Late", NOW).labels, None).unwrap().firings.len(), 1);
 }
 
@@ -368,7 +413,8 @@ fn old_history_goes_and_the_disk_gets_its_room_back() {
     let directory = tempfile::tempdir().unwrap();
     let history = start(directory.path());
     history.record(
-        (0..5000).map(|number| notified(number, 30, &format!("Alert{number}"), NotifyAnswer::Accepted)),
+        (0..5000)
+            .map(|number| notified(number, 30, &format!("Alert{number}"), NotifyAnswer::Accepted)),
     );
     outcomes(&history, &Search::default(), 100);
     history.stop();
@@ -378,9 +424,12 @@ fn old_history_goes_and_the_disk_gets_its_room_back() {
             .query_row(&format!("SELECT count(*) FROM {table}"), [], |row| row.get::<_, i64>(0))
             .unwrap()
     };
-    let pages = || connection.pragma_query_value(None, "page_count", |row| row.get::<_, i64>(0)).unwrap();
+    let pages =
+        || connection.pragma_query_value(None, "page_count", |row| row.get::<_, i64>(0)).unwrap();
     let (before, hour) = (pages(), Duration::from_hours(1));
-    Retention { time: hour, bytes: u64::MAX, looked_at: 0 }.enforce(&connection, millis(later(60))).unwrap();
+    Retention { time: hour, bytes: u64::MAX, looked_at: 0 }
+        .enforce(&connection, millis(later(60)))
+        .unwrap();
     assert_eq!(count("notifications"), 5000);
     assert_eq!(gaps::read(&connection).unwrap(), []);
     let later = millis(later(2 * 86_400));
@@ -428,7 +477,8 @@ receivers: [{name: a}]
 time_intervals: [{name: nights, time_intervals: [{}]}]
 ";
     let file =
-        crate::config::AlertmanagerFile::parse(Path::new("am.yml"), yaml, MatcherMode::default()).unwrap();
+        crate::config::AlertmanagerFile::parse(Path::new("am.yml"), yaml, MatcherMode::default())
+            .unwrap();
     let rules = Rules::new(&file);
     let shown = |rule: Rule| format!("{} {}:{}", rule.text, rule.file, rule.line);
     assert_eq!(shown(rules.route(Some(1)).clone()), "team=\"db\" am.yml:4");
@@ -441,8 +491,12 @@ time_intervals: [{name: nights, time_intervals: [{}]}]
 }
 
 fn documented_queries() -> Vec<String> {
-    let page = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/history.md")).unwrap();
-    page.split("```sql\n").skip(1).filter_map(|rest| Some(rest.split("```").next()?.to_owned())).collect()
+    let page =
+        std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/history.md")).unwrap();
+    page.split("```sql\n")
+        .skip(1)
+        .filter_map(|rest| Some(rest.split("```").next()?.to_owned()))
+        .collect()
 }
 
 /// The queries of the page for people run, and find something where there is something.
@@ -463,12 +517,14 @@ fn the_documented_queries_run() {
     let files = std::fs::read_dir(directory.path()).unwrap().map(|file| file.unwrap().file_name());
     assert!(!files.into_iter().any(|name| name.to_string_lossy().contains("part")));
     let connection = Connection::open(copy).unwrap();
-    let firings: i64 = connection.query_row("SELECT count(*) FROM firings", [], |row| row.get(0)).unwrap();
+    let firings: i64 =
+        connection.query_row("SELECT count(*) FROM firings", [], |row| row.get(0)).unwrap();
     assert_eq!(firings, 1);
     let queries = documented_queries();
     assert!(queries.len() >= 10);
     for query in queries {
-        let mut statement = connection.prepare(&query).unwrap_or_else(|error| panic!("{query}{error}"));
+        let mut statement =
+            connection.prepare(&query).unwrap_or_else(|error| panic!("{query}{error}"));
         let mut rows = statement.query([]).unwrap();
         while rows.next().unwrap().is_some() {}
     }
@@ -481,7 +537,8 @@ fn an_empty_file_is_an_empty_history() {
     let path = directory.path().join(FILE);
     std::fs::write(&path, "").unwrap();
     let connection = file::open_for_reading(&path).unwrap();
-    let rows: i64 = connection.query_row("SELECT count(*) FROM notifications", [], |row| row.get(0)).unwrap();
+    let rows: i64 =
+        connection.query_row("SELECT count(*) FROM notifications", [], |row| row.get(0)).unwrap();
     assert_eq!(rows, 0);
 }
 
@@ -498,7 +555,10 @@ fn failures_of_one_moment_each_keep_their_reason() {
         )
     };
     history.record([fired("Disk"), failed(1, "401"), failed(2, "503")]);
-    assert_eq!(outcomes(&history, &Search::default(), 1), [entry("failed", "503"), entry("failed", "401")]);
+    assert_eq!(
+        outcomes(&history, &Search::default(), 1),
+        [entry("failed", "503"), entry("failed", "401")]
+    );
 }
 
 #[test]
@@ -528,7 +588,11 @@ fn what_a_peer_notified_is_there_once_although_the_alert_fires_again() {
             at: later(1),
             peer: None,
             group: group(),
-            integration: IntegrationId { receiver: "team".into(), kind: "webhook".into(), index: 0 },
+            integration: IntegrationId {
+                receiver: "team".into(),
+                kind: "webhook".into(),
+                index: 0,
+            },
             alerts: vec![Arc::new(Alert { starts_at, ..Alert::clone(&alert("Disk", later(600))) })],
         };
         fact(30, Report::NotifiedByPeer(Box::new(notification)))

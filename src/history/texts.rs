@@ -63,7 +63,8 @@ pub(super) struct TextsWriter {
 impl TextsWriter {
     pub(super) fn push(&mut self, alert: &Alert, push: Option<&Push>) {
         self.labels.push(&alert.labels);
-        let (sender, before) = push.map(|push| (&*push.sender, push.before(alert))).unwrap_or_default();
+        let (sender, before) =
+            push.map(|push| (&*push.sender, push.before(alert))).unwrap_or_default();
         let texts = [alert.annotations.as_packed(), &alert.generator_url, sender, before];
         for (text, last) in texts.into_iter().zip(&mut self.last) {
             if self.texts[last.clone()] == *text.as_bytes() {
@@ -109,10 +110,12 @@ pub(super) struct Parts {
 
 impl Parts {
     pub(super) fn of(labels: &Matchers) -> Self {
-        let equal = |matcher: &&Matcher| matcher.kind() == MatchType::Equal && !matcher.value().is_empty();
+        let equal =
+            |matcher: &&Matcher| matcher.kind() == MatchType::Equal && !matcher.value().is_empty();
         let part = |matcher: &Matcher| format!("{}{}", matcher.name(), matcher.value());
         let name = labels.iter().filter(equal).find(|matcher| matcher.name() == NAME).map(part);
-        let all = labels.iter().filter(equal).map(|matcher| Finder::new(&part(matcher)).into_owned());
+        let all =
+            labels.iter().filter(equal).map(|matcher| Finder::new(&part(matcher)).into_owned());
         Self { name: name.unwrap_or_default(), all: all.collect() }
     }
 
@@ -171,7 +174,8 @@ impl<'a> TextsReader<'a> {
     /// Its labels, packed.
     pub(super) fn labels(&mut self, (block, number): Place) -> rusqlite::Result<Option<&str>> {
         if block != self.of_labels {
-            let packed: Option<Vec<u8>> = self.column("SELECT labels FROM texts WHERE id = ?", block)?;
+            let packed: Option<Vec<u8>> =
+                self.column("SELECT labels FROM texts WHERE id = ?", block)?;
             self.labels.read(&packed.unwrap_or_default(), &self.parts.name);
             if !self.parts.are_in(self.labels.texts()) {
                 self.labels.clear();

@@ -72,7 +72,8 @@ impl Rows {
     }
 
     fn read(&mut self, connection: &Connection, piece: &mut Vec<u8>) -> rusqlite::Result<()> {
-        let rows = format!("SELECT rowid, * FROM {} WHERE rowid > ? ORDER BY rowid", TABLES[self.table]);
+        let rows =
+            format!("SELECT rowid, * FROM {} WHERE rowid > ? ORDER BY rowid", TABLES[self.table]);
         let (mut query, table) = (connection.prepare(&rows)?, self.table as u8);
         let mut rows = query.query([self.after])?;
         while piece.len() < PIECE {
@@ -195,7 +196,8 @@ fn insert(connection: &Connection, table: &str, mut values: &[u8]) -> Result<(),
         row.push(value(&mut values).ok_or(HistoryError::Foreign)?);
     }
     let places = vec!["?"; row.len()].join(", ");
-    let mut insert = connection.prepare_cached(&format!("INSERT INTO {table} VALUES ({places})"))?;
+    let mut insert =
+        connection.prepare_cached(&format!("INSERT INTO {table} VALUES ({places})"))?;
     insert.execute(params_from_iter(row))?;
     Ok(())
 }

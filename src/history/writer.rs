@@ -192,11 +192,14 @@ impl Writer {
 
     fn write_once(&mut self, facts: &[Vec<Fact>], dropped: u64) -> Result<(), FileError> {
         self.open()?;
-        if let Some(fact) = facts.iter().flatten().rfind(|fact| matches!(fact.report, Report::Configured)) {
+        if let Some(fact) =
+            facts.iter().flatten().rfind(|fact| matches!(fact.report, Report::Configured))
+        {
             self.rules = fact.rules.clone();
         }
         if let Some(connection) = self.connection.as_ref().filter(|_| self.is_behind) {
-            let (since, now) = (schema::until(connection)?.unwrap_or_default(), (self.settings.clock)());
+            let (since, now) =
+                (schema::until(connection)?.unwrap_or_default(), (self.settings.clock)());
             let first = facts.iter().flatten().next().map(|fact| fact.at);
             self.recover(since, first.or_else(|| self.shared.first_waiting()).unwrap_or(now))?;
             self.is_behind = false;
@@ -227,7 +230,9 @@ impl Writer {
         });
         written?;
         let found = replayed.ok().and_then(|times| Some(*times.first()?.start())).unwrap_or(until);
-        if let Some(connection) = self.connection.as_ref().filter(|_| !since.is_zero() && since < found) {
+        if let Some(connection) =
+            self.connection.as_ref().filter(|_| !since.is_zero() && since < found)
+        {
             gaps::write(connection, gaps::DROPPED, [since, found].map(millis), 0)?;
         }
         self.commit(&[facts], 0)

@@ -18,7 +18,8 @@ impl SetAside {
     /// Those in a `--storage.path` that are not marked as recovered.
     #[must_use]
     pub fn unrecovered(storage: &Path) -> Vec<Self> {
-        let directories = list(&Disk::in_storage(storage).directory, |name| name.starts_with(PREFIX));
+        let directories =
+            list(&Disk::in_storage(storage).directory, |name| name.starts_with(PREFIX));
         directories
             .into_iter()
             .map(Self)

@@ -205,7 +205,8 @@ impl Files for Disk {
     }
 
     fn lock(&self) -> Result<Lock, Error> {
-        self.create_directory().map_err(|source| Error::Directory { place: self.place(), source })?;
+        self.create_directory()
+            .map_err(|source| Error::Directory { place: self.place(), source })?;
         self.lock_with(OpenOptions::new().create(true).truncate(false).write(true).mode(0o600))
     }
 
@@ -264,7 +265,9 @@ impl Files for Disk {
                 created => break created.map(|()| aside)?,
             }
         };
-        names.iter().try_for_each(|name| fs::rename(self.directory.join(name), aside.join(name)))?;
+        names
+            .iter()
+            .try_for_each(|name| fs::rename(self.directory.join(name), aside.join(name)))?;
         File::open(&aside)?.sync_all()?;
         self.sync_dir()?;
         Ok(aside.display().to_string())

@@ -48,7 +48,8 @@ impl FileKind {
         if digits.len() != 20 || !digits.bytes().all(|b| b.is_ascii_digit()) {
             return None;
         }
-        let kind = [Self::Log, Self::Snapshot].into_iter().find(|kind| kind.extension() == extension)?;
+        let kind =
+            [Self::Log, Self::Snapshot].into_iter().find(|kind| kind.extension() == extension)?;
         let position = digits.parse().ok().filter(|position| *position <= POSITION_LIMIT)?;
         Some((kind, position))
     }
@@ -74,9 +75,16 @@ pub(super) fn file_header(kind: FileKind, position: u64) -> [u8; FILE_HEADER] {
 }
 
 /// Reads the header of the file that is named as of `kind` for `position`.
-pub(super) fn read_file_header(bytes: &[u8; FILE_HEADER], kind: FileKind, position: u64) -> FileHeader {
+pub(super) fn read_file_header(
+    bytes: &[u8; FILE_HEADER],
+    kind: FileKind,
+    position: u64,
+) -> FileHeader {
     let [body @ .., _, _, _, _, _, _, _, _] = bytes;
-    if bytes[..8] != *kind.magic() || u64_at(bytes, 24) != xxh64(body, 0) || u64_at(bytes, 16) != position {
+    if bytes[..8] != *kind.magic()
+        || u64_at(bytes, 24) != xxh64(body, 0)
+        || u64_at(bytes, 16) != position
+    {
         return FileHeader::Damaged;
     }
     match u32_at(bytes, 8) {
@@ -154,7 +162,13 @@ impl FrameHeader {
 /// Appends a frame to `buffer`, for the file whose name has the position `file`.
 ///
 /// `payload` has at most [`MAX_PAYLOAD`] bytes.
-pub(super) fn push_frame(buffer: &mut Vec<u8>, file: u64, kind: FrameKind, position: u64, payload: &[u8]) {
+pub(super) fn push_frame(
+    buffer: &mut Vec<u8>,
+    file: u64,
+    kind: FrameKind,
+    position: u64,
+    payload: &[u8],
+) {
     debug_assert!(payload.len() <= MAX_PAYLOAD, "the caller keeps longer records out");
     let mut header = [0; FRAME_HEADER];
     header[..3].copy_from_slice(&MARK);

@@ -45,7 +45,11 @@ impl Reader {
     ///
     /// # Errors
     /// What the system says.
-    pub(super) fn new(input: Box<dyn Input>, kind: FileKind, file: u64) -> io::Result<(Self, FileHeader)> {
+    pub(super) fn new(
+        input: Box<dyn Input>,
+        kind: FileKind,
+        file: u64,
+    ) -> io::Result<(Self, FileHeader)> {
         let end = input.bytes()?;
         let mut bytes = [0; FILE_HEADER];
         let header = if end < FILE_HEADER as u64 {

@@ -185,8 +185,9 @@ impl Recovery {
             Ok(aside) => self.set_aside = aside,
             Err(err) => {
                 let place = self.files.place();
-                self.fault =
-                    Some(format!("cannot set aside {place}, which cannot be read ({reason}): {err}"));
+                self.fault = Some(format!(
+                    "cannot set aside {place}, which cannot be read ({reason}): {err}"
+                ));
                 self.unread = Some(reason.to_owned());
             }
         }
@@ -206,8 +207,12 @@ impl Recovery {
     pub fn finish(mut self) -> Result<(Journal, Recovered), Error> {
         while self.advance().is_some() {}
         // A file that cannot be read tells at least that the positions up to its own were given.
-        let given =
-            self.damaged.iter().filter_map(|name| FileKind::parse(name)).map(|(_, position)| position).max();
+        let given = self
+            .damaged
+            .iter()
+            .filter_map(|name| FileKind::parse(name))
+            .map(|(_, position)| position)
+            .max();
         self.report.last = Position(self.last.max(given.unwrap_or(0)));
         self.report.damaged = self.damaged.iter().cloned().collect();
         if !self.damaged.is_empty() || self.report.missing > 0 {
@@ -258,7 +263,8 @@ impl Recovery {
         self.last = self.snapshots.last().copied().unwrap_or(0);
         self.report.snapshot = self.snapshots.last().map(|&position| Position(position));
         // The last segment that begins at or before the first record wanted, and those behind it.
-        self.next = self.segments.partition_point(|&first| first <= self.last + 1).saturating_sub(1);
+        self.next =
+            self.segments.partition_point(|&first| first <= self.last + 1).saturating_sub(1);
         self.current = None;
     }
 
@@ -331,12 +337,13 @@ impl Recovery {
             self.skip_to(first, broken);
             self.last = first - 1;
         }
-        let opened = self.files.open(&name).and_then(|input| Reader::new(input, FileKind::Log, first));
+        let opened =
+            self.files.open(&name).and_then(|input| Reader::new(input, FileKind::Log, first));
         match opened {
             Ok((reader, header)) => {
                 // A header that was never synced is the torn end of a segment that never had a record.
-                let never_used =
-                    self.next == self.segments.len() && reader.end() <= super::frame::FILE_HEADER as u64;
+                let never_used = self.next == self.segments.len()
+                    && reader.end() <= super::frame::FILE_HEADER as u64;
                 if header == FileHeader::Damaged && !never_used {
                     self.damaged.insert(name);
                 }

@@ -55,17 +55,26 @@ fn history<'a>(entries: &'a [Entry], damaged: &BTreeSet<String>) -> Vec<&'a Entr
         .map(|((position, _), _)| *position)
         .collect();
     let needed_from = snapshots.len().checked_sub(2).and_then(|index| snapshots.get(index));
-    let segments: Vec<u64> =
-        files.iter().filter(|((_, kind), _)| *kind == FileKind::Log).map(|((first, _), _)| *first).collect();
+    let segments: Vec<u64> = files
+        .iter()
+        .filter(|((_, kind), _)| *kind == FileKind::Log)
+        .map(|((first, _), _)| *first)
+        .collect();
     let is_history = |(position, kind): (u64, FileKind), entry: &Entry| {
         is_good(entry, damaged)
             && needed_from.is_some_and(|&from| match kind {
                 FileKind::Snapshot => position < from,
                 // All of its records are covered if the next segment begins at or before the first that is not.
-                FileKind::Log => segments.iter().any(|&first| first > position && first <= from + 1),
+                FileKind::Log => {
+                    segments.iter().any(|&first| first > position && first <= from + 1)
+                }
             })
     };
-    files.into_iter().filter(|(place, entry)| is_history(*place, entry)).map(|(_, entry)| entry).collect()
+    files
+        .into_iter()
+        .filter(|(place, entry)| is_history(*place, entry))
+        .map(|(_, entry)| entry)
+        .collect()
 }
 
 fn is_good(entry: &Entry, damaged: &BTreeSet<String>) -> bool {
@@ -104,7 +113,11 @@ mod tests {
         let gone = surplus(&shop(), &BTreeSet::new(), Keep { bytes: 0, since: None });
         assert_eq!(
             gone,
-            ["00000000000000000001.log", "00000000000000000010.snapshot", "00000000000000000011.log"]
+            [
+                "00000000000000000001.log",
+                "00000000000000000010.snapshot",
+                "00000000000000000011.log"
+            ]
         );
     }
 

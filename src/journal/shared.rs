@@ -44,7 +44,11 @@ impl Shared {
             state: Mutex::new(State::new(start)),
             work: Condvar::new(),
             watchdog: Condvar::new(),
-            progress: watch::Sender::new(Progress { synced: start.last, durable: true, closed: false }),
+            progress: watch::Sender::new(Progress {
+                synced: start.last,
+                durable: true,
+                closed: false,
+            }),
             status: watch::Sender::new(Status::Durable),
             wanted: watch::Sender::new(!start.damaged.is_empty() || start.missing > 0),
         }
@@ -69,7 +73,8 @@ impl Shared {
         let bytes = state.queued_bytes.saturating_add(payload.len());
         if bytes > self.options.buffer_bytes || payload.len() > super::frame::MAX_PAYLOAD {
             state.stats.not_kept += 1;
-            let reason = format!("more than {} bytes wait to be written", self.options.buffer_bytes);
+            let reason =
+                format!("more than {} bytes wait to be written", self.options.buffer_bytes);
             self.break_off(&mut state, reason);
             return position;
         }
@@ -162,7 +167,9 @@ impl Shared {
             state.writer_sleeps = wait.is_none();
             state = match wait {
                 None => self.work.wait(state).unwrap_or_else(PoisonError::into_inner),
-                Some(wait) => self.work.wait_timeout(state, wait).unwrap_or_else(PoisonError::into_inner).0,
+                Some(wait) => {
+                    self.work.wait_timeout(state, wait).unwrap_or_else(PoisonError::into_inner).0
+                }
             };
         }
     }
@@ -234,14 +241,16 @@ impl Shared {
                 state.stats.log_bytes = state.stats.log_bytes.saturating_sub(replaced);
                 state.wanted_at = self.options.snapshot_log_bytes.max(bytes.saturating_mul(2));
                 state.chores.snapshot_written = true;
-                self.progress.send_modify(|progress| progress.synced = progress.synced.max(position));
+                self.progress
+                    .send_modify(|progress| progress.synced = progress.synced.max(position));
                 if state.phase == Phase::Repairing && position >= state.repaired_at {
                     self.repaired(&mut state);
                 }
             }
             Err(_) => {
                 state.stats.snapshot_failures += 1;
-                state.wanted_at = state.stats.log_bytes.saturating_add(self.options.snapshot_log_bytes);
+                state.wanted_at =
+                    state.stats.log_bytes.saturating_add(self.options.snapshot_log_bytes);
             }
         }
         drop(state);
@@ -295,13 +304,16 @@ impl Shared {
                 continue;
             };
             let waited = Instant::now().saturating_duration_since(since);
-            let Some(rest) = self.options.commit_limit.checked_sub(waited).filter(|rest| !rest.is_zero())
+            let Some(rest) =
+                self.options.commit_limit.checked_sub(waited).filter(|rest| !rest.is_zero())
             else {
-                let reason = format!("a commit has not ended after {:?}", self.options.commit_limit);
+                let reason =
+                    format!("a commit has not ended after {:?}", self.options.commit_limit);
                 self.break_off(&mut state, reason);
                 continue;
             };
-            state = self.watchdog.wait_timeout(state, rest).unwrap_or_else(PoisonError::into_inner).0;
+            state =
+                self.watchdog.wait_timeout(state, rest).unwrap_or_else(PoisonError::into_inner).0;
         }
     }
 

@@ -164,7 +164,10 @@ impl SimulatedDisk {
     }
 
     /// Waits while syncs hang, then says how they end.
-    fn sync<T>(&self, sync: impl FnOnce(&mut State, io::Result<()>) -> io::Result<T>) -> io::Result<T> {
+    fn sync<T>(
+        &self,
+        sync: impl FnOnce(&mut State, io::Result<()>) -> io::Result<T>,
+    ) -> io::Result<T> {
         let mut state = self.state();
         state.operation()?;
         while state.sync_hangs {
@@ -268,7 +271,9 @@ impl Files for SimulatedDisk {
     }
 
     fn remove(&self, name: &str) -> io::Result<()> {
-        self.change(|state| state.names.remove(name).map(drop).ok_or_else(|| io::ErrorKind::NotFound.into()))
+        self.change(|state| {
+            state.names.remove(name).map(drop).ok_or_else(|| io::ErrorKind::NotFound.into())
+        })
     }
 
     fn sync_dir(&self) -> io::Result<()> {

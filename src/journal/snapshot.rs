@@ -36,7 +36,12 @@ pub(super) fn write(files: &dyn Files, position: u64, write: WriteSnapshot) -> i
     written
 }
 
-fn write_aside(files: &dyn Files, name: &str, position: u64, write: WriteSnapshot) -> io::Result<u64> {
+fn write_aside(
+    files: &dyn Files,
+    name: &str,
+    position: u64,
+    write: WriteSnapshot,
+) -> io::Result<u64> {
     let _ = files.remove(name);
     let mut blocks = Blocks {
         file: files.create(name)?,
@@ -130,7 +135,9 @@ impl SnapshotReader {
             FileHeader::Newer(version) => {
                 Err(damaged(&format!("format {version} is newer than this program")))
             }
-            FileHeader::Damaged if reader.end() < FILE_HEADER as u64 => Err(damaged("its header is cut off")),
+            FileHeader::Damaged if reader.end() < FILE_HEADER as u64 => {
+                Err(damaged("its header is cut off"))
+            }
             FileHeader::Damaged => Err(damaged("its header is broken")),
         }
     }
@@ -139,7 +146,9 @@ impl SnapshotReader {
     fn next_block(&mut self) -> io::Result<bool> {
         let at = self.reader.at();
         match self.reader.step() {
-            Step::Frame { kind: FrameKind::Block, position, payload } if position == self.number => {
+            Step::Frame { kind: FrameKind::Block, position, payload }
+                if position == self.number =>
+            {
                 self.number += 1;
                 self.rest = payload;
                 Ok(true)

@@ -151,7 +151,9 @@ impl State {
     pub(super) fn take(&mut self) -> Task {
         let request = self.request.take();
         let before = match &request {
-            Some(request) => self.queue.partition_point(|record| record.position <= request.position),
+            Some(request) => {
+                self.queue.partition_point(|record| record.position <= request.position)
+            }
             None => self.queue.len(),
         };
         let rest = self.queue.split_off(before);

@@ -48,7 +48,9 @@ impl<'a> Stretch<'a> {
         let (mut all, mut last) = (Vec::new(), new(0, 0));
         for ((kind, position), entry) in entries {
             match kind {
-                FileKind::Snapshot => all.push(std::mem::replace(&mut last, new(position, entry.bytes))),
+                FileKind::Snapshot => {
+                    all.push(std::mem::replace(&mut last, new(position, entry.bytes)))
+                }
                 FileKind::Log => {
                     last.segments.push(position);
                     last.written = entry.modified;
@@ -68,7 +70,8 @@ impl<'a> Stretch<'a> {
         let mut last = self.after;
         for first in &self.segments {
             let name = FileKind::Log.name(*first);
-            let unreadable = || io::Error::other(format!("{name} is damaged, or from a newer release"));
+            let unreadable =
+                || io::Error::other(format!("{name} is damaged, or from a newer release"));
             let (mut reader, header) = Reader::new(self.files.open(&name)?, FileKind::Log, *first)?;
             if matches!(header, FileHeader::Newer(_)) {
                 return Err(unreadable());

@@ -112,7 +112,11 @@ impl Writer {
 
     fn commit(&mut self, records: &[Record]) -> Result<(), String> {
         let (Some(first), Some(last)) = (records.first(), records.last()) else { return Ok(()) };
-        if self.segment.as_ref().is_some_and(|segment| segment.bytes >= self.shared.options.segment_bytes) {
+        if self
+            .segment
+            .as_ref()
+            .is_some_and(|segment| segment.bytes >= self.shared.options.segment_bytes)
+        {
             self.segment = None;
         }
         let mut segment = match self.segment.take() {
@@ -251,7 +255,8 @@ impl Writer {
         }
         if let Some(reason) = &self.unread {
             let aside = set_aside(&**files, reason);
-            let aside = aside.map_err(|err| format!("cannot set aside {}: {err}", files.place()))?;
+            let aside =
+                aside.map_err(|err| format!("cannot set aside {}: {err}", files.place()))?;
             aside.into_iter().for_each(|aside| self.shared.set_aside(aside));
             self.unread = None;
         }
@@ -278,7 +283,11 @@ impl Writer {
         let stats = self.shared.stats();
         let options = &self.shared.options;
         let room = options.segment_bytes.saturating_add(stats.snapshot_bytes);
-        self.delete(Keep::new(options.retention_bytes.saturating_sub(room), options.retention_age, now));
+        self.delete(Keep::new(
+            options.retention_bytes.saturating_sub(room),
+            options.retention_age,
+            now,
+        ));
     }
 
     fn delete(&self, keep: Keep) {
@@ -290,8 +299,10 @@ impl Writer {
         for name in surplus(&entries, &self.damaged, keep) {
             match self.shared.files.remove(&name) {
                 Ok(()) => {
-                    let freed =
-                        entries.iter().find(|entry| entry.name == name).map_or(0, |entry| entry.bytes);
+                    let freed = entries
+                        .iter()
+                        .find(|entry| entry.name == name)
+                        .map_or(0, |entry| entry.bytes);
                     bytes = bytes.saturating_sub(freed);
                 }
                 Err(err) => {

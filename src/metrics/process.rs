@@ -22,8 +22,9 @@ impl ProcessMetrics {
     ///
     /// If a name is not one.
     pub fn new() -> prometheus::Result<Self> {
-        let describe =
-            |(name, help, _): Figure| Desc::new(name.to_owned(), help.to_owned(), Vec::new(), HashMap::new());
+        let describe = |(name, help, _): Figure| {
+            Desc::new(name.to_owned(), help.to_owned(), Vec::new(), HashMap::new())
+        };
         figures().into_iter().map(describe).collect::<prometheus::Result<_>>().map(Self)
     }
 }
@@ -34,7 +35,10 @@ impl Collector for ProcessMetrics {
     }
 
     fn collect(&self) -> Vec<MetricFamily> {
-        figures().into_iter().filter_map(|(name, help, value)| Some(family(name, help, value?))).collect()
+        figures()
+            .into_iter()
+            .filter_map(|(name, help, value)| Some(family(name, help, value?)))
+            .collect()
     }
 }
 
@@ -60,7 +64,8 @@ fn family(name: &str, help: &str, value: f64) -> MetricFamily {
 fn figures() -> [Figure; 10] {
     let stat = read_to_string("/proc/self/stat").unwrap_or_default();
     // The program's name comes second, in brackets, and may be anything.
-    let fields: Vec<&str> = stat.rsplit(')').next().unwrap_or_default().split_whitespace().collect();
+    let fields: Vec<&str> =
+        stat.rsplit(')').next().unwrap_or_default().split_whitespace().collect();
     // By its number in proc_pid_stat(5).
     let field = |number: usize| fields.get(number - 3)?.parse::<f64>().ok();
     let ticks = clock_ticks_per_second() as f64;

@@ -8,7 +8,8 @@ use super::{Fingerprint, LabelSet, Timestamp};
 /// What annotations say in a sentence, or the empty text.
 #[must_use]
 pub fn summary(annotations: &LabelSet) -> &str {
-    let texts = ["summary", "message", "description"].iter().filter_map(|name| annotations.get(name));
+    let texts =
+        ["summary", "message", "description"].iter().filter_map(|name| annotations.get(name));
     texts.into_iter().find(|text| !text.is_empty()).unwrap_or_default()
 }
 
@@ -18,7 +19,8 @@ pub fn read_ahead<'a>(alerts: impl Iterator<Item = &'a Alert>) {
     const CACHE_LINE: usize = 64;
     let texts: Vec<_> =
         alerts.map(|alert| [&alert.labels, &alert.annotations].map(LabelSet::as_packed)).collect();
-    let lines = |text: &&str| text.bytes().step_by(CACHE_LINE).take(16).fold(0, |all, byte| all ^ byte);
+    let lines =
+        |text: &&str| text.bytes().step_by(CACHE_LINE).take(16).fold(0, |all, byte| all ^ byte);
     std::hint::black_box(texts.as_flattened().iter().map(lines).fold(0, |all, byte| all ^ byte));
 }
 
@@ -51,7 +53,9 @@ impl Alert {
     /// How many bytes its texts have.
     #[must_use]
     pub(crate) fn text_bytes(&self) -> usize {
-        self.labels.as_packed().len() + self.annotations.as_packed().len() + self.generator_url.len()
+        self.labels.as_packed().len()
+            + self.annotations.as_packed().len()
+            + self.generator_url.len()
     }
 
     /// The label `alertname`, or the empty text.

@@ -10,7 +10,9 @@ use super::{Alert, LabelSet, Timestamp};
 
 /// The number of an alert in the store: given when a label set is first accepted, ascending, never given again,
 /// and the same after recovery.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(
+    Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
 pub struct AlertId(pub u64);
 
 impl AlertId {

@@ -126,7 +126,8 @@ pub fn parse_go_duration(text: &str) -> Option<Duration> {
     }
     let mut total: u64 = 0;
     while !rest.is_empty() {
-        let digits = rest.find(|character: char| !character.is_ascii_digit() && character != '.')?;
+        let digits =
+            rest.find(|character: char| !character.is_ascii_digit() && character != '.')?;
         let (number, after) = rest.split_at(digits);
         let letters = after.find(|character: char| character.is_ascii_digit() || character == '.');
         let (unit, after) = after.split_at(letters.unwrap_or(after.len()));
@@ -203,7 +204,10 @@ mod tests {
             ("99999999999999999999s", "duration out of range"),
         ];
         for (text, message) in cases {
-            assert_eq!(parse_duration(text).map_err(|error| error.to_string()), Err(message.to_owned()));
+            assert_eq!(
+                parse_duration(text).map_err(|error| error.to_string()),
+                Err(message.to_owned())
+            );
         }
     }
 

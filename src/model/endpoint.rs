@@ -32,17 +32,21 @@ impl Endpoint {
             let path = path.strip_prefix("//").unwrap_or(path);
             let (path, prefix) = path.split_once(':').unwrap_or((path, ""));
             if path.is_empty() {
-                return Err(bad("the path of the socket is missing: write unix:/run/tocsin/tocsin.sock"));
+                return Err(bad(
+                    "the path of the socket is missing: write unix:/run/tocsin/tocsin.sock",
+                ));
             }
-            let mut base = Url::parse("http://localhost/").map_err(|error| bad(&error.to_string()))?;
+            let mut base =
+                Url::parse("http://localhost/").map_err(|error| bad(&error.to_string()))?;
             // A prefix is a path, whatever it looks like.
             base.set_path(prefix);
             return Ok(Self { socket: Some(PathBuf::from(path)), base });
         }
         let base = Url::parse(text).ok();
         let base = base.filter(|base| matches!(base.scheme(), "http" | "https") && base.has_host());
-        let base =
-            base.ok_or_else(|| bad("write http://host:port, https://host:port or unix:/path/of.sock"))?;
+        let base = base.ok_or_else(|| {
+            bad("write http://host:port, https://host:port or unix:/path/of.sock")
+        })?;
         Ok(Self { socket: None, base })
     }
 

@@ -50,7 +50,9 @@ impl Fingerprint {
                     add(hashes[3], &[*d]),
                 ];
             }
-            found.extend(hashes.into_iter().zip(&texts).map(|(hash, text)| Self(add(hash, &text[done..]))));
+            found.extend(
+                hashes.into_iter().zip(&texts).map(|(hash, text)| Self(add(hash, &text[done..]))),
+            );
         }
         found.extend(rest.iter().map(|labels| Self::of(labels)));
         found
@@ -59,7 +61,9 @@ impl Fingerprint {
     /// As it is shown. The general way to print a number would be 3 % of a list of alerts.
     #[must_use]
     pub fn digits(self) -> [u8; 16] {
-        std::array::from_fn(|place| b"0123456789abcdef"[(self.0 >> (60 - 4 * place) & 0xf) as usize])
+        std::array::from_fn(|place| {
+            b"0123456789abcdef"[(self.0 >> (60 - 4 * place) & 0xf) as usize]
+        })
     }
 }
 

@@ -2,8 +2,8 @@
 
 pub use super::alert::{read_ahead, summary};
 pub use super::change::{
-    Accepted, AlertId, Balance, Change, Destination, Expiry, ForwardOutcome, Outcome, Owed, RejectedAlert,
-    Sequence, Suppression,
+    Accepted, AlertId, Balance, Change, Destination, Expiry, ForwardOutcome, Outcome, Owed,
+    RejectedAlert, Sequence, Suppression,
 };
 pub use super::duration::{
     DurationError, format_duration, parse_flag_duration, parse_go_duration, parse_positive_duration,
@@ -13,15 +13,21 @@ pub use super::fingerprint::Fingerprint;
 pub use super::group_by::GroupBy;
 pub use super::hashed::{HashedMap, hash_labels};
 pub use super::json::{
-    AlertStatus, AlertmanagerConfig, AlertmanagerStatus, ApiLabelSet, ApiMatcher, ApiTime, ClusterStatus,
-    GettableAlert, GettableSilence, LONGEST_ESCAPE, PeerStatus, PostableAlert, PostableMatcher,
-    PostableSilence, ReceiverReference, RequestError, Rfc3339Error, SilenceStatus, VersionInfo,
-    decode_alerts, decode_silence, escaped_len, push_alert, push_alert_end, push_alerts, push_json,
-    push_labels, push_text, write_json,
+    AlertStatus, AlertmanagerConfig, AlertmanagerStatus, ApiLabelSet, ApiMatcher, ApiTime,
+    ClusterStatus, GettableAlert, GettableSilence, LONGEST_ESCAPE, PeerStatus, PostableAlert,
+    PostableMatcher, PostableSilence, ReceiverReference, RequestError, Rfc3339Error, SilenceStatus,
+    VersionInfo, decode_alerts, decode_silence, escaped_len, push_alert, push_alert_end,
+    push_alerts, push_json, push_labels, push_text, write_json,
 };
-pub use super::labels::{Iter as LabelIter, LabelSetBuilder, is_legacy_label_name, to_legacy_label_name};
-pub use super::log_entry::{IntegrationId, LogEntry, LogKey, NotifiedBy, ReceiverData, ReceiverValue};
-pub use super::matcher::{MatchType, Matcher, MatcherMode, MatcherNotice, Matchers, parse_selector};
+pub use super::labels::{
+    Iter as LabelIter, LabelSetBuilder, is_legacy_label_name, to_legacy_label_name,
+};
+pub use super::log_entry::{
+    IntegrationId, LogEntry, LogKey, NotifiedBy, ReceiverData, ReceiverValue,
+};
+pub use super::matcher::{
+    MatchType, Matcher, MatcherMode, MatcherNotice, Matchers, parse_selector,
+};
 pub use super::matcher_sets::{MatcherSets, SilenceMatcher};
 pub use super::notification::{
     DeliveryId, DeliveryOutcome, FailureReason, Notification, NotificationReason, Receipt,

@@ -83,11 +83,13 @@ impl LabelSet {
     /// Builds a set from labels in any order; of two with one name the later wins, as in a Go map.
     #[must_use]
     pub fn from_pairs<N: AsRef<str>, V: AsRef<str>>(pairs: &mut [(N, V)]) -> Self {
-        let size = pairs.iter().map(|(name, value)| name.as_ref().len() + value.as_ref().len() + 12).sum();
+        let size =
+            pairs.iter().map(|(name, value)| name.as_ref().len() + value.as_ref().len() + 12).sum();
         pairs.sort_by(|left, right| left.0.as_ref().cmp(right.0.as_ref()));
         let mut packed = String::with_capacity(size);
         for (place, (name, value)) in pairs.iter().enumerate() {
-            let replaced = pairs.get(place + 1).is_some_and(|next| next.0.as_ref() == name.as_ref());
+            let replaced =
+                pairs.get(place + 1).is_some_and(|next| next.0.as_ref() == name.as_ref());
             if !replaced {
                 push_label(&mut packed, name.as_ref(), value.as_ref());
             }
@@ -146,7 +148,8 @@ impl LabelSet {
                 match (left.next(), right.next()) {
                     (Some((left_name, left_value)), Some((right_name, right_value))) => {
                         // The smaller name is the one that the other side lacks.
-                        let order = right_name.cmp(left_name).then_with(|| left_value.cmp(right_value));
+                        let order =
+                            right_name.cmp(left_name).then_with(|| left_value.cmp(right_value));
                         if order != Ordering::Equal {
                             return order;
                         }
@@ -227,7 +230,11 @@ impl<'a> SortedLabels<'a> {
 
     /// The same for the label that was at `place` in the set before.
     #[inline]
-    pub(super) fn push_again(&mut self, name: &'a str, place: Range<usize>) -> Option<Range<usize>> {
+    pub(super) fn push_again(
+        &mut self,
+        name: &'a str,
+        place: Range<usize>,
+    ) -> Option<Range<usize>> {
         let start = self.place_for(name)?;
         self.packed.push_str(self.before.0.get(place)?);
         Some(start..self.packed.len())
@@ -235,7 +242,10 @@ impl<'a> SortedLabels<'a> {
 
     #[inline]
     fn place_for(&mut self, name: &'a str) -> Option<usize> {
-        std::mem::replace(&mut self.last, name).bytes().lt(name.bytes()).then_some(self.packed.len())
+        std::mem::replace(&mut self.last, name)
+            .bytes()
+            .lt(name.bytes())
+            .then_some(self.packed.len())
     }
 
     /// A set that is the same as the one before shares its text.
@@ -313,7 +323,11 @@ impl LabelSetBuilder {
     #[must_use]
     pub fn new(base: &LabelSet) -> Self {
         let empty = base.iter().filter(|(_, value)| value.is_empty());
-        Self { base: base.clone(), changes: empty.map(|(name, _)| (name.into(), None)).collect(), next: 0 }
+        Self {
+            base: base.clone(),
+            changes: empty.map(|(name, _)| (name.into(), None)).collect(),
+            next: 0,
+        }
     }
 
     /// The value of `name` with all changes so far.
@@ -392,13 +406,18 @@ mod tests {
     fn packs_long_and_odd_texts() {
         let long = "ü".repeat(5000);
         let labels = LabelSet::from_iter([("n", long.as_str()), ("🙂", ""), ("", "x")]);
-        assert_eq!(labels.iter().collect::<Vec<_>>(), [("", "x"), ("n", long.as_str()), ("🙂", "")]);
+        assert_eq!(
+            labels.iter().collect::<Vec<_>>(),
+            [("", "x"), ("n", long.as_str()), ("🙂", "")]
+        );
         assert_eq!(LabelSet::from_packed(labels.as_packed()), Some(labels));
     }
 
     #[test]
     fn refuses_what_is_not_packed() {
-        for packed in ["\u{1}", "\u{1}\u{1}a", "é", "\u{1}\u{1}bx\u{1}\u{1}ax", "\u{7f}\u{7f}\u{7f}"] {
+        for packed in
+            ["\u{1}", "\u{1}\u{1}a", "é", "\u{1}\u{1}bx\u{1}\u{1}ax", "\u{7f}\u{7f}\u{7f}"]
+        {
             assert_eq!(LabelSet::from_packed(packed), None, "{packed:?}");
         }
     }

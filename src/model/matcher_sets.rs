@@ -76,10 +76,14 @@ impl MatcherSets {
         }
         let mut allowance = Allowance::default();
         for (place, set) in self.sets.iter().enumerate() {
-            for (number, matcher) in set.iter().enumerate().filter(|(_, matcher)| matcher.kind.is_regex()) {
+            for (number, matcher) in
+                set.iter().enumerate().filter(|(_, matcher)| matcher.kind.is_regex())
+            {
                 if let Err(error) = Regex::check(&matcher.value, &mut allowance) {
-                    let what =
-                        format!("invalid regular expression {}: {error}", quote(&*short(&matcher.value)));
+                    let what = format!(
+                        "invalid regular expression {}: {error}",
+                        quote(&*short(&matcher.value))
+                    );
                     return Err(format!("invalid label matcher {number} in set {place}: {what}"));
                 }
             }

@@ -16,7 +16,10 @@ pub(crate) mod internal;
 mod json;
 mod labels;
 mod log_entry;
-#[cfg_attr(not(feature = "internals"), expect(unnameable_types, reason = "reachable only through `From`"))]
+#[cfg_attr(
+    not(feature = "internals"),
+    expect(unnameable_types, reason = "reachable only through `From`")
+)]
 mod matcher;
 #[cfg_attr(
     all(feature = "sidecar", not(feature = "internals")),
@@ -26,7 +29,10 @@ mod matcher_sets;
 mod notification;
 mod printable;
 mod quote;
-#[cfg_attr(not(feature = "internals"), expect(unnameable_types, reason = "reachable only through `From`"))]
+#[cfg_attr(
+    not(feature = "internals"),
+    expect(unnameable_types, reason = "reachable only through `From`")
+)]
 mod regex;
 mod relabel;
 mod silence;

@@ -22,7 +22,9 @@ pub fn quote_with(text: &[u8], delimiter: char, ascii: bool) -> String {
             match character {
                 '\\' => quoted.push_str("\\\\"),
                 _ if character == delimiter => quoted.extend(['\\', character]),
-                _ if is_print(character) && (!ascii || character.is_ascii()) => quoted.push(character),
+                _ if is_print(character) && (!ascii || character.is_ascii()) => {
+                    quoted.push(character)
+                }
                 '\u{7}' => quoted.push_str("\\a"),
                 '\u{8}' => quoted.push_str("\\b"),
                 '\u{c}' => quoted.push_str("\\f"),
@@ -65,7 +67,9 @@ pub fn unquote_bytes(literal: &str) -> Option<Vec<u8>> {
     while !rest.is_empty() {
         let (unit, after) = unquote_unit(rest, '"')?;
         match unit {
-            Unit::Char(character) => bytes.extend_from_slice(character.encode_utf8(&mut [0; 4]).as_bytes()),
+            Unit::Char(character) => {
+                bytes.extend_from_slice(character.encode_utf8(&mut [0; 4]).as_bytes())
+            }
             Unit::Byte(byte) => bytes.push(byte),
         }
         rest = after;
@@ -108,7 +112,8 @@ pub fn unquote_unit(text: &str, delimiter: char) -> Option<(Unit, &str)> {
         'x' => return byte(characters.as_str(), 2, 16),
         '0'..='7' => return byte(escaped, 3, 8),
         'u' | 'U' => {
-            let (code, rest) = split_number(characters.as_str(), if letter == 'u' { 4 } else { 8 }, 16)?;
+            let (code, rest) =
+                split_number(characters.as_str(), if letter == 'u' { 4 } else { 8 }, 16)?;
             return Some((Unit::Char(char::from_u32(code)?), rest));
         }
         _ => return None,

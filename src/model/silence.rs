@@ -79,7 +79,9 @@ impl Silence {
             }
             for (number, matcher) in set.iter().enumerate() {
                 if let Err(error) = matcher.validate(classic_mode) {
-                    return invalid(&format!("invalid label matcher {number} in set {place}: {error}"));
+                    return invalid(&format!(
+                        "invalid label matcher {number} in set {place}: {error}"
+                    ));
                 }
             }
             let matchers = match compiled {
@@ -87,7 +89,10 @@ impl Silence {
                 Err(error) => return invalid(&error.to_string()),
             };
             // A negative matcher never counts.
-            if matchers.iter().all(|matcher| matcher.kind().is_positive() && matcher.matches_value("")) {
+            if matchers
+                .iter()
+                .all(|matcher| matcher.kind().is_positive() && matcher.matches_value(""))
+            {
                 return invalid(&format!(
                     "matcher set {place}: at least one matcher must not match the empty string"
                 ));

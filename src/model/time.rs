@@ -49,7 +49,10 @@ impl Timestamp {
     /// The time `secs` seconds and `nanos` nanoseconds after 1970; whole seconds in `nanos` are carried.
     #[must_use]
     pub const fn from_unix(secs: i64, nanos: u32) -> Self {
-        Self { secs: secs.saturating_add((nanos / NANOS_PER_SECOND) as i64), nanos: nanos % NANOS_PER_SECOND }
+        Self {
+            secs: secs.saturating_add((nanos / NANOS_PER_SECOND) as i64),
+            nanos: nanos % NANOS_PER_SECOND,
+        }
     }
 
     /// The time `millis` milliseconds after 1970.
@@ -158,14 +161,16 @@ impl Timestamp {
         if let Some(time) = Self::parse_plain(text) {
             return Ok((time, None));
         }
-        let pieces = Pieces::parse(text).map_err(|_why| TimeError(text.chars().take(64).collect()))?;
+        let pieces =
+            Pieces::parse(text).map_err(|_why| TimeError(text.chars().take(64).collect()))?;
         let offset = match pieces.offset() {
             Some(PiecesOffset::Numeric(numeric)) => Some(numeric.offset().seconds()),
             _ => None,
         };
         let civil = pieces.date().to_datetime(pieces.time().unwrap_or_default());
         let nanos = civil.subsec_nanosecond().unsigned_abs();
-        let secs = civil.duration_since(EPOCH).as_nanos().div_euclid(NANOS_PER_SECOND.into()) as i64;
+        let secs =
+            civil.duration_since(EPOCH).as_nanos().div_euclid(NANOS_PER_SECOND.into()) as i64;
         Ok((Self::from_unix(secs - i64::from(offset.unwrap_or_default()), nanos), offset))
     }
 
@@ -174,13 +179,16 @@ impl Timestamp {
     fn parse_plain(text: &str) -> Option<Self> {
         let text: &[u8; 24] = text.as_bytes().try_into().ok()?;
         let number = |digits: &[u8]| {
-            let digits = digits.iter().map(|byte| byte.is_ascii_digit().then(|| i16::from(byte - b'0')));
+            let digits =
+                digits.iter().map(|byte| byte.is_ascii_digit().then(|| i16::from(byte - b'0')));
             digits.reduce(|number, digit| Some(number? * 10 + digit?))?
         };
         if [4, 7, 10, 13, 16, 19, 23].map(|place| text[place]) != *b"--T::.Z" {
             return None;
         }
-        let two = |place: usize| number(&text[place..place + 2]).and_then(|number| i8::try_from(number).ok());
+        let two = |place: usize| {
+            number(&text[place..place + 2]).and_then(|number| i8::try_from(number).ok())
+        };
         let date = Date::new(number(&text[..4])?, two(5)?, two(8)?).ok()?;
         let time = Time::new(two(11)?, two(14)?, two(17)?, 0).ok()?;
         let millis = u32::from(number(&text[20..23])?.unsigned_abs());
@@ -221,7 +229,10 @@ impl Sub<Duration> for Timestamp {
         if self.nanos >= rhs.subsec_nanos() {
             Self { secs, nanos: self.nanos - rhs.subsec_nanos() }
         } else {
-            Self { secs: secs.saturating_sub(1), nanos: self.nanos + NANOS_PER_SECOND - rhs.subsec_nanos() }
+            Self {
+                secs: secs.saturating_sub(1),
+                nanos: self.nanos + NANOS_PER_SECOND - rhs.subsec_nanos(),
+            }
         }
     }
 }
@@ -290,7 +301,10 @@ mod tests {
         let time = Timestamp::from_unix(1_766_000_000, 999_999_999);
         assert_eq!(time.to_rfc3339_millis(), "2025-12-17T19:33:20.999Z");
         assert_eq!(Timestamp::ZERO.to_rfc3339_millis(), "0001-01-01T00:00:00.000Z");
-        assert_eq!(Timestamp::from_unix(-1, 999_000_000).to_rfc3339_millis(), "1969-12-31T23:59:59.999Z");
+        assert_eq!(
+            Timestamp::from_unix(-1, 999_000_000).to_rfc3339_millis(),
+            "1969-12-31T23:59:59.999Z"
+        );
     }
 
     #[test]

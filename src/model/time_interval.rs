@@ -45,7 +45,8 @@ impl Range {
     fn in_month(self, length: i32) -> Option<Self> {
         let day = |day: i32| if day < 0 { length + day + 1 } else { day };
         let (begin, end) = (day(self.begin), day(self.end));
-        (begin <= length).then(|| Self { begin: begin.max(-length), end: end.clamp(-length, length) })
+        (begin <= length)
+            .then(|| Self { begin: begin.max(-length), end: end.clamp(-length, length) })
     }
 }
 
@@ -83,13 +84,11 @@ impl TimeInterval {
         };
         let length = i32::from(time.days_in_month());
         let day = i32::from(time.day());
-        self.times
-            .as_ref()
-            .is_none_or(|times| times.iter().any(|range| (range.start..range.end).contains(&minute)))
-            && self.days_of_month.as_ref().is_none_or(|days| {
-                days.iter().filter_map(|range| range.in_month(length)).any(|range| range.contains(day))
-            })
-            && any(&self.months, i32::from(time.month()))
+        self.times.as_ref().is_none_or(|times| {
+            times.iter().any(|range| (range.start..range.end).contains(&minute))
+        }) && self.days_of_month.as_ref().is_none_or(|days| {
+            days.iter().filter_map(|range| range.in_month(length)).any(|range| range.contains(day))
+        }) && any(&self.months, i32::from(time.month()))
             && any(&self.weekdays, i32::from(time.weekday().to_sunday_zero_offset()))
             && any(&self.years, i32::from(time.year()))
     }

@@ -10,7 +10,9 @@ use base64::engine::general_purpose::STANDARD;
 use memchr::memmem;
 use url::{Position, Url};
 
-use crate::config::{Authentication, Grant, HeaderValue, HttpClientConfig, ProxyAddress, Secret, Source};
+use crate::config::{
+    Authentication, Grant, HeaderValue, HttpClientConfig, ProxyAddress, Secret, Source,
+};
 
 /// The shortest secret that is looked for: what is shorter would hide half of the text.
 const LEAST_SECRET: usize = 4;
@@ -47,7 +49,9 @@ impl Hidden {
                 };
                 self.add_login(user.expose(), &revealed(&basic.password).await);
             }
-            Some(Authentication::Authorization(fixed)) => self.add(&revealed(&fixed.credentials).await),
+            Some(Authentication::Authorization(fixed)) => {
+                self.add(&revealed(&fixed.credentials).await)
+            }
             Some(Authentication::Oauth2(oauth2)) => {
                 if let Grant::ClientCredentials { client_secret } = &oauth2.grant {
                     self.add_login(&oauth2.client_id, &revealed(client_secret).await);
@@ -62,7 +66,9 @@ impl Hidden {
                 HeaderValue::File(path) => self.add(&content(path).await),
             }
         }
-        if let Some(ProxyAddress::Url { proxy_url, .. }) = config.proxy.as_ref().map(|proxy| &proxy.address) {
+        if let Some(ProxyAddress::Url { proxy_url, .. }) =
+            config.proxy.as_ref().map(|proxy| &proxy.address)
+        {
             self.secrets.extend(login_of(proxy_url.parsed()));
         }
     }
@@ -83,7 +89,8 @@ impl Hidden {
                 is_secret[from..to].fill(true);
             }
             for (from, to) in places(&plain.bytes, &Unescaped::of(secret).bytes) {
-                is_secret[plain.starts[from]..plain.starts.get(to).copied().unwrap_or(text.len())].fill(true);
+                is_secret[plain.starts[from]..plain.starts.get(to).copied().unwrap_or(text.len())]
+                    .fill(true);
             }
         }
         let mut shown = String::with_capacity(text.len());
@@ -114,7 +121,8 @@ fn parts_of(url: &Secret) -> Vec<Secret> {
     parts.extend(values.map(|(_, value)| Secret::new(&value)));
     let is_token = |piece: &&str| {
         piece.len() >= LONGER_THAN_WORDS
-            || (piece.len() >= LEAST_TOKEN && piece.contains(|character: char| character.is_ascii_digit()))
+            || (piece.len() >= LEAST_TOKEN
+                && piece.contains(|character: char| character.is_ascii_digit()))
     };
     parts.extend(target.split(['/', '?', '&', '=']).filter(is_token).map(Secret::new));
     parts
@@ -131,7 +139,10 @@ fn login_of(url: &Url) -> Vec<Secret> {
     if user.is_empty() && password.is_none() {
         return Vec::new();
     }
-    vec![Secret::new(password.unwrap_or(user)), basic(&decoded(user), &decoded(password.unwrap_or_default()))]
+    vec![
+        Secret::new(password.unwrap_or(user)),
+        basic(&decoded(user), &decoded(password.unwrap_or_default())),
+    ]
 }
 
 /// User and password as basic authentication sends them (RFC 7617).
@@ -197,9 +208,11 @@ impl Unescaped {
 
 /// The escape that a text ends with: how long it is, and what it stands for.
 fn last_escape(text: &[u8]) -> Option<(usize, Vec<u8>)> {
-    let number = |digits: &[u8], radix| u32::from_str_radix(str::from_utf8(digits).ok()?, radix).ok();
-    let character =
-        |digits: &[u8], radix| Some(char::from_u32(number(digits, radix)?)?.to_string().into_bytes());
+    let number =
+        |digits: &[u8], radix| u32::from_str_radix(str::from_utf8(digits).ok()?, radix).ok();
+    let character = |digits: &[u8], radix| {
+        Some(char::from_u32(number(digits, radix)?)?.to_string().into_bytes())
+    };
     let byte = |digits: [u8; 2]| Some(vec![u8::try_from(number(&digits, 16)?).ok()?]);
     match text {
         [.., b'\\', b't'] => Some((2, vec![b'\t'])),
@@ -207,12 +220,15 @@ fn last_escape(text: &[u8]) -> Option<(usize, Vec<u8>)> {
         [.., b'%', high, low] => Some((3, byte([*high, *low])?)),
         [.., b'\\', b'x', high, low] => Some((4, byte([*high, *low])?)),
         [.., b'\\', b'u', b'd' | b'D', _, _, _, b'\\', b'u', _, _, _, _] => {
-            let unit = |from_end: usize| u16::try_from(number(&text[text.len() - from_end..][..4], 16)?).ok();
+            let unit = |from_end: usize| {
+                u16::try_from(number(&text[text.len() - from_end..][..4], 16)?).ok()
+            };
             Some((12, String::from_utf16(&[unit(10)?, unit(4)?]).ok()?.into_bytes()))
         }
         [.., b'\\', b'u', a, b, c, d] => Some((6, character(&[*a, *b, *c, *d], 16)?)),
         [.., b';'] => {
-            let length = 1 + text.iter().rev().take("&#x10ffff;".len()).position(|byte| *byte == b'&')?;
+            let length =
+                1 + text.iter().rev().take("&#x10ffff;".len()).position(|byte| *byte == b'&')?;
             let meant = match &text[text.len() - length + 1..text.len() - 1] {
                 b"amp" => b"&".to_vec(),
                 b"lt" => b"<".to_vec(),
@@ -250,8 +266,10 @@ mod tests {
             "%2Fhook%2Fa%2520b%25C3%25A9%3Fk%3Dx%26l%3Dy",
             "&#x2F;hook&#47;a+b&#233;?k=x&amp;l=y",
         ] {
-            let shown =
-                without_url("http://chat/hook/a%20b%C3%A9?k=x&l=y", &format!("100% ☃ \"{written}\" ☃"));
+            let shown = without_url(
+                "http://chat/hook/a%20b%C3%A9?k=x&l=y",
+                &format!("100% ☃ \"{written}\" ☃"),
+            );
             assert_eq!(shown, "100% ☃ \"<redacted>\" ☃", "{written}");
         }
     }
@@ -267,7 +285,8 @@ mod tests {
 
     #[test]
     fn tokens_of_a_url_are_found_alone_and_its_words_stay() {
-        let url = "http://token@chat/webhooks/T0123ABCD/abcdefghijklmnopqrstuvwx?key=password&9f8e7d6c";
+        let url =
+            "http://token@chat/webhooks/T0123ABCD/abcdefghijklmnopqrstuvwx?key=password&9f8e7d6c";
         let text = "webhooks: T0123ABCD, abcdefghijklmnopqrstuvwx, key password, 9f8e7d6c, token";
         assert_eq!(
             without_url(url, text),

@@ -7,7 +7,8 @@ pub use super::error::NetError;
 pub use super::hidden::Hidden;
 pub use super::host::host_name;
 pub use super::listen::{
-    Activity, Connection, ConnectionLimit, Exchange, ListenAddress, Listener, Peer, SocketOptions, activated,
+    Activity, Connection, ConnectionLimit, Exchange, ListenAddress, Listener, Peer, SocketOptions,
+    activated,
 };
 pub use super::peer_tls::PeerTls;
 pub(crate) use super::sigv4::element as xml_element;

@@ -79,7 +79,8 @@ impl Server {
         tls: Option<TlsServer>,
         answer: impl Fn(&Seen) -> Answer + Send + Sync + 'static,
     ) -> Self {
-        let address = listener.local_addr().unwrap_or_else(|| SocketAddr::from(([127, 0, 0, 1], 0)));
+        let address =
+            listener.local_addr().unwrap_or_else(|| SocketAddr::from(([127, 0, 0, 1], 0)));
         let seen = Arc::new(Mutex::new(Vec::new()));
         let (log, answer): (_, Arc<Handler>) = (Arc::clone(&seen), Arc::new(answer));
         let task = tokio::spawn(async move {
@@ -94,7 +95,8 @@ impl Server {
                         },
                         None => connection,
                     };
-                    let service = service_fn(|request| serve(request, Arc::clone(&log), Arc::clone(&answer)));
+                    let service =
+                        service_fn(|request| serve(request, Arc::clone(&log), Arc::clone(&answer)));
                     let builder = auto::Builder::new(TokioExecutor::new());
                     let _ = builder.serve_connection(TokioIo::new(connection), service).await;
                 });
@@ -119,8 +121,13 @@ async fn serve(
 ) -> Result<Response<Full<Bytes>>, hyper::Error> {
     let (head, body) = request.into_parts();
     let body = body.collect().await?.to_bytes();
-    let seen =
-        Seen { method: head.method, uri: head.uri, headers: head.headers, body, version: head.version };
+    let seen = Seen {
+        method: head.method,
+        uri: head.uri,
+        headers: head.headers,
+        body,
+        version: head.version,
+    };
     log.lock().unwrap().push(seen.clone());
     let (status, headers, body) = answer(&seen);
     let mut response = Response::builder().status(status);

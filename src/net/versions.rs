@@ -32,5 +32,9 @@ pub(super) fn range(
         return Err(Unsupported::Crossed);
     }
     let known = [(TlsVersion::Tls12, &TLS12), (TlsVersion::Tls13, &TLS13)];
-    Ok(known.into_iter().filter(|(version, _)| (min..=max).contains(version)).map(|(_, tls)| tls).collect())
+    Ok(known
+        .into_iter()
+        .filter(|(version, _)| (min..=max).contains(version))
+        .map(|(_, tls)| tls)
+        .collect())
 }

@@ -48,10 +48,22 @@ pub struct Attempt {
 
 impl Attempt {
     /// Prepares an attempt that shows at most `most` alerts (0: all) and ends by `deadline`.
-    pub(super) fn new(notification: Notification, most: usize, deadline: Instant, context: &Context) -> Self {
+    pub(super) fn new(
+        notification: Notification,
+        most: usize,
+        deadline: Instant,
+        context: &Context,
+    ) -> Self {
         let environment = context.environment();
         let data = data::data(&notification, most, context, &environment);
-        Self { notification, data, environment, deadline, faults: Vec::new(), hidden: Hidden::default() }
+        Self {
+            notification,
+            data,
+            environment,
+            deadline,
+            faults: Vec::new(),
+            hidden: Hidden::default(),
+        }
     }
 
     pub(super) fn notification(&self) -> &Notification {

@@ -51,7 +51,9 @@ pub(super) fn data(
 /// out.
 fn fitting(notification: &Notification) -> Vec<&Alert> {
     let alerts = notification.alerts.iter().map(Arc::as_ref);
-    if alerts.clone().map(|alert| FRAME + alert.text_bytes() * LONGEST_ESCAPE).sum::<usize>() <= MOST_BYTES {
+    if alerts.clone().map(|alert| FRAME + alert.text_bytes() * LONGEST_ESCAPE).sum::<usize>()
+        <= MOST_BYTES
+    {
         return alerts.collect();
     }
     let bytes = |alert: &Alert| {
@@ -108,7 +110,8 @@ fn route_labels(
     if route.labels.is_empty() {
         return Kv::default();
     }
-    let sources: Kv = route.labels.iter().map(|(name, source)| (name.as_str(), source.as_str())).collect();
+    let sources: Kv =
+        route.labels.iter().map(|(name, source)| (name.as_str(), source.as_str())).collect();
     let data = Data::new(
         route.receiver,
         REASON_OF_ROUTE_LABELS,

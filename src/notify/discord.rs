@@ -40,7 +40,11 @@ impl Discord {
             title: build.text("title", &config.title),
             message: build.text("message", &config.message),
             username: config.username.clone(),
-            avatar_url: if Url::parse(avatar_url).is_ok() { avatar_url.clone() } else { String::new() },
+            avatar_url: if Url::parse(avatar_url).is_ok() {
+                avatar_url.clone()
+            } else {
+                String::new()
+            },
         })
     }
 }

@@ -45,7 +45,9 @@ impl Exec {
     pub(super) fn new(config: &ExecConfig, build: &Build<'_>) -> Result<Self, BuildError> {
         let useless = |message: &str| BuildError::Useless(message.to_owned());
         if !build.context.may_execute {
-            return Err(useless("programs may not be run: start with --notify.allow-exec to allow it"));
+            return Err(useless(
+                "programs may not be run: start with --notify.allow-exec to allow it",
+            ));
         }
         let (program, arguments) =
             config.command.split_first().ok_or_else(|| useless("there is no command"))?;
@@ -69,7 +71,12 @@ impl Exec {
             .spawn()
     }
 
-    fn judge(&self, status: ExitStatus, stdout: String, stderr: &str) -> Result<Delivered, Failure> {
+    fn judge(
+        &self,
+        status: ExitStatus,
+        stdout: String,
+        stderr: &str,
+    ) -> Result<Delivered, Failure> {
         if status.success() {
             return Ok(Delivered::with_body(stdout));
         }
@@ -92,9 +99,12 @@ impl Notifier for Exec {
                 Ok(Err(error)) => Err(Failure::retry(format!("{}: {error}", self.program))),
                 Err(_elapsed) => {
                     let limit = format_duration(self.timeout);
-                    Err(Failure::retry(format!("{}: still running after {limit}: killed", self.program))
-                        .because(FailureReason::ContextDeadlineExceeded)
-                        .unconfirmed())
+                    Err(Failure::retry(format!(
+                        "{}: still running after {limit}: killed",
+                        self.program
+                    ))
+                    .because(FailureReason::ContextDeadlineExceeded)
+                    .unconfirmed())
                 }
             }
         })
@@ -197,7 +207,8 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let out = path(directory.path());
         let script = format!("cat > {out}; echo \"$1 $ROOM\"");
-        let answer = run(&script, ", max_alerts: 1, environment: {ROOM: '{{ .x }}'}", mixed()).await;
+        let answer =
+            run(&script, ", max_alerts: 1, environment: {ROOM: '{{ .x }}'}", mixed()).await;
         // Nothing is expanded, and what a program repeats of its variables is not shown.
         assert_eq!(answer.unwrap().answer(), "$(id) <redacted>\n");
         let sent = testing::send("webhook_configs: [{url: '$URL/', max_alerts: 1}]", mixed()).await;
@@ -215,23 +226,32 @@ mod tests {
             ("exit 1", true, "/bin/sh: exit status: 1: "),
             ("kill -9 $$", true, "/bin/sh: signal: 9 (SIGKILL): "),
         ] {
-            let failure = run(script, ", environment: {TOKEN: hunter2}", firing()).await.unwrap_err();
+            let failure =
+                run(script, ", environment: {TOKEN: hunter2}", firing()).await.unwrap_err();
             assert_eq!((failure.retry, failure.error.as_str()), (retry, error));
         }
         let yaml = "exec_configs: [{command: [/no/such/program]}]";
         let failure = testing::attempt(&built(yaml, true).unwrap(), firing()).await.unwrap_err();
-        assert!(!failure.retry && failure.error.starts_with("cannot run /no/such/program: "), "{failure:?}");
+        assert!(
+            !failure.retry && failure.error.starts_with("cannot run /no/such/program: "),
+            "{failure:?}"
+        );
     }
 
     /// Neither a program that reads nothing, nor one that writes much, nor one whose children stay hangs the attempt.
     #[tokio::test]
     async fn odd_programs() {
         run("exec 0<&-; exit 0", "", wordy(200_000)).await.unwrap();
-        let answer =
-            run("head -c 1000000 /dev/zero | tr '\\0' x; echo", "", firing()).await.unwrap().answer();
+        let answer = run("head -c 1000000 /dev/zero | tr '\\0' x; echo", "", firing())
+            .await
+            .unwrap()
+            .answer();
         assert_eq!(answer.len(), super::MOST_OUTPUT);
         let began = tokio::time::Instant::now();
-        assert_eq!(run("sleep 15 & echo done", ", timeout: 14s", firing()).await.unwrap().answer(), "done\n");
+        assert_eq!(
+            run("sleep 15 & echo done", ", timeout: 14s", firing()).await.unwrap().answer(),
+            "done\n"
+        );
         assert!(began.elapsed() < std::time::Duration::from_secs(14));
     }
 
@@ -245,7 +265,8 @@ mod tests {
         assert_eq!(failure.error, "/bin/sh: still running after 1s: killed");
         let process = std::fs::read_to_string(out).unwrap();
         let process = format!("/proc/{}/stat", process.trim());
-        let is_over = || std::fs::read_to_string(&process).map_or(true, |stat| stat.contains(" Z "));
+        let is_over =
+            || std::fs::read_to_string(&process).map_or(true, |stat| stat.contains(" Z "));
         tokio::time::timeout(std::time::Duration::from_secs(30), async {
             while !is_over() {
                 tokio::time::sleep(std::time::Duration::from_millis(10)).await;

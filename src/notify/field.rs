@@ -50,12 +50,20 @@ impl Field {
 
     /// A text that is no template.
     pub(super) fn literal(key: &str, text: &str) -> Self {
-        Self { key: Arc::from(key), is_html: false, is_secret: false, body: Body::Literal(Arc::from(text)) }
+        Self {
+            key: Arc::from(key),
+            is_html: false,
+            is_secret: false,
+            body: Body::Literal(Arc::from(text)),
+        }
     }
 
     pub(super) fn html(templates: &TemplateSet, key: &str, source: &str) -> Self {
-        let body =
-            if source.is_empty() { Body::Literal(Arc::from("")) } else { Body::new(templates.html(source)) };
+        let body = if source.is_empty() {
+            Body::Literal(Arc::from(""))
+        } else {
+            Body::new(templates.html(source))
+        };
         Self { key: Arc::from(key), is_html: true, is_secret: false, body }
     }
 
@@ -64,7 +72,11 @@ impl Field {
         matches!(&self.body, Body::Literal(text) if text.is_empty())
     }
 
-    pub(super) fn render(&self, data: &Arc<Data>, environment: &Environment) -> Result<String, Error> {
+    pub(super) fn render(
+        &self,
+        data: &Arc<Data>,
+        environment: &Environment,
+    ) -> Result<String, Error> {
         match &self.body {
             Body::Literal(text) => Ok(text.as_ref().to_owned()),
             Body::Template(template) => template.render(data, environment),
@@ -114,9 +126,11 @@ impl SecretField {
     pub(super) fn literal(key: &str, source: &Source<Secret>) -> Self {
         match source {
             Source::Inline(secret) => Self::Fixed { key: key.into(), secret: secret.clone() },
-            Source::File(path) => {
-                Self::File { key: format!("{key}_file").into(), path: path.clone(), templates: None }
-            }
+            Source::File(path) => Self::File {
+                key: format!("{key}_file").into(),
+                path: path.clone(),
+                templates: None,
+            },
         }
     }
 
@@ -130,9 +144,10 @@ impl SecretField {
 
     pub(super) fn template(templates: &TemplateSet, key: &str, source: &Source<Secret>) -> Self {
         match source {
-            Source::Inline(secret) if is_template(secret.expose()) => {
-                Self::Template(Field { is_secret: true, ..Field::text(templates, key, secret.expose()) })
-            }
+            Source::Inline(secret) if is_template(secret.expose()) => Self::Template(Field {
+                is_secret: true,
+                ..Field::text(templates, key, secret.expose())
+            }),
             Source::Inline(_) => Self::literal(key, source),
             Source::File(path) => Self::File {
                 key: format!("{key}_file").into(),
@@ -150,7 +165,9 @@ impl SecretField {
     ) -> Result<Secret, Failure> {
         let rendered = match self {
             Self::Fixed { secret, .. } => return Ok(secret.clone()),
-            Self::Template(field) => field.render(data, environment).map_err(|error| (&field.key, error)),
+            Self::Template(field) => {
+                field.render(data, environment).map_err(|error| (&field.key, error))
+            }
             Self::File { key, path, templates } => {
                 let content = tokio::fs::read_to_string(path).await;
                 let content = content.map_err(|error| {
@@ -167,14 +184,17 @@ impl SecretField {
         };
         match rendered {
             Ok(text) => Ok(Secret::new(&text)),
-            Err((key, error)) => Err(Failure::lasting(format!("{key}: {}", without_content(&error)))),
+            Err((key, error)) => {
+                Err(Failure::lasting(format!("{key}: {}", without_content(&error))))
+            }
         }
     }
 }
 
 impl fmt::Debug for SecretField {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (Self::Fixed { key, .. } | Self::Template(Field { key, .. }) | Self::File { key, .. }) = self;
+        let (Self::Fixed { key, .. } | Self::Template(Field { key, .. }) | Self::File { key, .. }) =
+            self;
         write!(f, "SecretField({key})")
     }
 }

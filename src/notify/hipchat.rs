@@ -30,7 +30,10 @@ impl HipChat {
         Ok(Self {
             service: build.service(Verdict::default())?,
             api_url: build.url("api_url", &config.api_url)?,
-            auth_token: SecretField::literal("auth_token", &Source::Inline(config.auth_token.clone())),
+            auth_token: SecretField::literal(
+                "auth_token",
+                &Source::Inline(config.auth_token.clone()),
+            ),
             room_id: build.text("room_id", &config.room_id),
             from: build.text("from", &config.from),
             notify: config.notify,
@@ -85,7 +88,8 @@ impl Notifier for HipChat {
 mod tests {
     use crate::notify::testing::{self, firing, resolved};
 
-    const PLAIN: &str = "hipchat_configs: [{api_url: '$URL/', auth_token: 'hunter 2', room_id: ops}]";
+    const PLAIN: &str =
+        "hipchat_configs: [{api_url: '$URL/', auth_token: 'hunter 2', room_id: ops}]";
 
     #[tokio::test]
     async fn posts_to_the_room() {
@@ -124,7 +128,10 @@ mod tests {
         let body = testing::send(&yaml, firing()).await.json();
         assert_eq!(body["from"], "");
         let text = body["message"].as_str().unwrap();
-        assert!(text.contains("&lt;eu&gt;") && text.contains("The template of from failed"), "{text}");
+        assert!(
+            text.contains("&lt;eu&gt;") && text.contains("The template of from failed"),
+            "{text}"
+        );
         let sent = testing::send(&PLAIN.replace("ops", "'{{ .Nope }}'"), firing()).await;
         assert!(!sent.result.unwrap_err().retry && sent.seen.is_empty());
     }

@@ -54,7 +54,9 @@ impl Notifier for Incidentio {
                 None => None,
             };
             let mut request = service::request(Method::POST, url.expose(), body(attempt))?;
-            request.headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
+            request
+                .headers
+                .insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
             if let Some(authorization) = authorization {
                 request.headers.insert(header::AUTHORIZATION, authorization);
             }
@@ -68,7 +70,10 @@ impl Notifier for Incidentio {
 }
 
 fn bearer(token: &Secret) -> Result<HeaderValue, Failure> {
-    service::secret_header(&Secret::new(&format!("Bearer {}", token.expose())), "alert_source_token")
+    service::secret_header(
+        &Secret::new(&format!("Bearer {}", token.expose())),
+        "alert_source_token",
+    )
 }
 
 /// The message; of one that is too long the first alert, and that is sent whatever its size.
@@ -141,10 +146,14 @@ mod tests {
         std::fs::write(file("token"), "second").unwrap();
         testing::attempt(&integration, mixed()).await.unwrap();
         let seen = bench.seen();
-        let tokens: Vec<_> = seen.iter().map(|seen| seen.header("authorization").unwrap()).collect();
+        let tokens: Vec<_> =
+            seen.iter().map(|seen| seen.header("authorization").unwrap()).collect();
         assert_eq!(tokens, ["Bearer first", "Bearer second"]);
         let body: serde_json::Value = serde_json::from_slice(&seen[0].body).unwrap();
-        assert_eq!((body["alerts"].as_array().unwrap().len(), &body["truncatedAlerts"]), (1, &1.into()));
+        assert_eq!(
+            (body["alerts"].as_array().unwrap().len(), &body["truncatedAlerts"]),
+            (1, &1.into())
+        );
     }
 
     #[tokio::test]
@@ -182,7 +191,9 @@ mod tests {
             (r#"{"errors":["a"]}"#, ": a"),
             ("oops", ""),
         ] {
-            let sent = testing::send_answered(PLAIN, firing(), move |_| (422, Vec::new(), body.to_owned()));
+            let sent = testing::send_answered(PLAIN, firing(), move |_| {
+                (422, Vec::new(), body.to_owned())
+            });
             let failure = sent.await.result.unwrap_err();
             assert_eq!(failure.error, format!("unexpected status code 422{error}"));
         }

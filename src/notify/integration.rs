@@ -23,7 +23,9 @@ use super::service::{Service, USER_AGENT};
 use crate::config::alertmanager::Integration as Settings;
 use crate::config::alertmanager::{IntegrationConfig, ReceiverConfig};
 use crate::config::{HttpClientConfig, Position, Secret, SecretUrl, ServiceUrl, Source};
-use crate::model::{DeliveryOutcome, FailureReason, IntegrationId, Notification, Receipt, ReceiverData};
+use crate::model::{
+    DeliveryOutcome, FailureReason, IntegrationId, Notification, Receipt, ReceiverData,
+};
 use crate::net::{ClientOptions, HttpClient, NetError, Response};
 
 /// What a trait's async method gives back.
@@ -121,9 +123,10 @@ impl Integration {
         })?;
         let reason: Arc<str> = match notifier {
             Ok(notifier) => return Ok(build.finish(receiver, notifier)),
-            Err(BuildError::Useless(reason) | BuildError::Net(NetError::Aws { message: reason, .. })) => {
-                reason.into()
-            }
+            Err(
+                BuildError::Useless(reason)
+                | BuildError::Net(NetError::Aws { message: reason, .. }),
+            ) => reason.into(),
             Err(error) => return Err(error),
         };
         let built = build.finish(receiver, Box::new(Useless(Arc::clone(&reason))));
@@ -198,20 +201,29 @@ impl Integration {
     }
 
     /// Makes one attempt. It always ends by the notification's deadline, and what it says holds no secret.
-    pub async fn attempt(&self, notification: Notification, metrics: &Metrics) -> Result<Delivered, Failure> {
+    pub async fn attempt(
+        &self,
+        notification: Notification,
+        metrics: &Metrics,
+    ) -> Result<Delivered, Failure> {
         let deadline = attempt::deadline(&notification, &self.context);
         let most = self.notifier.max_alerts();
         let mut attempt = Attempt::new(notification, most, deadline, &self.context);
         // Before, for what is sent now; and after, for files that are written anew meanwhile.
         attempt.hide_credentials(self.config.http_config.as_ref()).await;
         let timer = metrics.latency(&self.id).start_timer();
-        let notified = tokio::time::timeout_at(attempt.deadline(), self.notifier.notify(&mut attempt)).await;
+        let notified =
+            tokio::time::timeout_at(attempt.deadline(), self.notifier.notify(&mut attempt)).await;
         timer.observe_duration();
         attempt.hide_credentials(self.config.http_config.as_ref()).await;
         self.report(&attempt, metrics);
         match notified {
-            Ok(Ok(delivered)) => Ok(Delivered { body: attempt.redact(delivered.body), ..delivered }),
-            Ok(Err(failure)) => Err(Failure { error: attempt.error_text(failure.error), ..failure }),
+            Ok(Ok(delivered)) => {
+                Ok(Delivered { body: attempt.redact(delivered.body), ..delivered })
+            }
+            Ok(Err(failure)) => {
+                Err(Failure { error: attempt.error_text(failure.error), ..failure })
+            }
             Err(_elapsed) => Err(Failure::retry("no answer in time")
                 .because(FailureReason::ContextDeadlineExceeded)
                 .unconfirmed()),
@@ -219,7 +231,11 @@ impl Integration {
     }
 
     /// [`Self::attempt`] for the engine.
-    pub async fn notify(&self, notification: Notification, metrics: &Metrics) -> (DeliveryOutcome, Receipt) {
+    pub async fn notify(
+        &self,
+        notification: Notification,
+        metrics: &Metrics,
+    ) -> (DeliveryOutcome, Receipt) {
         let began = Instant::now();
         match self.attempt(notification, metrics).await {
             Ok(delivered) => {
@@ -256,7 +272,10 @@ fn fault(field: &Field, error: &crate::template::Error) -> TemplateFault {
 struct Useless(Arc<str>);
 
 impl Notifier for Useless {
-    fn notify<'a>(&'a self, _attempt: &'a mut Attempt) -> BoxFuture<'a, Result<Delivered, Failure>> {
+    fn notify<'a>(
+        &'a self,
+        _attempt: &'a mut Attempt,
+    ) -> BoxFuture<'a, Result<Delivered, Failure>> {
         Box::pin(async { Err(Failure::lasting(self.0.as_ref())) })
     }
 }
@@ -304,7 +323,11 @@ impl Build<'_> {
     }
 
     /// The URL of the service at `key` or in the file at `key_file`, a secret.
-    pub(super) fn secret_url(&self, key: &str, url: &Source<SecretUrl>) -> Result<SecretField, BuildError> {
+    pub(super) fn secret_url(
+        &self,
+        key: &str,
+        url: &Source<SecretUrl>,
+    ) -> Result<SecretField, BuildError> {
         if let Source::Inline(url) = url {
             Url::parse(url.expose()).map_err(|error| no_url(key, error))?;
         }
@@ -317,9 +340,15 @@ impl Build<'_> {
     }
 
     /// The service whose requests take at most `timeout`; zero for as long as an attempt may.
-    pub(super) fn service_with(&self, verdict: Verdict, timeout: Duration) -> Result<Service, NetError> {
-        let client =
-            self.client(ClientOptions { user_agent: USER_AGENT.to_owned(), ..ClientOptions::default() })?;
+    pub(super) fn service_with(
+        &self,
+        verdict: Verdict,
+        timeout: Duration,
+    ) -> Result<Service, NetError> {
+        let client = self.client(ClientOptions {
+            user_agent: USER_AGENT.to_owned(),
+            ..ClientOptions::default()
+        })?;
         Ok(Service { client, verdict, timeout: (self.config.kind, timeout) })
     }
 
@@ -334,7 +363,11 @@ impl Build<'_> {
     fn finish(self, receiver: &str, notifier: Box<dyn Notifier>) -> Integration {
         let Self { config, context, fields } = self;
         Integration {
-            id: IntegrationId { receiver: receiver.into(), kind: config.kind.into(), index: config.index },
+            id: IntegrationId {
+                receiver: receiver.into(),
+                kind: config.kind.into(),
+                index: config.index,
+            },
             config: config.clone(),
             context: Arc::clone(context),
             notifier,

@@ -50,11 +50,11 @@ impl Jira {
     pub(super) fn new(config: &JiraConfig, build: &mut Build<'_>) -> Result<Self, BuildError> {
         let api_url = build.url("api_url", &config.api_url)?;
         let labels = config.labels.iter().enumerate();
-        let labels = labels.map(|(at, label)| build.text(&format!("labels[{at}]"), label)).collect();
-        let fields = config
-            .fields
-            .iter()
-            .map(|(name, value)| (name.clone(), Structured::new(build, &format!("fields.{name}"), value)));
+        let labels =
+            labels.map(|(at, label)| build.text(&format!("labels[{at}]"), label)).collect();
+        let fields = config.fields.iter().map(|(name, value)| {
+            (name.clone(), Structured::new(build, &format!("fields.{name}"), value))
+        });
         let fields = fields.collect();
         Ok(Self {
             service: build.service(Verdict::default())?,
@@ -83,7 +83,12 @@ impl Jira {
         let found: Found = decoded(&answer)?;
         if found.issues.len() > 1 {
             let issue = found.issues.first().map(|issue| issue.key.as_str());
-            tracing::warn!(component = "notify", integration = "jira", issue, "more than one issue matched");
+            tracing::warn!(
+                component = "notify",
+                integration = "jira",
+                issue,
+                "more than one issue matched"
+            );
         }
         Ok(found.issues.into_iter().next())
     }
@@ -111,7 +116,8 @@ impl Jira {
         is_new: bool,
     ) -> Result<BTreeMap<String, FieldValue>, Failure> {
         let mut fields: BTreeMap<String, FieldValue> = BTreeMap::new();
-        let mut set = |name: &str, value: Value| fields.insert(name.to_owned(), FieldValue::Plain(value));
+        let mut set =
+            |name: &str, value: Value| fields.insert(name.to_owned(), FieldValue::Plain(value));
         set("project", serde_json::json!({"key": project}));
         set("issuetype", serde_json::json!({"name": attempt.needed(&self.issue_type)?}));
         let summary = truncate::runes(&attempt.headline(&self.summary), MOST_SUMMARY);
@@ -153,8 +159,9 @@ impl Jira {
         if text.trim().is_empty() {
             return Ok(None);
         }
-        let raw = serde_json::from_str::<Box<RawValue>>(text.trim())
-            .map_err(|error| Failure::lasting(format!("description: invalid JSON for API v3: {error}")))?;
+        let raw = serde_json::from_str::<Box<RawValue>>(text.trim()).map_err(|error| {
+            Failure::lasting(format!("description: invalid JSON for API v3: {error}"))
+        })?;
         Ok(Some(FieldValue::Raw(raw)))
     }
 
@@ -208,15 +215,21 @@ impl Notifier for Jira {
         Box::pin(async move {
             let project = attempt.needed(&self.project)?;
             let found = self.search(attempt, &project).await;
-            let found = found.map_err(|failure| failure.prefixed("failed to look up existing issues: "))?;
+            let found =
+                found.map_err(|failure| failure.prefixed("failed to look up existing issues: "))?;
             let Some(issue) = found else {
                 if !attempt.is_firing() {
                     return Ok(Delivered::with_body("no open issue to resolve"));
                 }
                 let body = Body { fields: self.issue(attempt, project, true)? };
-                let made = self.call(attempt, Method::POST, &self.url(&["issue"]), Some(&body)).await;
-                let answer = made.map_err(|failure| failure.prefixed("failed to create the issue: "))?;
-                return Ok(Delivered::with_body(format!("created: {}", String::from_utf8_lossy(&answer))));
+                let made =
+                    self.call(attempt, Method::POST, &self.url(&["issue"]), Some(&body)).await;
+                let answer =
+                    made.map_err(|failure| failure.prefixed("failed to create the issue: "))?;
+                return Ok(Delivered::with_body(format!(
+                    "created: {}",
+                    String::from_utf8_lossy(&answer)
+                )));
             };
             let body = Body { fields: self.issue(attempt, project, false)? };
             let url = self.url(&["issue", &issue.key]);
@@ -235,7 +248,8 @@ fn label(attempt: &Attempt) -> String {
 }
 
 fn decoded<'a, T: Deserialize<'a>>(answer: &'a [u8]) -> Result<T, Failure> {
-    serde_json::from_slice(answer).map_err(|error| Failure::lasting(format!("unexpected answer: {error}")))
+    serde_json::from_slice(answer)
+        .map_err(|error| Failure::lasting(format!("unexpected answer: {error}")))
 }
 
 /// The cloud's search has an address of its own, and there only in version 3.

@@ -41,7 +41,8 @@ macro_rules! kind {
             name: $name,
             build: |settings, build| match settings {
                 Settings::$settings(config) => Some(
-                    <$notifier>::new(config, build).map(|notifier| Box::new(notifier) as Box<dyn Notifier>),
+                    <$notifier>::new(config, build)
+                        .map(|notifier| Box::new(notifier) as Box<dyn Notifier>),
                 ),
                 _ => None,
             },

@@ -51,12 +51,17 @@ struct Fields {
 }
 
 impl Mattermost {
-    pub(super) fn new(config: &MattermostConfig, build: &mut Build<'_>) -> Result<Self, BuildError> {
+    pub(super) fn new(
+        config: &MattermostConfig,
+        build: &mut Build<'_>,
+    ) -> Result<Self, BuildError> {
         let attachments: Vec<Fields> = if config.attachments.is_empty() {
             vec![Fields::new("", &config.attachment, build)]
         } else {
             let attachments = config.attachments.iter().enumerate();
-            attachments.map(|(at, one)| Fields::new(&format!("attachments[{at}]."), one, build)).collect()
+            attachments
+                .map(|(at, one)| Fields::new(&format!("attachments[{at}]."), one, build))
+                .collect()
         };
         let has_own = !config.attachments.is_empty();
         let card = config.props_card.as_deref().filter(|card| !card.is_empty());
@@ -113,10 +118,12 @@ impl Mattermost {
                 body.text = truncate::runes(&attempt.message(text), MOST_TEXT);
             }
             None => {
-                let message =
-                    |attempt: &mut Attempt, text: &Field| truncate::runes(&attempt.message(text), MOST_TEXT);
+                let message = |attempt: &mut Attempt, text: &Field| {
+                    truncate::runes(&attempt.message(text), MOST_TEXT)
+                };
                 let attachments = self.attachments.iter();
-                body.attachments = attachments.map(|fields| fields.render(attempt, message)).collect();
+                body.attachments =
+                    attachments.map(|fields| fields.render(attempt, message)).collect();
             }
         }
         Ok(body)
@@ -150,7 +157,11 @@ impl Fields {
     }
 
     /// Renders the attachment, its text last and by `message`.
-    fn render(&self, attempt: &mut Attempt, message: impl Fn(&mut Attempt, &Field) -> String) -> Attachment {
+    fn render(
+        &self,
+        attempt: &mut Attempt,
+        message: impl Fn(&mut Attempt, &Field) -> String,
+    ) -> Attachment {
         let fields = self.fields.iter().map(|(title, value, short)| AttachmentField {
             title: attempt.field(title),
             value: attempt.field(value),
@@ -187,7 +198,9 @@ impl Notifier for Mattermost {
             let request = super::service::json_request(::http::Method::POST, url.expose(), &body)?;
             let answer = self.service.exchange(attempt, request).await?;
             let judged = self.service.judge(attempt, &answer);
-            judged.map_err(|failure| failure.prefixed(&format!("channel {}: ", quote(&body.channel))))?;
+            judged.map_err(|failure| {
+                failure.prefixed(&format!("channel {}: ", quote(&body.channel)))
+            })?;
             Ok(answer.into())
         })
     }

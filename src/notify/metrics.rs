@@ -48,8 +48,10 @@ impl Metrics {
             "alertmanager_notification_latency_seconds",
             "The latency of notifications in seconds.",
         );
-        let latency =
-            HistogramVec::new(latency.buckets(vec![1.0, 5.0, 10.0, 15.0, 20.0]), &labels.names(&[]))?;
+        let latency = HistogramVec::new(
+            latency.buckets(vec![1.0, 5.0, 10.0, 15.0, 20.0]),
+            &labels.names(&[]),
+        )?;
         let template_failures = IntCounterVec::new(
             Opts::new(
                 "tocsin_notification_template_failures_total",
@@ -65,7 +67,10 @@ impl Metrics {
     /// # Errors
     ///
     /// One of the names is taken already.
-    pub fn registered(registry: &Registry, labels: SeriesLabels) -> Result<Self, prometheus::Error> {
+    pub fn registered(
+        registry: &Registry,
+        labels: SeriesLabels,
+    ) -> Result<Self, prometheus::Error> {
         let metrics = Self::new(labels)?;
         registry.register(Box::new(metrics.latency.clone()))?;
         registry.register(Box::new(metrics.template_failures.clone()))?;
@@ -99,7 +104,10 @@ mod tests {
     fn the_receiver_is_named_where_asked_for() {
         let id = IntegrationId { receiver: "team".into(), kind: "slack".into(), index: 1 };
         let labels = |labels: SeriesLabels| (labels.names(&["reason"]), labels.values(&id));
-        assert_eq!(labels(SeriesLabels::Integration), (vec!["integration", "reason"], vec!["slack"]));
+        assert_eq!(
+            labels(SeriesLabels::Integration),
+            (vec!["integration", "reason"], vec!["slack"])
+        );
         let both = (vec!["integration", "receiver_name", "reason"], vec!["slack", "team"]);
         assert_eq!(labels(SeriesLabels::IntegrationAndReceiver), both);
     }

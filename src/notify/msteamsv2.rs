@@ -78,8 +78,15 @@ struct Layout {
 impl Message {
     fn new(title: String, text: String, color: &'static str) -> Self {
         let (kind, wrap) = ("TextBlock", true);
-        let heading =
-            Block { kind, text: title, weight: "Bolder", size: "Medium", wrap, style: "heading", color };
+        let heading = Block {
+            kind,
+            text: title,
+            weight: "Bolder",
+            size: "Medium",
+            wrap,
+            style: "heading",
+            color,
+        };
         let content = Card {
             schema: "http://adaptivecards.io/schemas/adaptive-card.json",
             kind: "AdaptiveCard",
@@ -88,7 +95,10 @@ impl Message {
             msteams: Layout { width: "full" },
         };
         let content_type = "application/vnd.microsoft.card.adaptive";
-        Self { kind: "message", attachments: [Attachment { content_type, content_url: (), content }] }
+        Self {
+            kind: "message",
+            attachments: [Attachment { content_type, content_url: (), content }],
+        }
     }
 }
 
@@ -109,7 +119,8 @@ impl Notifier for MsTeamsV2 {
 mod tests {
     use crate::notify::testing::{self, firing, resolved};
 
-    const PLAIN: &str = "msteamsv2_configs: [{webhook_url: '$URL/workflows/hunter2?sig=s1gnature'}]";
+    const PLAIN: &str =
+        "msteamsv2_configs: [{webhook_url: '$URL/workflows/hunter2?sig=s1gnature'}]";
 
     /// As Alertmanager 0.33.1 sent it.
     #[tokio::test]

@@ -125,11 +125,13 @@ impl Notifier for OpsGenie {
             if !attempt.is_firing() {
                 let close = Close { source: attempt.field(&self.source) };
                 let path = format!("v2/alerts/{alias}/close?identifierType=alias");
-                let answer = self.call(attempt, &authorization, (Method::POST, &path), &close).await?;
+                let answer =
+                    self.call(attempt, &authorization, (Method::POST, &path), &close).await?;
                 return Ok(answer.into());
             }
             let create = self.create(attempt);
-            let answer = self.call(attempt, &authorization, (Method::POST, "v2/alerts"), &create).await?;
+            let answer =
+                self.call(attempt, &authorization, (Method::POST, "v2/alerts"), &create).await?;
             if self.update_alerts {
                 let path = format!("v2/alerts/{alias}/message?identifierType=alias");
                 let update = UpdateMessage { message: create.message };

@@ -62,7 +62,9 @@ impl Pagerduty {
         };
         let details = config.details.iter();
         let details = details
-            .map(|(name, value)| (name.clone(), Structured::new(build, &format!("details.{name}"), value)))
+            .map(|(name, value)| {
+                (name.clone(), Structured::new(build, &format!("details.{name}"), value))
+            })
             .collect();
         let images = config.images.iter().enumerate();
         let images = images.map(|(at, image)| {
@@ -137,7 +139,8 @@ impl Pagerduty {
 
     fn event_v1(&self, attempt: &mut Attempt, key: &str) -> EventV1 {
         let details = self.details(attempt);
-        let (mut client, mut client_url) = (attempt.field(&self.client), attempt.field(&self.client_url));
+        let (mut client, mut client_url) =
+            (attempt.field(&self.client), attempt.field(&self.client_url));
         if !attempt.is_firing() {
             (client, client_url) = (String::new(), String::new());
         }
@@ -212,7 +215,9 @@ fn error_details(answer: &Response) -> String {
         return String::new();
     }
     let reply: Result<Reply, _> = serde_json::from_slice(&answer.body);
-    reply.map(|Reply { message, errors }| format!("{message}: {}", errors.join(","))).unwrap_or_default()
+    reply
+        .map(|Reply { message, errors }| format!("{message}: {}", errors.join(",")))
+        .unwrap_or_default()
 }
 
 /// An event whose details can be taken out.
@@ -327,7 +332,10 @@ mod tests {
         );
         assert_eq!(sent.body(), format!("{expected}\n"));
         let body = testing::send(yaml, resolved()).await.json();
-        assert_eq!((&body["event_action"], &body["client"]), (&"resolve".into(), &"Alertmanager".into()));
+        assert_eq!(
+            (&body["event_action"], &body["client"]),
+            (&"resolve".into(), &"Alertmanager".into())
+        );
         assert_eq!(testing::send(yaml, mixed()).await.json()["event_action"], "trigger");
     }
 
@@ -353,17 +361,25 @@ mod tests {
     async fn version_1() {
         let bench = Bench::start().await;
         let url = bench.url();
-        let integration =
-            testing::integration_of("pagerduty_configs: [{service_key: KEY}]", |settings, build| {
+        let integration = testing::integration_of(
+            "pagerduty_configs: [{service_key: KEY}]",
+            |settings, build| {
                 let Settings::Pagerduty(config) = settings else { panic!("PagerDuty") };
                 let made = Pagerduty::new(config, build).unwrap();
-                assert_eq!(made.url, "https://events.pagerduty.com/generic/2010-04-15/create_event.json");
+                assert_eq!(
+                    made.url,
+                    "https://events.pagerduty.com/generic/2010-04-15/create_event.json"
+                );
                 Box::new(Pagerduty { url, ..made })
-            });
+            },
+        );
         testing::attempt(&integration, firing()).await.unwrap();
         testing::attempt(&integration, resolved()).await.unwrap();
-        let bodies: Vec<String> =
-            bench.seen().iter().map(|seen| String::from_utf8(seen.body.to_vec()).unwrap()).collect();
+        let bodies: Vec<String> = bench
+            .seen()
+            .iter()
+            .map(|seen| String::from_utf8(seen.body.to_vec()).unwrap())
+            .collect();
         let expected = format!(
             concat!(
                 r#"{{"service_key":"KEY","incident_key":"{}","event_type":"trigger","description":"#,
@@ -386,7 +402,10 @@ mod tests {
         let summary = testing::send(yaml, wordy(1025)).await.json()["payload"]["summary"].clone();
         assert_eq!(summary, format!("{}…", "汉".repeat(1023)));
         let body = testing::send(yaml, wordy(170_000)).await.json();
-        assert_eq!(body["payload"]["custom_details"], serde_json::json!({"error": DETAILS_REMOVED}));
+        assert_eq!(
+            body["payload"]["custom_details"],
+            serde_json::json!({"error": DETAILS_REMOVED})
+        );
         let body = testing::send(yaml, wordy(169_000)).await.json();
         assert_eq!(body["payload"]["custom_details"]["num_firing"], 1);
     }
@@ -395,8 +414,11 @@ mod tests {
     async fn verdicts_and_secrets() {
         testing::verdicts(PLAIN, &[], true).await;
         testing::redacts(PLAIN, &["k3y-hunter2"]).await;
-        let refusal = r#"{"status":"invalid event","message":"Event object is invalid","errors":["a","b"]}"#;
-        let sent = testing::send_answered(PLAIN, firing(), |_| (400, Vec::new(), refusal.to_owned())).await;
+        let refusal =
+            r#"{"status":"invalid event","message":"Event object is invalid","errors":["a","b"]}"#;
+        let sent =
+            testing::send_answered(PLAIN, firing(), |_| (400, Vec::new(), refusal.to_owned()))
+                .await;
         let failure = sent.result.unwrap_err();
         assert_eq!(failure.error, "unexpected status code 400: Event object is invalid: a,b");
         let empty = "pagerduty_configs: [{routing_key: '{{ \"\" }}', url: '$URL/'}]";

@@ -76,7 +76,8 @@ impl Pushover {
 impl Notifier for Pushover {
     fn notify<'a>(&'a self, attempt: &'a mut Attempt) -> BoxFuture<'a, Result<Delivered, Failure>> {
         Box::pin(async move {
-            let (token, user) = (attempt.secret(&self.token).await?, attempt.secret(&self.user_key).await?);
+            let (token, user) =
+                (attempt.secret(&self.token).await?, attempt.secret(&self.user_key).await?);
             let [url_title, device, sound, priority] =
                 self.others.each_ref().map(|field| attempt.field(field));
             let mut parameters: BTreeMap<&str, String> = self.fixed.iter().cloned().collect();
@@ -93,7 +94,8 @@ impl Notifier for Pushover {
             let message = truncate::runes(&attempt.message(&self.message), MOST_MESSAGE);
             let message = Some(message.trim()).filter(|text| !text.is_empty()).unwrap_or(NO_TEXT);
             parameters.insert("message", message.to_owned());
-            let query = parameters.iter().map(|(name, value)| format!("{name}={}", query_escape(value)));
+            let query =
+                parameters.iter().map(|(name, value)| format!("{name}={}", query_escape(value)));
             let url = format!("{}?{}", self.url, query.collect::<Vec<_>>().join("&"));
             let mut post = request(Method::POST, &url, Vec::new())?;
             post.headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("text/plain"));
@@ -121,19 +123,25 @@ mod tests {
     #[tokio::test]
     async fn messages() {
         let bench = Bench::start().await;
-        let plain = integration("pushover_configs: [{user_key: USER-KEY, token: TOKEN}]", &bench.url());
+        let plain =
+            integration("pushover_configs: [{user_key: USER-KEY, token: TOKEN}]", &bench.url());
         testing::attempt(&plain, firing()).await.unwrap();
         testing::attempt(&plain, resolved()).await.unwrap();
         let every = "pushover_configs:\n- {user_key: 'u-{{ .Status }}', token: TOKEN, title: '{{ .CommonAnnotations.text }}', \
                      message: '<b>{{ .CommonLabels.cluster }}</b>{{ .CommonAnnotations.text }}', url: 'http://x/~*', \
                      url_title: ut, device: d, sound: s, priority: '1', retry: 90s, expire: 2h, ttl: 10m, html: true}";
         testing::attempt(&integration(every, &bench.url()), wordy(1100)).await.unwrap();
-        let empty =
-            "pushover_configs: [{user_key: USER-KEY, token: TOKEN, message: '{{ \" \" }}', monospace: true}]";
+        let empty = "pushover_configs: [{user_key: USER-KEY, token: TOKEN, message: '{{ \" \" }}', monospace: true}]";
         testing::attempt(&integration(empty, &bench.url()), firing()).await.unwrap();
         let seen = bench.seen();
-        assert_eq!((seen[0].method.as_str(), seen[0].header("content-type")), ("POST", Some("text/plain")));
-        assert_eq!((seen[0].header("user-agent"), seen[0].body.len()), (Some("Alertmanager/0.34.0"), 0));
+        assert_eq!(
+            (seen[0].method.as_str(), seen[0].header("content-type")),
+            ("POST", Some("text/plain"))
+        );
+        assert_eq!(
+            (seen[0].header("user-agent"), seen[0].body.len()),
+            (Some("Alertmanager/0.34.0"), 0)
+        );
         assert_eq!(
             seen[0].uri.to_string(),
             "/1/messages.json?device=&expire=3600&message=CPU+%E2%98%83+is+%22hot%22%0A%0AAlerts+Firing%3A%0ALabels%3A\
@@ -160,9 +168,11 @@ mod tests {
     #[tokio::test]
     async fn verdicts_and_secrets() {
         for (status, retry) in [(400, false), (429, true), (500, true)] {
-            let bench = Bench::answering(move |seen| (status, Vec::new(), seen.uri.to_string())).await;
+            let bench =
+                Bench::answering(move |seen| (status, Vec::new(), seen.uri.to_string())).await;
             let yaml = "pushover_configs: [{user_key: us3r-hunter2, token: tok3n-hunter2}]";
-            let failure = testing::attempt(&integration(yaml, &bench.url()), firing()).await.unwrap_err();
+            let failure =
+                testing::attempt(&integration(yaml, &bench.url()), firing()).await.unwrap_err();
             assert_eq!(failure.retry, retry);
             assert!(!failure.error.contains("hunter2"), "{failure:?}");
         }

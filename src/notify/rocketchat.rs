@@ -39,7 +39,10 @@ pub(super) struct Rocketchat {
 }
 
 impl Rocketchat {
-    pub(super) fn new(config: &RocketchatConfig, build: &mut Build<'_>) -> Result<Self, BuildError> {
+    pub(super) fn new(
+        config: &RocketchatConfig,
+        build: &mut Build<'_>,
+    ) -> Result<Self, BuildError> {
         let mut url = build.url("api_url", &config.api_url)?;
         if let Ok(mut segments) = url.path_segments_mut() {
             segments.pop_if_empty().extend(["api", "v1", "chat.postMessage"]);
@@ -118,7 +121,9 @@ impl Notifier for Rocketchat {
             let body = Body { channel, emoji, avatar, attachments: [self.attachment(attempt)] };
             let answer = self.post(attempt, &body).await?;
             let judged = self.service.judge(attempt, &answer).and_then(|()| accepted(&answer));
-            judged.map_err(|failure| failure.prefixed(&format!("channel {}: ", quote(&body.channel))))?;
+            judged.map_err(|failure| {
+                failure.prefixed(&format!("channel {}: ", quote(&body.channel)))
+            })?;
             Ok(answer.into())
         })
     }
@@ -135,7 +140,9 @@ fn accepted(answer: &Response) -> Result<(), Failure> {
     }
     let failure = match serde_json::from_slice(&answer.body) {
         Ok(Accepted { success: true, .. }) => return Ok(()),
-        Ok(Accepted { error, .. }) => Failure::lasting(format!("error response from Rocketchat: {error}")),
+        Ok(Accepted { error, .. }) => {
+            Failure::lasting(format!("error response from Rocketchat: {error}"))
+        }
         Err(error) => {
             let body = String::from_utf8_lossy(&answer.body);
             Failure::retry(format!("could not unmarshal JSON response {}: {error}", quote(&*body)))
@@ -218,7 +225,8 @@ mod tests {
         assert_eq!(posted.seen[0].header("x-user-id"), Some("us3r"));
         assert_eq!(
             posted.body(),
-            r#"{"attachments":[{"title":"[FIRING:1] HighCPU (\u003ceu\u003e critical)","#.to_owned()
+            r#"{"attachments":[{"title":"[FIRING:1] HighCPU (\u003ceu\u003e critical)","#
+                .to_owned()
                 + r#""title_link":"http://am.example/#/alerts?receiver=team","color":"red"}]}"#
                 + "\n"
         );
@@ -261,7 +269,10 @@ mod tests {
         let body = sent(&yaml, firing()).await.json();
         assert_eq!(body["attachments"][0]["title"], "[FIRING:1] HighCPU");
         let text = body["attachments"][0]["text"].as_str().unwrap();
-        assert!(text.contains("firing: alertname=HighCPU") && text.contains("title failed"), "{text}");
+        assert!(
+            text.contains("firing: alertname=HighCPU") && text.contains("title failed"),
+            "{text}"
+        );
     }
 
     #[tokio::test]
@@ -280,8 +291,10 @@ mod tests {
                 "could not unmarshal JSON response \"<html>\": expected value at line 1 column 1",
             ),
         ] {
-            let failure =
-                testing::send_answered(&yaml, firing(), move |_| ok(body)).await.result.unwrap_err();
+            let failure = testing::send_answered(&yaml, firing(), move |_| ok(body))
+                .await
+                .result
+                .unwrap_err();
             assert_eq!((failure.retry, failure.reason), (retry, FailureReason::ClientError));
             assert_eq!(failure.error, format!("channel \"#ops\": {error}"));
         }

@@ -11,7 +11,9 @@ use tokio::time::{sleep, timeout};
 use super::integration::Integration;
 use super::metrics::Metrics;
 use crate::in_place::{LARGE, in_place_if_large};
-use crate::model::{DeliveryId, DeliveryOutcome, FailureReason, IntegrationId, Notification, Receipt};
+use crate::model::{
+    DeliveryId, DeliveryOutcome, FailureReason, IntegrationId, Notification, Receipt,
+};
 
 /// How long an attempt may still take after a reload has changed its receiver. The engine makes it again.
 const CHANGED: Duration = Duration::from_secs(5);
@@ -82,16 +84,20 @@ impl Runner {
     }
 
     fn is_replaced(&self, old: &Arc<Integration>) -> bool {
-        self.integrations.get(old.id()).is_some_and(|new| !Arc::ptr_eq(new, old) && !new.is_like(old))
+        self.integrations
+            .get(old.id())
+            .is_some_and(|new| !Arc::ptr_eq(new, old) && !new.is_like(old))
     }
 
     /// Starts an attempt, which is made once it is `recorded` that it is. How it ends comes from [`Self::next`], always and
     /// once.
     pub fn deliver(&mut self, notification: Notification, recorded: impl Future + Send + 'static) {
         let delivery = notification.delivery;
-        let Some(integration) = self.integrations.get(&notification.integration).map(Arc::clone) else {
+        let Some(integration) = self.integrations.get(&notification.integration).map(Arc::clone)
+        else {
             let error = format!("there is no integration {}", notification.integration);
-            let outcome = DeliveryOutcome::Failed { error, reason: FailureReason::Other, unconfirmed: false };
+            let outcome =
+                DeliveryOutcome::Failed { error, reason: FailureReason::Other, unconfirmed: false };
             self.refused.push((delivery, outcome, Receipt::default()));
             return;
         };
@@ -102,7 +108,8 @@ impl Runner {
         let attempt = async move {
             recorded.await;
             let _room = room_for(text, bytes).await;
-            let notify = || Box::pin(in_place_if_large(bytes, sender.notify(notification, &metrics)));
+            let notify =
+                || Box::pin(in_place_if_large(bytes, sender.notify(notification, &metrics)));
             let (outcome, receipt) = sender.beginning.in_turn(notify).await;
             (delivery, outcome, receipt)
         };
@@ -167,7 +174,8 @@ impl Runner {
                 } else {
                     (format!("a fault of ours: {error}"), FailureReason::Other)
                 };
-                let outcome = DeliveryOutcome::Retry { error, reason, unconfirmed: true, after: None };
+                let outcome =
+                    DeliveryOutcome::Retry { error, reason, unconfirmed: true, after: None };
                 Some((delivery, outcome, Receipt::default()))
             }
         }

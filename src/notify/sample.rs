@@ -4,13 +4,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::model::{
-    Alert, DeliveryId, IntegrationId, LabelSet, Notification, NotificationReason, Timestamp, format_label_set,
+    Alert, DeliveryId, IntegrationId, LabelSet, Notification, NotificationReason, Timestamp,
+    format_label_set,
 };
 
 /// The name of the alert.
 const NAME: &str = "TocsinTestNotification";
 /// What it says, so that nobody is alarmed.
-const SUMMARY: &str = "This is a test. Somebody tries out whether notifications arrive; nothing is wrong.";
+const SUMMARY: &str =
+    "This is a test. Somebody tries out whether notifications arrive; nothing is wrong.";
 /// How long an attempt may take.
 const TIME: Duration = Duration::from_secs(60);
 
@@ -33,7 +35,9 @@ impl Sample {
     pub fn notification(self, integration: IntegrationId, now: Timestamp) -> Notification {
         let (alerts, reason) = match self {
             Self::Firing => (vec![alert("one", now, false)], NotificationReason::FirstNotification),
-            Self::Resolved => (vec![alert("one", now, true)], NotificationReason::AllAlertsResolved),
+            Self::Resolved => {
+                (vec![alert("one", now, true)], NotificationReason::AllAlertsResolved)
+            }
             Self::Mixed => {
                 let alerts = vec![alert("one", now, false), alert("two", now, true)];
                 (alerts, NotificationReason::SomeAlertsResolved)
@@ -59,7 +63,8 @@ impl Sample {
 }
 
 fn alert(instance: &str, now: Timestamp, ended: bool) -> Arc<Alert> {
-    let labels = [("alertname", NAME), ("instance", instance), ("job", "tocsin"), ("severity", "info")];
+    let labels =
+        [("alertname", NAME), ("instance", instance), ("job", "tocsin"), ("severity", "info")];
     let annotations = [("summary", SUMMARY), ("description", SUMMARY)];
     Arc::new(Alert {
         labels: LabelSet::from_pairs(&mut labels.to_vec()),

@@ -39,7 +39,11 @@ impl Service {
     }
 
     /// Sends a request and judges the status of the answer.
-    pub(super) async fn send(&self, attempt: &Attempt, request: Request) -> Result<Response, Failure> {
+    pub(super) async fn send(
+        &self,
+        attempt: &Attempt,
+        request: Request,
+    ) -> Result<Response, Failure> {
         let answer = self.exchange(attempt, request).await?;
         self.judge(attempt, &answer)?;
         Ok(answer)
@@ -106,7 +110,11 @@ pub(super) fn json_request<T: Serialize + ?Sized>(
 }
 
 /// A request with a body of any kind. The error of a URL that is none does not repeat it: it may hold a secret.
-pub(super) fn request(method: Method, url: &str, body: impl Into<Bytes>) -> Result<Request, Failure> {
+pub(super) fn request(
+    method: Method,
+    url: &str,
+    body: impl Into<Bytes>,
+) -> Result<Request, Failure> {
     let url = parse(&method, url)?;
     Ok(request_to(method, url, body))
 }
@@ -126,15 +134,17 @@ pub(super) fn parse(method: &Method, url: &str) -> Result<Url, Failure> {
 
 /// The value of a header that holds a secret from `key`.
 pub(super) fn secret_header(secret: &Secret, key: &str) -> Result<HeaderValue, Failure> {
-    let mut value = HeaderValue::from_str(secret.expose())
-        .map_err(|_error| Failure::lasting(format!("{key}: holds a character that no header may")))?;
+    let mut value = HeaderValue::from_str(secret.expose()).map_err(|_error| {
+        Failure::lasting(format!("{key}: holds a character that no header may"))
+    })?;
     value.set_sensitive(true);
     Ok(value)
 }
 
 /// The URL with `path`, which may have a query, after its own path.
 pub(super) fn below(base: &Url, path: &str) -> Url {
-    let (path, query) = path.split_once('?').map_or((path, None), |(path, query)| (path, Some(query)));
+    let (path, query) =
+        path.split_once('?').map_or((path, None), |(path, query)| (path, Some(query)));
     let mut url = base.clone();
     url.set_path(&format!("{}{path}", base.path()));
     if query.is_some() {

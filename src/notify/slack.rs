@@ -69,7 +69,11 @@ impl Slack {
             service: build.service_with(Verdict::default(), config.timeout)?,
             api_url: build.secret_url("api_url", &config.target.api_url)?,
             update_url: UPDATE_URL.to_owned(),
-            token: config.target.app_token.as_ref().map(|token| SecretField::literal("app_token", token)),
+            token: config
+                .target
+                .app_token
+                .as_ref()
+                .map(|token| SecretField::literal("app_token", token)),
             update_message: config.update_message,
             link_names: config.link_names,
             mrkdwn_in,
@@ -181,7 +185,8 @@ impl Notifier for Slack {
                 Some(updated) => updated,
                 None => self.send(attempt, url.expose(), &message).await?,
             };
-            let reply = reply.accepted().map_err(|failure| failure.prefixed(&in_channel(&message)))?;
+            let reply =
+                reply.accepted().map_err(|failure| failure.prefixed(&in_channel(&message)))?;
             let receiver_data = if self.update_message { reply.receiver_data() } else { None };
             Ok(Delivered { receiver_data, ..answer.into() })
         })
@@ -212,7 +217,9 @@ impl Reply {
 
     /// Whether the message cannot be changed any more: it was deleted, or is too old. The group then gets a new one.
     fn is_past_editing(&self) -> bool {
-        !self.ok && ["message_not_found", "edit_window_closed", "cant_update_message"].contains(&&*self.error)
+        !self.ok
+            && ["message_not_found", "edit_window_closed", "cant_update_message"]
+                .contains(&&*self.error)
     }
 
     fn accepted(self) -> Result<Self, Failure> {
@@ -228,7 +235,10 @@ impl Reply {
         let known = !ts.is_empty() && !channel.is_empty();
         let values = [(THREAD, ts), (CHANNEL, channel)];
         known.then(|| {
-            values.into_iter().map(|(name, text)| (name.to_owned(), ReceiverValue::Text(text))).collect()
+            values
+                .into_iter()
+                .map(|(name, text)| (name.to_owned(), ReceiverValue::Text(text)))
+                .collect()
         })
     }
 }

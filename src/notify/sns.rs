@@ -38,7 +38,8 @@ impl Sns {
             sigv4: Some(sigv4),
             ..ClientOptions::default()
         };
-        let bundle = std::env::var_os("AWS_CA_BUNDLE").filter(|path| !path.is_empty()).map(PathBuf::from);
+        let bundle =
+            std::env::var_os("AWS_CA_BUNDLE").filter(|path| !path.is_empty()).map(PathBuf::from);
         let http = build.config.http_config.clone().unwrap_or_default();
         let client = if config.use_aws_http_client || bundle.is_some() {
             HttpClient::new(&as_aws_does(http, bundle), options)?
@@ -52,7 +53,11 @@ impl Sns {
         let attributes = attributes.collect();
         let verdict = Verdict { details: message_of, ..Verdict::default() };
         Ok(Self {
-            service: Service { client, verdict, timeout: (build.config.kind, std::time::Duration::ZERO) },
+            service: Service {
+                client,
+                verdict,
+                timeout: (build.config.kind, std::time::Duration::ZERO),
+            },
             api_url: build.text("api_url", &config.api_url),
             topic_arn: build.text("topic_arn", &config.topic_arn),
             phone_number: build.text("phone_number", &config.phone_number),
@@ -78,7 +83,8 @@ impl Sns {
             ("Action".to_owned(), "Publish".to_owned()),
             ("Version".to_owned(), "2010-03-31".to_owned()),
         ];
-        let mut set = |name: &str, value: &str| parameters.push((name.to_owned(), value.to_owned()));
+        let mut set =
+            |name: &str, value: &str| parameters.push((name.to_owned(), value.to_owned()));
         for (name, field) in [
             ("TopicArn", &self.topic_arn),
             ("PhoneNumber", &self.phone_number),
@@ -119,8 +125,9 @@ impl Sns {
         }
         parameters.sort_unstable();
         let pairs = parameters.iter();
-        let pairs = pairs
-            .map(|(name, value)| format!("{}={}", service::query_escape(name), service::query_escape(value)));
+        let pairs = pairs.map(|(name, value)| {
+            format!("{}={}", service::query_escape(name), service::query_escape(value))
+        });
         Ok(pairs.collect::<Vec<_>>().join("&"))
     }
 }
@@ -134,7 +141,10 @@ impl Notifier for Sns {
             request.headers.insert(header::CONTENT_TYPE, form);
             let answer = self.service.exchange(attempt, request).await?;
             let judged = self.service.judge(attempt, &answer);
-            judged.map_err(|failure| Failure { retry: failure.retry || is_throttled(&answer), ..failure })?;
+            judged.map_err(|failure| Failure {
+                retry: failure.retry || is_throttled(&answer),
+                ..failure
+            })?;
             Ok(answer.into())
         })
     }

@@ -29,7 +29,11 @@ impl Structured {
             Value::String(text) => Self::Text(build.text(key, text)),
             Value::Array(items) => {
                 let items = items.iter().enumerate();
-                Self::List(items.map(|(at, item)| Self::new(build, &format!("{key}[{at}]"), item)).collect())
+                Self::List(
+                    items
+                        .map(|(at, item)| Self::new(build, &format!("{key}[{at}]"), item))
+                        .collect(),
+                )
             }
             Value::Object(members) => {
                 let members = members.iter().map(|(name, value)| {
@@ -49,8 +53,8 @@ impl Structured {
             Value::String(text) => Self::Verbatim(build.text(key, text)),
             Value::Array(items) => {
                 let items = items.iter().enumerate();
-                let items =
-                    items.map(|(at, item)| Self::verbatim(build, &format!("{key}[{at}]"), item, html));
+                let items = items
+                    .map(|(at, item)| Self::verbatim(build, &format!("{key}[{at}]"), item, html));
                 Self::List(items.collect())
             }
             Value::Object(members) => {
@@ -84,7 +88,8 @@ impl Structured {
             Self::List(items) => items.iter().map(|item| item.render(attempt)).collect(),
             Self::Map(members) => {
                 let members = members.iter().map(|(name, value)| {
-                    let name = attempt.try_field(name).unwrap_or_else(|| name.key.as_ref().to_owned());
+                    let name =
+                        attempt.try_field(name).unwrap_or_else(|| name.key.as_ref().to_owned());
                     (name, value.render(attempt))
                 });
                 Value::Object(members.collect::<Vec<_>>().into_iter().collect())

@@ -63,7 +63,9 @@ impl Telegram {
                     Failure::retry(format!("chat_id_file: could not read {shown}: {error}"))
                 })?;
                 let id = content.trim().parse();
-                id.map_err(|error| Failure::retry(format!("chat_id_file: {shown} holds no chat id: {error}")))
+                id.map_err(|error| {
+                    Failure::retry(format!("chat_id_file: {shown} holds no chat id: {error}"))
+                })
             }
         }
     }
@@ -159,7 +161,8 @@ mod tests {
     use crate::net::testing::Answer;
     use crate::notify::testing::{self, firing, send_answered, wordy};
 
-    const PLAIN: &str = "telegram_configs: [{api_url: '$URL', bot_token: '1:hunter2', chat_id: -100123}]";
+    const PLAIN: &str =
+        "telegram_configs: [{api_url: '$URL', bot_token: '1:hunter2', chat_id: -100123}]";
 
     fn accepted() -> Answer {
         (200, Vec::new(), r#"{"ok":true,"result":{}}"#.to_owned())
@@ -216,7 +219,10 @@ mod tests {
         let text = send_answered(&html, wordy(4096), |_| accepted()).await.json()["text"].clone();
         assert_eq!(text, "汉".repeat(4096));
         let text = send_answered(&html, wordy(4097), |_| accepted()).await.json()["text"].clone();
-        assert!(text.as_str().unwrap().starts_with("[FIRING:1] HighCPU\n\nThe message is longer"), "{text}");
+        assert!(
+            text.as_str().unwrap().starts_with("[FIRING:1] HighCPU\n\nThe message is longer"),
+            "{text}"
+        );
     }
 
     #[tokio::test]
@@ -265,10 +271,26 @@ mod tests {
                 "telegram: x (500)",
                 None,
             ),
-            (502, "<html>", true, FailureReason::ServerError, "unexpected status code 502: <html>", None),
-            (200, "<html>", true, FailureReason::Other, "the answer is not what Telegram's API gives", None),
+            (
+                502,
+                "<html>",
+                true,
+                FailureReason::ServerError,
+                "unexpected status code 502: <html>",
+                None,
+            ),
+            (
+                200,
+                "<html>",
+                true,
+                FailureReason::Other,
+                "the answer is not what Telegram's API gives",
+                None,
+            ),
         ] {
-            let sent = send_answered(PLAIN, firing(), move |_| (status, Vec::new(), body.to_owned())).await;
+            let sent =
+                send_answered(PLAIN, firing(), move |_| (status, Vec::new(), body.to_owned()))
+                    .await;
             let error = error.to_owned();
             let expected = Failure { retry, reason, unconfirmed: false, error, after };
             assert_eq!(sent.result.unwrap_err(), expected);

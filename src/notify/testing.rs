@@ -15,8 +15,8 @@ use super::metrics::{Metrics, SeriesLabels};
 use crate::config::AlertmanagerFile;
 use crate::config::alertmanager::{Integration as Settings, ReceiverConfig};
 use crate::model::{
-    Alert, DeliveryId, FailureReason, IntegrationId, LabelSet, MatcherMode, Notification, NotificationReason,
-    Timestamp,
+    Alert, DeliveryId, FailureReason, IntegrationId, LabelSet, MatcherMode, Notification,
+    NotificationReason, Timestamp,
 };
 use crate::net::testing::{Answer, Nobody, Seen, Server, ok};
 use crate::template::{TemplateSet, Zone};
@@ -25,7 +25,11 @@ use crate::template::{TemplateSet, Zone};
 pub(crate) const NOW: Timestamp = Timestamp::from_unix(1_795_269_610, 0);
 
 /// An alert that began ten seconds ago and ended `ended` ago; zero: it fires.
-pub(crate) fn alert(labels: &[(&str, &str)], annotations: &[(&str, &str)], ended: Duration) -> Arc<Alert> {
+pub(crate) fn alert(
+    labels: &[(&str, &str)],
+    annotations: &[(&str, &str)],
+    ended: Duration,
+) -> Arc<Alert> {
     let ends_at = if ended.is_zero() { NOW + Duration::from_secs(300) } else { NOW - ended };
     Arc::new(Alert {
         labels: LabelSet::from_pairs(&mut labels.to_vec()),
@@ -58,7 +62,8 @@ pub(crate) fn notification(alerts: Vec<Arc<Alert>>) -> Notification {
     }
 }
 
-const FIRING: [(&str, &str); 3] = [("alertname", "HighCPU"), ("cluster", "<eu>"), ("severity", "critical")];
+const FIRING: [(&str, &str); 3] =
+    [("alertname", "HighCPU"), ("cluster", "<eu>"), ("severity", "critical")];
 
 /// One alert fires. Of this very alert the expected requests were seen at Alertmanager 0.33.1.
 pub(crate) fn firing() -> Notification {
@@ -134,7 +139,9 @@ impl Bench {
         Self::answering(|_| ok("ok")).await
     }
 
-    pub(crate) async fn answering(answer: impl Fn(&Seen) -> Answer + Send + Sync + 'static) -> Self {
+    pub(crate) async fn answering(
+        answer: impl Fn(&Seen) -> Answer + Send + Sync + 'static,
+    ) -> Self {
         Self(Server::start(answer).await)
     }
 
@@ -147,7 +154,11 @@ impl Bench {
         self.0.seen()
     }
 
-    pub(crate) async fn send(&self, yaml: &str, notification: Notification) -> Result<Delivered, Failure> {
+    pub(crate) async fn send(
+        &self,
+        yaml: &str,
+        notification: Notification,
+    ) -> Result<Delivered, Failure> {
         attempt(&integration(&yaml.replace("$URL", &self.url())), notification).await
     }
 }
@@ -162,7 +173,9 @@ impl Sent {
     /// The only request was a POST to `path` (its query included) with this type of content, by Alertmanager.
     #[track_caller]
     pub(crate) fn post(&self, path: &str, content_type: &str) {
-        let [seen] = &self.seen[..] else { panic!("{} requests, {:?}", self.seen.len(), self.result) };
+        let [seen] = &self.seen[..] else {
+            panic!("{} requests, {:?}", self.seen.len(), self.result)
+        };
         assert_eq!((seen.method.as_str(), seen.uri.to_string().as_str()), ("POST", path));
         assert_eq!(seen.header("content-type"), Some(content_type));
         assert_eq!(seen.header("user-agent"), Some("Alertmanager/0.34.0"));
@@ -198,7 +211,10 @@ pub(crate) async fn send_answered(
 }
 
 /// Makes one attempt at a service that takes the request and never answers. Under paused time.
-pub(crate) async fn send_to_silence(yaml: &str, notification: Notification) -> Result<Delivered, Failure> {
+pub(crate) async fn send_to_silence(
+    yaml: &str,
+    notification: Notification,
+) -> Result<Delivered, Failure> {
     let silence = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}", silence.local_addr().unwrap());
     attempt(&integration(&yaml.replace("$URL", &url)), notification).await
@@ -221,7 +237,8 @@ pub(crate) async fn verdicts(yaml: &str, retried: &[u16], has_reason: bool) {
     ] {
         let headers = vec![("retry-after", "7".to_owned())];
         let sent =
-            send_answered(yaml, firing(), move |_| (status, headers.clone(), "broken".to_owned())).await;
+            send_answered(yaml, firing(), move |_| (status, headers.clone(), "broken".to_owned()))
+                .await;
         let failure = sent.result.expect_err("the service refuses");
         let retry = status == 429 || status >= 500 || retried.contains(&status);
         assert_eq!(failure.retry, retry, "{status}: {failure:?}");
@@ -238,7 +255,9 @@ pub(crate) async fn verdicts(yaml: &str, retried: &[u16], has_reason: bool) {
 /// An attempt at a service where nobody listens.
 async fn refused(yaml: &str) -> Failure {
     let nobody = Nobody::new();
-    attempt(&integration(&yaml.replace("$URL", &nobody.url())), firing()).await.expect_err("nobody listens")
+    attempt(&integration(&yaml.replace("$URL", &nobody.url())), firing())
+        .await
+        .expect_err("nobody listens")
 }
 
 /// Checks that no secret is part of an error, even if the service repeats all that it was sent, or of what the
@@ -251,7 +270,8 @@ pub(crate) async fn redacts(yaml: &str, secrets: &[&str]) {
     let sent = send_answered(yaml, firing(), echo).await;
     assert!(!sent.seen.is_empty(), "{:?}", sent.result);
     let integration = format!("{:?}", integration(&yaml.replace("$URL", "http://127.0.0.1:1")));
-    let texts = [sent.result.expect_err("it is refused").error, refused(yaml).await.error, integration];
+    let texts =
+        [sent.result.expect_err("it is refused").error, refused(yaml).await.error, integration];
     for text in &texts {
         for secret in secrets {
             assert!(!text.contains(secret), "{secret} in {text}");
@@ -271,10 +291,12 @@ async fn redacts_at_the_cut(yaml: &str, secret: &str) {
     let (asked, wanted) = (AtomicUsize::new(0), secret.to_owned());
     let answer = move |seen: &Seen| {
         let turn = asked.fetch_add(1, Ordering::Relaxed);
-        let echo = format!("{} {:?} {}", seen.uri, seen.headers, String::from_utf8_lossy(&seen.body));
+        let echo =
+            format!("{} {:?} {}", seen.uri, seen.headers, String::from_utf8_lossy(&seen.body));
         let at = echo.find(&wanted).unwrap_or_default();
-        let start =
-            (0..=at.saturating_sub(300)).rfind(|start| echo.is_char_boundary(*start)).unwrap_or_default();
+        let start = (0..=at.saturating_sub(300))
+            .rfind(|start| echo.is_char_boundary(*start))
+            .unwrap_or_default();
         let before = echo[start..at].chars().count();
         let text = format!("{}{}", "_".repeat(1024 - PREFIX + turn * 2 - before), &echo[start..]);
         // A status, or what the services say that refuse with 200.
@@ -290,7 +312,8 @@ async fn redacts_at_the_cut(yaml: &str, secret: &str) {
     for _ in 0..PREFIX / 2 {
         let Err(Failure { error, .. }) = attempt(&integration, firing()).await else { continue };
         let end = error.trim_end_matches('…');
-        let half = (3..secret.len()).filter_map(|len| secret.get(..len)).find(|half| end.ends_with(half));
+        let half =
+            (3..secret.len()).filter_map(|len| secret.get(..len)).find(|half| end.ends_with(half));
         assert!(half.is_none() && !error.contains(secret), "{half:?} of {secret} in {error}");
     }
 }

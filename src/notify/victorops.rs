@@ -86,7 +86,8 @@ impl Notifier for VictorOps {
 mod tests {
     use crate::notify::testing::{self, firing, resolved, wordy};
 
-    const PLAIN: &str = "victorops_configs: [{api_key: k3y-hunter2, api_url: '$URL/vo', routing_key: rk}]";
+    const PLAIN: &str =
+        "victorops_configs: [{api_key: k3y-hunter2, api_url: '$URL/vo', routing_key: rk}]";
 
     /// As Alertmanager 0.33.1 sent it.
     #[tokio::test]
@@ -111,7 +112,9 @@ mod tests {
 
     #[tokio::test]
     async fn every_key() {
-        for (configured, sent) in [("WARNING", "WARNING"), ("{{ .Status }}", "CRITICAL"), ("INFO", "INFO")] {
+        for (configured, sent) in
+            [("WARNING", "WARNING"), ("{{ .Status }}", "CRITICAL"), ("INFO", "INFO")]
+        {
             let yaml = format!(
                 "victorops_configs:\n- {{api_key: KEY, api_url: '$URL', routing_key: rk, message_type: '{configured}', \
                  state_message: '{{{{ .CommonAnnotations.text }}}}', entity_display_name: n, monitoring_tool: t}}"
@@ -119,7 +122,10 @@ mod tests {
             let body = testing::send(&yaml, wordy(20481)).await.json();
             assert_eq!(body["message_type"], sent);
             assert_eq!(body["state_message"], format!("{}…", "汉".repeat(20479)));
-            assert_eq!((&body["entity_display_name"], &body["monitoring_tool"]), (&"n".into(), &"t".into()));
+            assert_eq!(
+                (&body["entity_display_name"], &body["monitoring_tool"]),
+                (&"n".into(), &"t".into())
+            );
         }
     }
 

@@ -44,7 +44,8 @@ impl Notifier for Webex {
         Box::pin(async move {
             let room_id = attempt.needed(&self.room_id)?;
             let markdown = truncate::bytes(&attempt.message(&self.message), MOST_MESSAGE);
-            let answer = self.service.post_json(attempt, &self.api_url, &Body { markdown, room_id }).await?;
+            let answer =
+                self.service.post_json(attempt, &self.api_url, &Body { markdown, room_id }).await?;
             Ok(answer.into())
         })
     }
@@ -75,7 +76,8 @@ mod tests {
 
     #[tokio::test]
     async fn room_and_message_are_templates() {
-        let yaml = PLAIN.replace("room_id: room", "room_id: '{{ .Status }}', message: '{{ len .Alerts }}'");
+        let yaml = PLAIN
+            .replace("room_id: room", "room_id: '{{ .Status }}', message: '{{ len .Alerts }}'");
         assert_eq!(
             testing::send(&yaml, mixed()).await.body(),
             "{\"markdown\":\"2\",\"roomId\":\"firing\"}\n"
@@ -84,7 +86,8 @@ mod tests {
 
     #[tokio::test]
     async fn long_messages_are_cut() {
-        let yaml = PLAIN.replace("room_id: room", "room_id: room, message: '{{ .CommonAnnotations.text }}'");
+        let yaml = PLAIN
+            .replace("room_id: room", "room_id: room, message: '{{ .CommonAnnotations.text }}'");
         let text = |sent: &testing::Sent| sent.json()["markdown"].as_str().unwrap().to_owned();
         // Fewer characters than the limit has bytes.
         let cut = text(&testing::send(&yaml, wordy(2480)).await);
@@ -95,9 +98,15 @@ mod tests {
     #[tokio::test]
     async fn templates_that_fail() {
         let yaml = PLAIN.replace("room_id: room", "room_id: room, message: '{{ .Nope }}'");
-        let text = testing::send(&yaml, firing()).await.json()["markdown"].as_str().unwrap().to_owned();
-        assert!(text.starts_with("[FIRING:1] HighCPU\n") && text.contains("message failed"), "{text}");
-        let sent = testing::send(&PLAIN.replace("room_id: room", "room_id: '{{ .Nope }}'"), firing()).await;
+        let text =
+            testing::send(&yaml, firing()).await.json()["markdown"].as_str().unwrap().to_owned();
+        assert!(
+            text.starts_with("[FIRING:1] HighCPU\n") && text.contains("message failed"),
+            "{text}"
+        );
+        let sent =
+            testing::send(&PLAIN.replace("room_id: room", "room_id: '{{ .Nope }}'"), firing())
+                .await;
         assert!(!sent.result.unwrap_err().retry && sent.seen.is_empty());
     }
 

@@ -74,13 +74,17 @@ impl Webhook {
         };
         let request = &config.request;
         let preset = request.preset.map(preset::of);
-        let method = request.method.as_deref().and_then(|method| Method::from_bytes(method.as_bytes()).ok());
-        let method = method.unwrap_or_else(|| preset.map_or(Method::POST, |preset| preset.method()));
+        let method =
+            request.method.as_deref().and_then(|method| Method::from_bytes(method.as_bytes()).ok());
+        let method =
+            method.unwrap_or_else(|| preset.map_or(Method::POST, |preset| preset.method()));
         let headers = secrets(build, "headers", &request.headers).into_iter();
-        let headers = headers.filter_map(|(name, value)| Some((HeaderName::try_from(name).ok()?, value)));
+        let headers =
+            headers.filter_map(|(name, value)| Some((HeaderName::try_from(name).ok()?, value)));
         let content_type = request.content_type.as_deref().map(HeaderValue::from_str).transpose();
-        let content_type = content_type
-            .map_err(|_error| BuildError::Useless("content_type is not one line of text".to_owned()))?;
+        let content_type = content_type.map_err(|_error| {
+            BuildError::Useless("content_type is not one line of text".to_owned())
+        })?;
         let verdict = preset.map_or_else(Verdict::default, |preset| preset.verdict());
         Ok(Self {
             service: build.service_with(verdict, config.timeout)?,
@@ -198,11 +202,13 @@ impl Body {
             None => None,
         };
         let payload = config.payload.as_ref();
-        let own = preset.filter(|preset| if preset.is_form() { payload.is_none() } else { form.is_none() });
+        let own = preset
+            .filter(|preset| if preset.is_form() { payload.is_none() } else { form.is_none() });
         match own {
             Some(preset) if preset.is_form() => {
                 let given = form.cloned().unwrap_or_default();
-                preset::demand(preset, |name| given.contains_key(name)).map_err(BuildError::Useless)?;
+                preset::demand(preset, |name| given.contains_key(name))
+                    .map_err(BuildError::Useless)?;
                 let defaults = preset::texts(preset).filter(|(name, _)| !given.contains_key(name));
                 let defaults = defaults.map(|(name, text)| {
                     let field = build.text(&format!("form.{name}"), &text);
@@ -212,7 +218,8 @@ impl Body {
             }
             Some(preset) => {
                 let given = payload.cloned().unwrap_or_default();
-                preset::demand(preset, |name| given.get(name).is_some()).map_err(BuildError::Useless)?;
+                preset::demand(preset, |name| given.get(name).is_some())
+                    .map_err(BuildError::Useless)?;
                 let merged = preset::merged(preset.body(), given);
                 Ok(Self::Payload(Structured::verbatim(build, "payload", &merged, preset.html())))
             }
@@ -246,7 +253,8 @@ fn secrets(
 impl Notifier for Webhook {
     fn notify<'a>(&'a self, attempt: &'a mut Attempt) -> BoxFuture<'a, Result<Delivered, Failure>> {
         Box::pin(async move {
-            let request = Request { status_suffices: self.preset.is_none(), ..self.request(attempt).await? };
+            let request =
+                Request { status_suffices: self.preset.is_none(), ..self.request(attempt).await? };
             let answer = self.service.exchange(attempt, request).await?;
             let codes = self.preset.and_then(|preset| preset.codes());
             let judged = self.service.judge(attempt, &answer);

@@ -86,8 +86,11 @@ impl Wechat {
         let fetched: Fetched = serde_json::from_slice(&answer.body)
             .map_err(|error| Failure::lasting(format!("unexpected answer to gettoken: {error}")))?;
         if fetched.access_token.is_empty() {
-            let why =
-                if fetched.errmsg.is_empty() { fetched.errmsg } else { format!(": {}", fetched.errmsg) };
+            let why = if fetched.errmsg.is_empty() {
+                fetched.errmsg
+            } else {
+                format!(": {}", fetched.errmsg)
+            };
             return Err(Failure::lasting(format!("invalid APISecret for CorpID: {corp_id}{why}")));
         }
         let token = Secret::new(&fetched.access_token);
@@ -98,9 +101,14 @@ impl Wechat {
     /// Sends a request; any answer but 200 is worth another attempt.
     async fn exchange(&self, attempt: &Attempt, request: Request) -> Result<Response, Failure> {
         let answer = self.service.exchange(attempt, request).await?;
-        self.service.judge(attempt, &answer).map_err(|failure| Failure { retry: true, ..failure })?;
+        self.service
+            .judge(attempt, &answer)
+            .map_err(|failure| Failure { retry: true, ..failure })?;
         if answer.status.as_u16() != 200 {
-            return Err(Failure::retry(format!("unexpected status code {}", answer.status.as_u16())));
+            return Err(Failure::retry(format!(
+                "unexpected status code {}",
+                answer.status.as_u16()
+            )));
         }
         Ok(answer)
     }
@@ -192,8 +200,7 @@ mod tests {
     use crate::net::testing::{Answer, Seen, ok};
     use crate::notify::testing::{self, Bench, firing, mixed};
 
-    const PLAIN: &str =
-        "wechat_configs: [{api_url: '$URL/cgi-bin', api_secret: 'hunter 2', corp_id: corp, to_user: '@all'}]";
+    const PLAIN: &str = "wechat_configs: [{api_url: '$URL/cgi-bin', api_secret: 'hunter 2', corp_id: corp, to_user: '@all'}]";
 
     fn wechat(errcode: i64) -> impl Fn(&Seen) -> Answer + Send + Sync {
         move |seen| {
@@ -210,7 +217,10 @@ mod tests {
         let seen = &sent.seen;
         assert_eq!((seen[0].method.as_str(), seen.len()), ("GET", 2));
         assert_eq!(seen[0].uri, "/cgi-bin/gettoken?corpid=corp&corpsecret=hunter+2");
-        assert_eq!((seen[0].body.len(), seen[0].header("user-agent")), (0, Some("Alertmanager/0.34.0")));
+        assert_eq!(
+            (seen[0].body.len(), seen[0].header("user-agent")),
+            (0, Some("Alertmanager/0.34.0"))
+        );
         assert_eq!(seen[1].uri, "/cgi-bin/message/send?access_token=t0ken");
         assert_eq!(seen[1].header("content-type"), Some("application/json"));
         assert_eq!(
@@ -283,7 +293,8 @@ mod tests {
     #[tokio::test]
     async fn statuses_and_secrets() {
         testing::verdicts(PLAIN, &[300, 400, 401, 403, 404, 408], true).await;
-        let sent = testing::send_answered(PLAIN, firing(), |_| (204, Vec::new(), String::new())).await;
+        let sent =
+            testing::send_answered(PLAIN, firing(), |_| (204, Vec::new(), String::new())).await;
         assert!(sent.result.unwrap_err().retry);
         testing::redacts(PLAIN, &["hunter 2", "hunter+2"]).await;
         let sent = testing::send_answered(PLAIN, firing(), |seen| {

@@ -42,7 +42,11 @@ fn time(args: &[Value], index: usize) -> Time {
     }
 }
 
-fn map_runes(machine: &mut Machine<'_>, text: &Text, map: impl Fn(char) -> char) -> Result<Value, String> {
+fn map_runes(
+    machine: &mut Machine<'_>,
+    text: &Text,
+    map: impl Fn(char) -> char,
+) -> Result<Value, String> {
     let mapped: String = runes(text).map(|(_, c, _)| map(c)).collect();
     machine.make_text(mapped)
 }
@@ -84,7 +88,9 @@ pub(super) fn trim_space(_: &mut Machine<'_>, args: &[Value]) -> Result<Value, S
 
 pub(super) fn join(machine: &mut Machine<'_>, args: &[Value]) -> Result<Value, String> {
     match args.get(1) {
-        Some(Value::Strings { items, .. }) => Ok(Value::string(join_texts(machine, text(args, 0), items)?)),
+        Some(Value::Strings { items, .. }) => {
+            Ok(Value::string(join_texts(machine, text(args, 0), items)?))
+        }
         _ => Ok(Value::string(Text::new())),
     }
 }
@@ -117,7 +123,8 @@ pub(super) fn matches(machine: &mut Machine<'_>, args: &[Value]) -> Result<Value
 pub(super) fn re_replace_all(machine: &mut Machine<'_>, args: &[Value]) -> Result<Value, String> {
     let pattern = text(args, 0);
     let shown = || if can_backquote(pattern) { format!("`{pattern}`") } else { quote(pattern) };
-    let regex = machine.regex(pattern).map_err(|fault| format!("regexp: Compile({}): {fault}", shown()))?;
+    let regex =
+        machine.regex(pattern).map_err(|fault| format!("regexp: Compile({}): {fault}", shown()))?;
     let subject = text(args, 2);
     machine.spend(subject.len() / 4)?;
     let limit = machine.environment.limits.output;
@@ -187,7 +194,8 @@ pub(super) fn base64_encode(machine: &mut Machine<'_>, args: &[Value]) -> Result
 }
 
 pub(super) fn base64_decode(machine: &mut Machine<'_>, args: &[Value]) -> Result<Value, String> {
-    let encoded: Vec<u8> = text(args, 0).iter().copied().filter(|b| !matches!(b, b'\r' | b'\n')).collect();
+    let encoded: Vec<u8> =
+        text(args, 0).iter().copied().filter(|b| !matches!(b, b'\r' | b'\n')).collect();
     let decoded = BASE64.decode(&encoded).map_err(|fault| match fault {
         base64::DecodeError::InvalidByte(at, _) => {
             format!("illegal base64 data at input byte {at}")
@@ -227,7 +235,10 @@ pub(super) fn dict(machine: &mut Machine<'_>, args: &[Value]) -> Result<Value, S
 }
 
 /// A number of seconds as people read it: `1d 2h 3m 4s`, `12.35s`, `123.5ms`.
-pub(super) fn humanize_duration(machine: &mut Machine<'_>, args: &[Value]) -> Result<Value, String> {
+pub(super) fn humanize_duration(
+    machine: &mut Machine<'_>,
+    args: &[Value],
+) -> Result<Value, String> {
     let seconds = match args.first() {
         Some(Value::Float(float)) => *float,
         Some(Value::Int(IntType::Int | IntType::Int64, int)) => *int as f64,

@@ -30,7 +30,9 @@ pub(super) fn not(_: &mut Machine<'_>, args: &[Value]) -> Result<Value, String> 
 
 pub(super) fn len(_: &mut Machine<'_>, args: &[Value]) -> Result<Value, String> {
     match args.first() {
-        None | Some(Value::Nil) => Err("reflect: call of reflect.Value.Type on zero Value".to_owned()),
+        None | Some(Value::Nil) => {
+            Err("reflect: call of reflect.Value.Type on zero Value".to_owned())
+        }
         Some(Value::NilElement) => Err("len of nil pointer".to_owned()),
         Some(value) => match value.len() {
             Some(len) => Ok(Value::int(len as i64)),
@@ -49,7 +51,9 @@ fn index_number(index: &Value, cap: usize) -> Result<usize, String> {
     let number = match index {
         Value::Int(_, number) => *number,
         Value::Byte(number) => i64::from(*number),
-        Value::Nil | Value::NilElement => return Err("cannot index slice/array with nil".to_owned()),
+        Value::Nil | Value::NilElement => {
+            return Err("cannot index slice/array with nil".to_owned());
+        }
         other => {
             let name = other.type_name().unwrap_or_default();
             return Err(format!("cannot index slice/array with type {name}"));
@@ -134,9 +138,13 @@ pub(super) fn slice(_: &mut Machine<'_>, args: &[Value]) -> Result<Value, String
     Ok(match item {
         Value::Str(kind, text) => Value::Str(*kind, text.slice(start, end)),
         Value::Bytes(bytes) => Value::Bytes(bytes.slice(start, end)),
-        Value::Strings { named, items } => Value::Strings { named: *named, items: items.slice(start, end) },
+        Value::Strings { named, items } => {
+            Value::Strings { named: *named, items: items.slice(start, end) }
+        }
         Value::Pairs(pairs) => Value::Pairs(pairs.slice(start, end)),
-        Value::Alerts { named, items } => Value::Alerts { named: *named, items: items.slice(start, end) },
+        Value::Alerts { named, items } => {
+            Value::Alerts { named: *named, items: items.slice(start, end) }
+        }
         Value::List(list) => Value::list(list.items.slice(start, end))?,
         _ => Value::Int(IntType::Int, 0),
     })

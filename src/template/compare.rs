@@ -90,9 +90,14 @@ fn equal_composite(one: &Value, two: &Value) -> Result<bool, String> {
     if is_nil(one) || is_nil(two) {
         return Ok(is_nil(one) && is_nil(two));
     }
-    let (name_one, name_two) = (one.type_name().unwrap_or_default(), two.type_name().unwrap_or_default());
+    let (name_one, name_two) =
+        (one.type_name().unwrap_or_default(), two.type_name().unwrap_or_default());
     if kind(one) != kind(two) {
-        return Err(format!("non-comparable types {}: {name_one}, {name_two}: {}", shown(one), sprint(two)));
+        return Err(format!(
+            "non-comparable types {}: {name_one}, {name_two}: {}",
+            shown(one),
+            sprint(two)
+        ));
     }
     match (one, two) {
         (Value::Time(one), Value::Time(two)) => Ok(one == two),
@@ -114,7 +119,9 @@ fn less(one: &Value, two: &Value) -> Result<bool, String> {
         (Value::Byte(one), Value::Int(_, two)) => Ok(i64::from(*one) < *two),
         (Value::Float(one), Value::Float(two)) => Ok(one < two),
         (Value::Str(_, one), Value::Str(_, two)) => Ok(one < two),
-        (one, two) if basic(one) == Basic::Other || basic(two) == Basic::Other => Err(BAD.to_owned()),
+        (one, two) if basic(one) == Basic::Other || basic(two) == Basic::Other => {
+            Err(BAD.to_owned())
+        }
         (one, two) if basic(one) == basic(two) => Err(BAD.to_owned()),
         (one, two) => Err(incompatible(one, two)),
     }

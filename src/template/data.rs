@@ -57,7 +57,8 @@ impl Kv {
     /// Names and values, in the order of the names.
     pub fn pairs(&self) -> impl Iterator<Item = (&Text, &Text)> {
         let (first, others) = self.parts();
-        let (before, after) = others.split_at(others.partition_point(|pair| pair.name.as_ref() < FIRST));
+        let (before, after) =
+            others.split_at(others.partition_point(|pair| pair.name.as_ref() < FIRST));
         before.iter().chain(first).chain(after).map(|pair| (&pair.name, &pair.value))
     }
 
@@ -78,7 +79,10 @@ impl Kv {
     }
 
     fn of_shown(pairs: Vec<Pair>) -> Self {
-        Self((!pairs.is_empty()).then(|| Arc::new(Pairs { labels: None, shown: Items::from(pairs).into() })))
+        Self(
+            (!pairs.is_empty())
+                .then(|| Arc::new(Pairs { labels: None, shown: Items::from(pairs).into() })),
+        )
     }
 
     fn shown(&self) -> &[Pair] {
@@ -99,11 +103,14 @@ impl Kv {
             };
             return self.filter(is_same);
         };
-        let is_same = |(_, value, other): &(&str, &str, Option<&str>)| other.unwrap_or_default() == *value;
+        let is_same =
+            |(_, value, other): &(&str, &str, Option<&str>)| other.unwrap_or_default() == *value;
         if labels.beside(others).all(|label| is_same(&label)) {
             return self.clone();
         }
-        Self::from(&labels.beside(others).filter(is_same).map(|(name, value, _)| (name, value)).collect())
+        Self::from(
+            &labels.beside(others).filter(is_same).map(|(name, value, _)| (name, value)).collect(),
+        )
     }
 
     fn filter(&self, keep: impl Fn(&Pair) -> bool) -> Self {
@@ -308,7 +315,11 @@ pub(super) struct ByStatus {
 
 impl ByStatus {
     pub(super) fn new(of: &Items<Arc<Alert>>) -> Self {
-        Self { of: of.clone(), firing: of.with_status(b"firing"), resolved: of.with_status(b"resolved") }
+        Self {
+            of: of.clone(),
+            firing: of.with_status(b"firing"),
+            resolved: of.with_status(b"resolved"),
+        }
     }
 
     /// Whether this is about that very list.
@@ -329,8 +340,9 @@ mod tests {
             &[("a", ""), ("alertname", "x"), ("b", "2"), ("c", "3")],
             &[("c", "3")],
         ];
-        let both =
-            sets.map(|pairs| (Kv::from(&pairs.iter().copied().collect()), Kv::from_iter(pairs.to_vec())));
+        let both = sets.map(|pairs| {
+            (Kv::from(&pairs.iter().copied().collect()), Kv::from_iter(pairs.to_vec()))
+        });
         for (packed, pairs) in &both {
             assert_eq!((packed, packed.is_empty()), (pairs, pairs.is_empty()));
             for (other_packed, other_pairs) in &both {

@@ -16,8 +16,10 @@ pub(super) fn joined(machine: &Machine<'_>, args: &[Value]) -> Text {
         return text.clone();
     }
     let absent = |arg: &Value| matches!(arg, Value::Nil | Value::NilElement);
-    let printable: Vec<Value> =
-        args.iter().map(|arg| if absent(arg) { Value::string("<no value>") } else { arg.clone() }).collect();
+    let printable: Vec<Value> = args
+        .iter()
+        .map(|arg| if absent(arg) { Value::string("<no value>") } else { arg.clone() })
+        .collect();
     sprint_pointees(&printable, machine.environment.limits.output).into()
 }
 
@@ -73,7 +75,8 @@ fn escape_js(text: &[u8]) -> Vec<u8> {
 
 fn escape_query(text: &[u8]) -> Vec<u8> {
     const DIGITS: &[u8; 16] = b"0123456789ABCDEF";
-    let stays = |byte: &u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_' | b'.' | b'~');
+    let stays =
+        |byte: &u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_' | b'.' | b'~');
     let encoded = text.iter().filter(|byte| !stays(byte) && **byte != b' ').count();
     let mut out = Vec::with_capacity(text.len() + 2 * encoded);
     for byte in text {
@@ -97,7 +100,8 @@ pub(super) fn unescape_query(text: &[u8]) -> Result<Vec<u8>, String> {
         match byte {
             b'+' => out.push(b' '),
             b'%' => {
-                let digits = text.get(at + 1..at + 3).and_then(|digits| std::str::from_utf8(digits).ok());
+                let digits =
+                    text.get(at + 1..at + 3).and_then(|digits| std::str::from_utf8(digits).ok());
                 let hex = digits.filter(|digits| digits.bytes().all(|b| b.is_ascii_hexdigit()));
                 let Some(code) = hex.and_then(|hex| u8::from_str_radix(hex, 16).ok()) else {
                     let bad = text.get(at..text.len().min(at + 3)).unwrap_or_default();

@@ -163,7 +163,9 @@ impl<'r, 'm, 't> Exec<'r, 'm, 't> {
             }
             View::Value(Value::Nil) => self.out.extend_from_slice(b"<no value>"),
             // What is printed is the struct, not the pointer to it.
-            value => print_value(self.out, &value.to_value(), self.machine.environment.limits.output),
+            value => {
+                print_value(self.out, &value.to_value(), self.machine.environment.limits.output)
+            }
         }
         self.spend((self.out.len() - before) / 8)?;
         self.check_output()
@@ -227,9 +229,10 @@ impl<'r, 'm, 't> Exec<'r, 'm, 't> {
                 let shown = super::fmt::sprint(value);
                 self.fail(format!("can't use {shown} to iterate over more than one variable"))
             }
-            Value::Int(kind, count) => {
-                self.iterate_over(branch, (0..*count).map(|index| (Value::Nil, Value::Int(*kind, index))))
-            }
+            Value::Int(kind, count) => self.iterate_over(
+                branch,
+                (0..*count).map(|index| (Value::Nil, Value::Int(*kind, index))),
+            ),
             Value::Byte(count) => {
                 self.iterate_over(branch, (0..*count).map(|index| (Value::Nil, Value::Byte(index))))
             }
@@ -241,7 +244,10 @@ impl<'r, 'm, 't> Exec<'r, 'm, 't> {
             }
             Value::Bytes(_) | Value::Strings { .. } | Value::List(_) => {
                 let indexes = 0..value.len().unwrap_or_default();
-                self.iterate_over(branch, indexes.map_while(|at| Some((Value::int(at), value.element(at)?))))
+                self.iterate_over(
+                    branch,
+                    indexes.map_while(|at| Some((Value::int(at), value.element(at)?))),
+                )
             }
             value => self.refuse_range(value),
         }
@@ -268,7 +274,11 @@ impl<'r, 'm, 't> Exec<'r, 'm, 't> {
         Ok(ran)
     }
 
-    fn iterate_alerts(&mut self, branch: &'t Branch, alerts: &Items<Arc<Alert>>) -> Result<bool, Fault> {
+    fn iterate_alerts(
+        &mut self,
+        branch: &'t Branch,
+        alerts: &Items<Arc<Alert>>,
+    ) -> Result<bool, Fault> {
         for (index, alert) in alerts.iter().enumerate() {
             if !self.iteration(branch, || Value::int(index), &Value::Alert(Arc::clone(alert)))? {
                 break;

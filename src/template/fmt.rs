@@ -174,7 +174,8 @@ impl<'a> Printer<'a> {
             Value::Str(_, text) => self.string(value, text, verb),
             Value::Bytes(bytes) => self.bytes(bytes, verb, false),
             Value::Kv(kv) => {
-                let pairs = kv.pairs().map(|(name, value)| (name.clone(), Value::string(value.clone())));
+                let pairs =
+                    kv.pairs().map(|(name, value)| (name.clone(), Value::string(value.clone())));
                 self.map("template.KV", pairs, verb, depth);
             }
             Value::Dict(dict) => {

@@ -96,7 +96,9 @@ impl Serialize for Value {
             Self::Int(_, int) => serializer.serialize_i64(*int),
             Self::Byte(byte) => serializer.serialize_u8(*byte),
             Self::Float(float) if float.is_finite() => serializer.serialize_f64(*float),
-            Self::Float(float) => Err(S::Error::custom(format!("json: unsupported value: {float}"))),
+            Self::Float(float) => {
+                Err(S::Error::custom(format!("json: unsupported value: {float}")))
+            }
             Self::Str(_, text) => text.serialize(serializer),
             Self::Bytes(bytes) => serializer.serialize_str(&STANDARD.encode(bytes)),
             Self::Time(time) => time.serialize(serializer),
@@ -108,7 +110,8 @@ impl Serialize for Value {
             Self::Data(data) => data.serialize(serializer),
             Self::Strings { .. } | Self::List(_) | Self::Pairs(_) | Self::Alerts { .. } => {
                 let elements = 0..self.len().unwrap_or_default();
-                serializer.collect_seq(elements.map(|index| self.element(index).unwrap_or(Self::Nil)))
+                serializer
+                    .collect_seq(elements.map(|index| self.element(index).unwrap_or(Self::Nil)))
             }
         }
     }
@@ -135,7 +138,8 @@ impl<T: Serialize> Serialize for Items<T> {
 impl Serialize for Time {
     /// RFC 3339; a moment too far away to be written is the zero time.
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let text = self.rfc3339_nano().or_else(|_far| Self::ZERO.rfc3339_nano()).unwrap_or_default();
+        let text =
+            self.rfc3339_nano().or_else(|_far| Self::ZERO.rfc3339_nano()).unwrap_or_default();
         serializer.serialize_str(&String::from_utf8_lossy(&text))
     }
 }

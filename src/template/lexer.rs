@@ -71,14 +71,23 @@ impl<'a> Lexer<'a> {
     }
 
     fn emit(&mut self, kind: Kind) -> Token {
-        let token = Token { kind, pos: self.start, line: self.start_line, value: self.current().to_owned() };
+        let token = Token {
+            kind,
+            pos: self.start,
+            line: self.start_line,
+            value: self.current().to_owned(),
+        };
         self.skip();
         token
     }
 
     fn error(&mut self, message: impl Into<String>) -> Token {
-        let token =
-            Token { kind: Kind::Error, pos: self.start, line: self.start_line, value: message.into() };
+        let token = Token {
+            kind: Kind::Error,
+            pos: self.start,
+            line: self.start_line,
+            value: message.into(),
+        };
         self.input = "";
         (self.pos, self.start, self.inside) = (0, 0, false);
         token
@@ -169,7 +178,11 @@ impl<'a> Lexer<'a> {
 
     fn action(&mut self) -> Token {
         if let Some(trim) = self.at_right_delim() {
-            return if self.parens == 0 { self.right_delim(trim) } else { self.error("unclosed left paren") };
+            return if self.parens == 0 {
+                self.right_delim(trim)
+            } else {
+                self.error("unclosed left paren")
+            };
         }
         let Some(c) = self.bump() else {
             return self.error("unclosed action");
@@ -192,7 +205,9 @@ impl<'a> Lexer<'a> {
                 None => self.error("unterminated raw quoted string"),
             },
             '$' => self.name(Kind::Variable, Kind::Variable),
-            '.' if !self.peek().is_some_and(|c| c.is_ascii_digit()) => self.name(Kind::Field, Kind::Dot),
+            '.' if !self.peek().is_some_and(|c| c.is_ascii_digit()) => {
+                self.name(Kind::Field, Kind::Dot)
+            }
             '.' | '+' | '-' | '0'..='9' => {
                 self.pos = self.start;
                 self.number()

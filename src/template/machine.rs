@@ -73,7 +73,12 @@ impl Trees {
 /// How a route label's template is rendered while others refer to it.
 pub(super) trait RouteLabelSource {
     /// Renders the label on the machine that asks.
-    fn render(&self, machine: &mut Machine<'_>, template: &Text, data: &Arc<Data>) -> Result<Text, Error>;
+    fn render(
+        &self,
+        machine: &mut Machine<'_>,
+        template: &Text,
+        data: &Arc<Data>,
+    ) -> Result<Text, Error>;
 }
 
 /// The state that all templates of one rendering share.
@@ -190,7 +195,12 @@ impl<'a> Machine<'a> {
         Ok(rendered)
     }
 
-    pub(super) fn run(&mut self, trees: &Trees, root: &Tree, data: &Arc<Data>) -> Result<Vec<u8>, Error> {
+    pub(super) fn run(
+        &mut self,
+        trees: &Trees,
+        root: &Tree,
+        data: &Arc<Data>,
+    ) -> Result<Vec<u8>, Error> {
         let mut out = Vec::with_capacity(SOME_OUTPUT + data.alerts.len() * SOME_OUTPUT);
         let dot = Value::Data(Arc::clone(data));
         Exec::new(self, trees, root, &dot, &mut out).run(&dot).map_err(|fault| *fault)?;

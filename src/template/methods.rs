@@ -36,7 +36,11 @@ const fn method(name: &'static str, fixed: &'static [Param], body: MethodBody) -
 }
 
 const fn unusable(name: &'static str, reason: &'static str) -> Method {
-    Method { name, signature: Signature { fixed: &[], variadic: None }, receive: Receive::Unusable(reason) }
+    Method {
+        name,
+        signature: Signature { fixed: &[], variadic: None },
+        receive: Receive::Unusable(reason),
+    }
 }
 
 /// What a name is on a value.
@@ -189,7 +193,9 @@ static STRINGS: [Method; 1] = [method("Join", &[Param::String], |machine, value,
 
 static ALERTS: [Method; 2] = [
     method("Firing", &[], |machine, value, _| of_status(machine, value, |alerts| &alerts.firing)),
-    method("Resolved", &[], |machine, value, _| of_status(machine, value, |alerts| &alerts.resolved)),
+    method("Resolved", &[], |machine, value, _| {
+        of_status(machine, value, |alerts| &alerts.resolved)
+    }),
 ];
 
 static STRING_ONLY: [Method; 1] = [method("String", &[], to_string)];
@@ -224,7 +230,11 @@ fn pairs(value: View<'_>) -> &[Pair] {
 }
 
 /// One side of every pair.
-fn texts(machine: &mut Machine<'_>, pairs: &[Pair], side: fn(&Pair) -> &Text) -> Result<Value, String> {
+fn texts(
+    machine: &mut Machine<'_>,
+    pairs: &[Pair],
+    side: fn(&Pair) -> &Text,
+) -> Result<Value, String> {
     machine.spend(pairs.len() * 4)?;
     Ok(Value::Strings { named: true, items: pairs.iter().map(side).cloned().collect() })
 }

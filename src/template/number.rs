@@ -31,7 +31,8 @@ impl Number {
         let integer = parse_integer(text);
         let mut number = Self { text: text.to_owned(), int: None, uint: None, float: None };
         if let Some((negative, magnitude)) = integer {
-            number.uint = (!negative && !text.starts_with(['+', '-']) || magnitude == 0).then_some(magnitude);
+            number.uint =
+                (!negative && !text.starts_with(['+', '-']) || magnitude == 0).then_some(magnitude);
             number.int = signed(negative, magnitude);
         }
         if let Some(int) = number.int {
@@ -44,7 +45,8 @@ impl Number {
             }
             number.float = Some(float);
             number.int = Some(float as i64).filter(|int| *int as f64 == float && *int != i64::MAX);
-            number.uint = Some(float as u64).filter(|uint| *uint as f64 == float && *uint != u64::MAX);
+            number.uint =
+                Some(float as u64).filter(|uint| *uint as f64 == float && *uint != u64::MAX);
         }
         if number.int.is_none() && number.uint.is_none() && number.float.is_none() {
             return Err(format!("illegal number syntax: {}", quote(text)));
@@ -150,7 +152,8 @@ pub(super) fn parse_float(text: &str) -> Option<f64> {
     let value = match body.strip_prefix("0x") {
         Some(hex) => parse_hex_float(hex)?,
         None => {
-            if body.bytes().any(|b| !b.is_ascii_digit() && !matches!(b, b'.' | b'e' | b'+' | b'-')) {
+            if body.bytes().any(|b| !b.is_ascii_digit() && !matches!(b, b'.' | b'e' | b'+' | b'-'))
+            {
                 return None;
             }
             body.parse::<f64>().ok()?
@@ -168,7 +171,8 @@ fn parse_hex_float(hex: &str) -> Option<f64> {
     if digits.is_empty() || significant.len() > 15 {
         return None;
     }
-    let value = if significant.is_empty() { 0 } else { u64::from_str_radix(significant, 16).ok()? };
+    let value =
+        if significant.is_empty() { 0 } else { u64::from_str_radix(significant, 16).ok()? };
     let shift = i32::try_from(fraction.len()).ok()?.checked_mul(4)?;
     let exponent = exponent.parse::<i32>().ok()?.checked_sub(shift)?.clamp(-1200, 1200);
     let half = exponent / 2;

@@ -79,7 +79,8 @@ impl Parser<'_> {
         let mut message = token.describe();
         if self.action_line != 0 && self.action_line != token.line {
             let action = if message.ends_with(" action") { "" } else { " in action" };
-            message = format!("{message}{action} started at {}:{}", self.source.name, self.action_line);
+            message =
+                format!("{message}{action} started at {}:{}", self.source.name, self.action_line);
         }
         self.error(message)
     }
@@ -347,7 +348,11 @@ impl Parser<'_> {
     }
 
     fn invoke(token: &Token, name: String, pipe: Option<Pipe>) -> Node {
-        Node::Template(Box::new(Invocation { pos: token.pos, name: Name::from(name.as_str()), pipe }))
+        Node::Template(Box::new(Invocation {
+            pos: token.pos,
+            name: Name::from(name.as_str()),
+            pipe,
+        }))
     }
 }
 
@@ -355,6 +360,10 @@ impl Parser<'_> {
 fn is_literal(expr: &Expr) -> bool {
     matches!(
         expr,
-        Expr::Bool { .. } | Expr::Dot { .. } | Expr::Nil { .. } | Expr::Number { .. } | Expr::String { .. }
+        Expr::Bool { .. }
+            | Expr::Dot { .. }
+            | Expr::Nil { .. }
+            | Expr::Number { .. }
+            | Expr::String { .. }
     )
 }

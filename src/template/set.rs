@@ -118,7 +118,12 @@ enum Mode {
 }
 
 impl RouteLabelSource for Mode {
-    fn render(&self, machine: &mut Machine<'_>, template: &Text, data: &Arc<Data>) -> Result<Text, Error> {
+    fn render(
+        &self,
+        machine: &mut Machine<'_>,
+        template: &Text,
+        data: &Arc<Data>,
+    ) -> Result<Text, Error> {
         let source = template.lossy();
         let template = match self {
             Self::Text { set } => set.text(&source)?,

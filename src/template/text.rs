@@ -28,7 +28,11 @@ impl Text {
     /// The bytes from `start` to before `end`, sharing storage; empty where the bounds do not fit.
     #[must_use]
     pub fn slice(&self, start: usize, end: usize) -> Self {
-        if start <= end && end <= self.0.len() { Self(self.0.slice(start..end)) } else { Self::new() }
+        if start <= end && end <= self.0.len() {
+            Self(self.0.slice(start..end))
+        } else {
+            Self::new()
+        }
     }
 
     /// The text with every byte that is not UTF-8 replaced by U+FFFD.
@@ -124,9 +128,8 @@ pub(super) fn decode_rune(bytes: &[u8]) -> Option<(char, usize)> {
     let head = bytes.get(..bytes.len().min(4)).unwrap_or(bytes);
     let valid = match std::str::from_utf8(head) {
         Ok(valid) => valid,
-        Err(error) => {
-            std::str::from_utf8(head.get(..error.valid_up_to()).unwrap_or_default()).unwrap_or_default()
-        }
+        Err(error) => std::str::from_utf8(head.get(..error.valid_up_to()).unwrap_or_default())
+            .unwrap_or_default(),
     };
     Some(valid.chars().next().map_or((char::REPLACEMENT_CHARACTER, 1), |c| (c, c.len_utf8())))
 }

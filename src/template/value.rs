@@ -230,7 +230,9 @@ impl Value {
             Self::Int(_, value) => *value != 0,
             Self::Byte(value) => *value != 0,
             Self::Float(value) => *value != 0.0,
-            Self::Time(_) | Self::Location(_) | Self::Pair(_) | Self::Alert(_) | Self::Data(_) => true,
+            Self::Time(_) | Self::Location(_) | Self::Pair(_) | Self::Alert(_) | Self::Data(_) => {
+                true
+            }
             _ => self.len().is_some_and(|len| len > 0),
         }
     }

@@ -108,14 +108,16 @@ const YAML: &str = "route: {receiver: team, group_wait: 0s}\nreceivers: [{name: 
 /// One with a cluster and a limit, in which each part has had something to do; and its page of metrics.
 async fn busy() -> (Tocsin, String) {
     let cluster = format!("--cluster.listen-address=127.0.0.1:{}", free_port());
-    let tocsin = TocsinBuilder::new(YAML).flag(cluster).flag("--alerts.per-alertname-limit=2").start().await;
+    let tocsin =
+        TocsinBuilder::new(YAML).flag(cluster).flag("--alerts.per-alertname-limit=2").start().await;
     let alerts: Vec<_> = (0..3)
         .map(|number| json!({ "labels": { "alertname": "Down", "instance": number.to_string() } }))
         .collect();
     assert_eq!(tocsin.push(&json!(alerts)).await, Ok(200));
     eventually("a request is counted", || async {
-        let requests =
-            tocsin.metric("alertmanager_notification_latency_seconds_count", &["\"webhook\""]).await?;
+        let requests = tocsin
+            .metric("alertmanager_notification_latency_seconds_count", &["\"webhook\""])
+            .await?;
         (requests > 0.0).then_some(())
     })
     .await;
@@ -163,7 +165,9 @@ fn expressions() -> Vec<String> {
     let after = RULES.split("expr: ").skip(1);
     let ends = ["\n        for:", "\n        labels:"];
     after
-        .map(|rest| ends.iter().fold(rest, |rest, end| rest.split(end).next().unwrap_or(rest)).to_owned())
+        .map(|rest| {
+            ends.iter().fold(rest, |rest, end| rest.split(end).next().unwrap_or(rest)).to_owned()
+        })
         .collect()
 }
 
@@ -182,25 +186,35 @@ async fn the_rules_name_only_metrics_and_labels_that_are_there() {
     for expression in expressions {
         let mut series = String::new();
         for (before, selector) in expression.split('{').zip(expression.split('{').skip(1)) {
-            let name =
-                before.rsplit(|c: char| !c.is_ascii_alphanumeric() && c != '_').next().unwrap_or_default();
+            let name = before
+                .rsplit(|c: char| !c.is_ascii_alphanumeric() && c != '_')
+                .next()
+                .unwrap_or_default();
             // Prometheus makes it.
             if name == "up" {
                 continue;
             }
             let lines: String = page
                 .lines()
-                .filter(|line| line.strip_prefix(name).is_some_and(|rest| rest.starts_with(['{', ' '])))
+                .filter(|line| {
+                    line.strip_prefix(name).is_some_and(|rest| rest.starts_with(['{', ' ']))
+                })
                 .collect();
             assert!(!lines.is_empty(), "no {name} in\n{page}");
             for matcher in selector.split('}').next().unwrap_or_default().split(", ") {
                 let label = matcher.split(['=', '!']).next().unwrap_or_default();
-                assert!(label == "job" || lines.contains(&format!("{label}=\"")), "no {label} in {lines}");
+                assert!(
+                    label == "job" || lines.contains(&format!("{label}=\"")),
+                    "no {label} in {lines}"
+                );
             }
             series += &lines;
         }
-        for label in ["by (", "on (", "without ("].iter().flat_map(|word| lists(&expression, word, ')')) {
-            let there = ["job", "instance"].contains(&label) || series.contains(&format!("{label}=\""));
+        for label in
+            ["by (", "on (", "without ("].iter().flat_map(|word| lists(&expression, word, ')'))
+        {
+            let there =
+                ["job", "instance"].contains(&label) || series.contains(&format!("{label}=\""));
             assert!(there, "no {label} in {series}");
         }
     }
@@ -223,7 +237,8 @@ async fn the_rules_fire_when_they_should() {
     ] {
         let output = Command::new(&promtool).args(arguments).current_dir(&examples).output().await;
         let output = output.expect("promtool runs");
-        let text = String::from_utf8_lossy(&output.stdout) + String::from_utf8_lossy(&output.stderr);
+        let text =
+            String::from_utf8_lossy(&output.stdout) + String::from_utf8_lossy(&output.stderr);
         assert!(output.status.success() && text.contains("SUCCESS"), "{text}");
     }
 }

@@ -127,7 +127,8 @@ impl Program {
     /// Runs the script at `url`; what each call printed, with ids and times of today made equal.
     async fn run(&self, url: &str) -> Vec<(String, Answer)> {
         let id = Regex::new("[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}").expect("a pattern");
-        let today = Regex::new(r"20[012]\d-\d\d-\d\d[ T]\d\d:\d\d:\d\d(\.\d{3})?").expect("a pattern");
+        let today =
+            Regex::new(r"20[012]\d-\d\d-\d\d[ T]\d\d:\d\d:\d\d(\.\d{3})?").expect("a pattern");
         let mut ids: Vec<String> = Vec::new();
         let mut answers = Vec::new();
         for line in SCRIPT.lines().filter(|line| !line.is_empty()) {
@@ -151,7 +152,11 @@ impl Program {
             let equal = |text: &str| {
                 let mut text = today
                     .replace_all(text, |found: &regex::Captures<'_>| {
-                        if found[0].starts_with("2001") { found[0].to_owned() } else { "TODAY".to_owned() }
+                        if found[0].starts_with("2001") {
+                            found[0].to_owned()
+                        } else {
+                            "TODAY".to_owned()
+                        }
                     })
                     .into_owned();
                 for (number, id) in ids.iter().enumerate() {
@@ -260,7 +265,10 @@ async fn flags_come_from_amtools_file_and_the_command_line_wins() {
     let tocsin = TocsinBuilder::new(CONFIG).start().await;
     let file = home.path().join(".config/amtool");
     std::fs::create_dir_all(&file).expect("a directory");
-    let text = format!("alertmanager.url: {}\nauthor: from-file\ncomment_required: false\n", tocsin.url(""));
+    let text = format!(
+        "alertmanager.url: {}\nauthor: from-file\ncomment_required: false\n",
+        tocsin.url("")
+    );
     std::fs::write(file.join("config.yml"), text).expect("the file");
     let run = async |arguments: &[&str]| {
         let mut command = Command::new(env!("CARGO_BIN_EXE_tocsin"));
@@ -279,7 +287,8 @@ async fn flags_come_from_amtools_file_and_the_command_line_wins() {
     std::fs::write(home.path().join("bad.json"), r#"[{"comment":"no matchers"}]"#).expect("a file");
     let mut command = Command::new(env!("CARGO_BIN_EXE_tocsin"));
     let command = command.args(["silence", "import", "bad.json"]).current_dir(home.path());
-    let output = command.env("HOME", home.path()).kill_on_drop(true).output().await.expect("the binary");
+    let output =
+        command.env("HOME", home.path()).kill_on_drop(true).output().await.expect("the binary");
     assert_eq!(output.status.code(), Some(1));
     let errors = String::from_utf8(output.stderr).expect("text");
     assert!(errors.contains("Error adding silence id='':"), "{errors}");

@@ -23,8 +23,7 @@ time_intervals: [{name: always, time_intervals: [{}]}]
 ";
 
 const NOBODY: &str = "4b0bd0e3-4f6a-4c7e-8a3d-0d7f3c1c9a01";
-const TIMES: &str =
-    r#""startsAt":"2026-01-01T00:00:00Z","endsAt":"2100-01-01T00:00:00Z","createdBy":"me","comment":"c""#;
+const TIMES: &str = r#""startsAt":"2026-01-01T00:00:00Z","endsAt":"2100-01-01T00:00:00Z","createdBy":"me","comment":"c""#;
 const MATCHER: &str = r#"{"name":"a","value":"b","isRegex":false}"#;
 
 /// Bodies of `POST /api/v2/silences`, and what is answered.
@@ -39,7 +38,10 @@ fn silences() -> Vec<(String, &'static str)> {
         (String::new(), r#"422 {"code":602,"message":"silence in body is required"}"#),
         ("null".to_owned(), r#"422 {"code":602,"message":"comment in body is required"}"#),
         (format!("{{{TIMES}}}"), r#"422 {"code":602,"message":"matchers in body is required"}"#),
-        (whole("[]"), r#"422 {"code":612,"message":"matchers in body should have at least 1 items"}"#),
+        (
+            whole("[]"),
+            r#"422 {"code":612,"message":"matchers in body should have at least 1 items"}"#,
+        ),
         (whole("null"), r#"422 {"code":602,"message":"matchers in body is required"}"#),
         (whole("[{}]"), r#"422 {"code":602,"message":"matchers.0.isRegex in body is required"}"#),
         (
@@ -70,7 +72,10 @@ fn silences() -> Vec<(String, &'static str)> {
             during("2100-01-01T00:00:00Z", "2100-01-01T00:00:00Z"),
             r#"400 "Failed to create silence: start time must be before end time""#,
         ),
-        (format!("{{\"id\":\"foo\",\"matchers\":[{MATCHER}],{TIMES}}}"), r#"404 "silence not found""#),
+        (
+            format!("{{\"id\":\"foo\",\"matchers\":[{MATCHER}],{TIMES}}}"),
+            r#"404 "silence not found""#,
+        ),
         (
             whole(r#"[{"name":"team","value":"<b>","isRegex":false,"unknown":[]}]"#) + "{",
             r#"200 {"silenceID":"ID"}"#,
@@ -111,7 +116,10 @@ fn requests() -> Vec<(Method, String, &'static str)> {
         (Method::POST, "/-/healthy".to_owned(), "405 Method Not Allowed\n"),
         get("/api/v2/alerts?filter=nope", r#"400 "bad matcher format: nope""#),
         get("/api/v2/alerts?filter=", r#"400 "bad matcher format: ""#),
-        get("/api/v2/silences?filter=x%3D1&filter=%7B", r#"400 "unexpected open or close brace: {""#),
+        get(
+            "/api/v2/silences?filter=x%3D1&filter=%7B",
+            r#"400 "unexpected open or close brace: {""#,
+        ),
         get(
             "/api/v2/alerts?receiver=%5B",
             r#"400 "failed to parse receiver param: error parsing regexp: missing closing ]: `[)$`""#,
@@ -158,7 +166,11 @@ async fn assert_answers(who: &str, api: &Api) {
     }
     for (method, path, expected) in requests() {
         let answer = ask(api, method.clone(), &path, None).await;
-        assert_eq!(answer.trim_end_matches('\n'), expected.trim_end_matches('\n'), "{who}: {method} {path}");
+        assert_eq!(
+            answer.trim_end_matches('\n'),
+            expected.trim_end_matches('\n'),
+            "{who}: {method} {path}"
+        );
     }
 }
 
@@ -179,12 +191,14 @@ async fn a_real_alertmanager_gives_the_expected_responses() {
 async fn a_list_that_is_asked_for_again_in_gzip_is_what_is_so() {
     let tocsin = TocsinBuilder::new(CONFIG).start().await;
     let unpacked = async |path: &str| {
-        let answer = tocsin.request(Method::GET, path).header("accept-encoding", "gzip").send().await;
+        let answer =
+            tocsin.request(Method::GET, path).header("accept-encoding", "gzip").send().await;
         let packed = answer.expect("an answer").bytes().await.expect("a body");
         std::io::read_to_string(flate2::read::GzDecoder::new(&packed[..])).ok()
     };
     let assert_true = async |after: &str| {
-        let paths = ["/api/v2/alerts", "/api/v2/alerts/groups", "/api/v2/alerts?receiver_matchers=tier=1"];
+        let paths =
+            ["/api/v2/alerts", "/api/v2/alerts/groups", "/api/v2/alerts?receiver_matchers=tier=1"];
         for path in paths.iter().chain(&paths) {
             assert_eq!(unpacked(path).await, tocsin.get(path).await, "{path} after {after}");
         }
@@ -196,7 +210,9 @@ async fn a_list_that_is_asked_for_again_in_gzip_is_what_is_so() {
         assert_true(summary).await;
     }
     let silence = format!("{{\"matchers\":[{MATCHER}],{TIMES}}}");
-    assert!(ask(&tocsin, Method::POST, "/api/v2/silences", Some(&silence)).await.starts_with("200"));
+    assert!(
+        ask(&tocsin, Method::POST, "/api/v2/silences", Some(&silence)).await.starts_with("200")
+    );
     assert_true("a silence").await;
     tocsin.set_config(&CONFIG.replace("{name: default}", "{name: default, labels: {tier: '1'}}"));
     assert_eq!(tocsin.reload().await.0, 200);
@@ -237,7 +253,9 @@ async fn shown(api: &Api) -> Vec<(String, String)> {
     let mut shown = Vec::new();
     let switches = ["active", "silenced", "inhibited", "unprocessed", "muted"];
     let mut queries = vec![String::new(), "active=no&silenced=NO&inhibited=f".to_owned()];
-    queries.extend(switches.iter().flat_map(|name| [format!("{name}=false"), format!("{name}=ON&{name}=")]));
+    queries.extend(
+        switches.iter().flat_map(|name| [format!("{name}=false"), format!("{name}=ON&{name}=")]),
+    );
     let filters = [
         "filter=alertname%3Dplain&filter=job!~%22%22",
         "filter=team%3D%22%22",
@@ -266,7 +284,9 @@ async fn queries_filter_alerts_by_state() {
     let names = |answer: &str| -> BTreeSet<String> {
         let list: Value = serde_json::from_str(&answer[4..]).expect("JSON");
         let names = list.as_array().expect("a list").iter();
-        names.map(|alert| alert["labels"]["alertname"].as_str().unwrap_or_default().to_owned()).collect()
+        names
+            .map(|alert| alert["labels"]["alertname"].as_str().unwrap_or_default().to_owned())
+            .collect()
     };
     let all = ["other", "plain", "silenced", "source", "target", "two"].map(str::to_owned);
     assert_eq!(names(&ours[0].1), BTreeSet::from(all));
@@ -311,9 +331,14 @@ async fn silences_are_listed_by_state_and_changed_in_place_or_made_anew() {
     let listed = async |query: &str| {
         let list = tocsin.json(&format!("/api/v2/silences?{query}")).await;
         let list = list.as_array().expect("a list").clone();
-        list.iter().map(|silence| silence["comment"].as_str().expect("one").to_owned()).collect::<Vec<_>>()
+        list.iter()
+            .map(|silence| silence["comment"].as_str().expect("one").to_owned())
+            .collect::<Vec<_>>()
     };
-    assert_eq!(listed("").await, ["early", "late", "pending", "pending-late", "ended", "ended-first"]);
+    assert_eq!(
+        listed("").await,
+        ["early", "late", "pending", "pending-late", "ended", "ended-first"]
+    );
     assert_eq!(listed("active=false&expired=false").await, ["pending", "pending-late"]);
     assert_eq!(listed("active=false&expired=false&pending=false").await, Vec::<String>::new());
     assert_eq!(listed("filter=a%3Dlate").await, ["late"]);
@@ -374,7 +399,10 @@ async fn browsers_clients_and_scrapers_find_their_way() {
     }
     drop(tocsin.get("/am/api/v2/silence/foo").await);
     for (metric, labels) in [
-        ("alertmanager_http_request_duration_seconds_count", "handler=\"/api/v2/silence/{silenceID}\""),
+        (
+            "alertmanager_http_request_duration_seconds_count",
+            "handler=\"/api/v2/silence/{silenceID}\"",
+        ),
         ("alertmanager_http_response_size_bytes_count", "handler=\"/\""),
         ("alertmanager_http_requests_in_flight", "method=\"get\""),
         ("alertmanager_http_concurrency_limit_exceeded_total", "method=\"get\""),

@@ -92,7 +92,8 @@ async fn behave(port: u16, good: &Sink, length: Duration, patience: Duration) ->
             let alert = json!([{ "labels": { "alertname": "Good", "team": "good", "n": n } }]);
             let answer = tokio::time::timeout(patience, api.push(&alert)).await;
             let took = sent.elapsed();
-            let health = api.request(Method::GET, "/-/healthy").timeout(Duration::from_secs(1)).send().await;
+            let health =
+                api.request(Method::GET, "/-/healthy").timeout(Duration::from_secs(1)).send().await;
             (n, sent, took, answer, health.is_ok_and(|answer| answer.status() == 200))
         });
     }
@@ -149,27 +150,32 @@ async fn watch_memory(id: u32, length: Duration) -> [usize; 3] {
 /// Ten seconds; a minute in a full run; `TOCSIN_ATTACK_SECONDS=1800` for as long as one likes.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn all_at_once_hold_up_nobody() {
-    let asked = std::env::var("TOCSIN_ATTACK_SECONDS").ok().and_then(|seconds| seconds.parse().ok());
+    let asked =
+        std::env::var("TOCSIN_ATTACK_SECONDS").ok().and_then(|seconds| seconds.parse().ok());
     let length = Duration::from_secs(asked.unwrap_or_else(|| if full() { 60 } else { 10 }));
     let (good, other) = (Sink::start().await, Sink::forgetful().await);
     let mut attackers = JoinSet::new();
-    let receivers = services::receivers(other.address(), services::mail_server(&mut attackers).await);
-    let tocsin = TocsinBuilder::new(&alertmanager_yml(&good, &other, (services::ROUTES, &receivers)))
-        .flag("--notify.allow-exec")
-        .environment("MALLOC_ARENA_MAX", "1")
-        .launched_by(&["sh", "-c", r#"ulimit -v 1048576; exec "$@""#, "sh"])
-        .flag("--alerts.max-bytes=50000000")
-        .start()
-        .await;
+    let receivers =
+        services::receivers(other.address(), services::mail_server(&mut attackers).await);
+    let tocsin =
+        TocsinBuilder::new(&alertmanager_yml(&good, &other, (services::ROUTES, &receivers)))
+            .flag("--notify.allow-exec")
+            .environment("MALLOC_ARENA_MAX", "1")
+            .launched_by(&["sh", "-c", r#"ulimit -v 1048576; exec "$@""#, "sh"])
+            .flag("--alerts.max-bytes=50000000")
+            .start()
+            .await;
     let (port, id) = (tocsin.port(), tocsin.id());
     for attack in Attack::ALL {
         attackers.spawn(attack.run(tocsin.address()));
     }
-    let (seen, thirds) = tokio::join!(behave(port, &good, length, LATEST), watch_memory(id, length));
+    let (seen, thirds) =
+        tokio::join!(behave(port, &good, length, LATEST), watch_memory(id, length));
     eventually("requests of every kind of integration", || async {
         let page = tocsin.get("/metrics").await?;
-        let requests =
-            page.lines().filter(|line| line.starts_with("alertmanager_notification_requests_total{"));
+        let requests = page
+            .lines()
+            .filter(|line| line.starts_with("alertmanager_notification_requests_total{"));
         requests.map(|line| !line.ends_with(" 0")).min()?.then_some(())
     })
     .await;
@@ -178,8 +184,10 @@ async fn all_at_once_hold_up_nobody() {
     assert_eq!((seen.unanswered, seen.missing), (0, 0), "{seen:?}");
     assert!(seen.notification < LATEST, "{seen:?}");
     assert!(thirds[2] < thirds[0] + 200, "memory grows: {thirds:?} MB");
-    eventually("all is as before", || async { tocsin.get("/-/ready").await.filter(|page| page == "OK") })
-        .await;
+    eventually("all is as before", || async {
+        tocsin.get("/-/ready").await.filter(|page| page == "OK")
+    })
+    .await;
 }
 
 /// Prints the table of `docs/attacks.md`:

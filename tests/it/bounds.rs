@@ -17,7 +17,9 @@ mod products;
 /// A tocsin that has 512 MiB of address space, and little use for more.
 fn bounded(yaml: &str) -> TocsinBuilder {
     let limit = r#"ulimit -v 524288; exec "$@""#;
-    TocsinBuilder::new(yaml).environment("MALLOC_ARENA_MAX", "1").launched_by(&["sh", "-c", limit, "sh"])
+    TocsinBuilder::new(yaml)
+        .environment("MALLOC_ARENA_MAX", "1")
+        .launched_by(&["sh", "-c", limit, "sh"])
 }
 
 fn alert(name: &str, summary: &str) -> Value {
@@ -38,9 +40,10 @@ async fn the_text_of_an_alert_cannot_grow_in_a_payload() {
     for summary in [bomb(), "[1, {a: b}]".to_owned()] {
         assert_eq!(tocsin.push(&alert(&summary[..2], &summary)).await, Ok(200));
     }
-    let bodies =
-        eventually("both notifications", || async { Some(sink.bodies()).filter(|bodies| bodies.len() == 2) })
-            .await;
+    let bodies = eventually("both notifications", || async {
+        Some(sink.bodies()).filter(|bodies| bodies.len() == 2)
+    })
+    .await;
     assert!(bodies.contains(&json!({ "text": bomb() })), "it is sent as it came");
     assert!(bodies.contains(&json!({ "text": [1, { "a": "b" }] })));
     assert_serves(&tocsin, "Next").await;
@@ -81,7 +84,9 @@ async fn closed(connections: &mut [TcpStream]) -> usize {
     let mut closed = 0;
     for connection in connections {
         loop {
-            match tokio::time::timeout(Duration::from_millis(1), connection.read(&mut [0; 512])).await {
+            match tokio::time::timeout(Duration::from_millis(1), connection.read(&mut [0; 512]))
+                .await
+            {
                 Ok(Ok(1..)) => {}
                 Ok(Ok(0) | Err(_)) => break closed += 1,
                 Err(_open) => break,
@@ -93,11 +98,15 @@ async fn closed(connections: &mut [TcpStream]) -> usize {
 
 #[tokio::test]
 async fn connections_that_keep_silent_make_room() {
-    let tocsin =
-        bounded(FORWARDING_NOWHERE).flag("--web.max-connections=40").flag(NO_READ_TIMEOUT).start().await;
+    let tocsin = bounded(FORWARDING_NOWHERE)
+        .flag("--web.max-connections=40")
+        .flag(NO_READ_TIMEOUT)
+        .start()
+        .await;
     let slow_body = b"POST /api/v2/alerts HTTP/1.1\r\nhost: x\r\ncontent-type: application/json\r\ncontent-length: 9\r\n\r\n[";
-    let displaced =
-        async || tocsin.metric("tocsin_http_connections_displaced_total", &[]).await.unwrap_or_default();
+    let displaced = async || {
+        tocsin.metric("tocsin_http_connections_displaced_total", &[]).await.unwrap_or_default()
+    };
     for (name, begin) in [
         ("Silent", &b""[..]),
         ("Head", b"GET / HTTP/1.1\r\n"),
@@ -107,8 +116,14 @@ async fn connections_that_keep_silent_make_room() {
         let before = displaced().await;
         let mut silent = connections(&tocsin, 60, begin).await;
         assert_serves(&tocsin, name).await;
-        assert!(closed(&mut silent).await >= 20, "{name}: those that were there the longest have gone");
-        assert!(displaced().await >= before + 20.0, "{name}: they were displaced, and did not time out");
+        assert!(
+            closed(&mut silent).await >= 20,
+            "{name}: those that were there the longest have gone"
+        );
+        assert!(
+            displaced().await >= before + 20.0,
+            "{name}: they were displaced, and did not time out"
+        );
     }
     let warnings = tocsin.log().lines().filter(|line| line.contains("limit=40")).count();
     assert_eq!(warnings, 1, "{}", tocsin.log());
@@ -221,7 +236,8 @@ async fn expensive_filters_are_refused_and_cost_only_who_asks() {
 
 #[tokio::test]
 async fn pages_of_other_sites_change_nothing_unless_they_are_allowed() {
-    let tocsin = notifying().flag(r"--web.cors.origin=https?://karma\.example(:\d+)?").start().await;
+    let tocsin =
+        notifying().flag(r"--web.cors.origin=https?://karma\.example(:\d+)?").start().await;
     let silence = json!({
         "matchers": [{ "name": "alertname", "value": "X", "isRegex": false }],
         "startsAt": ago(0), "endsAt": "2100-01-01T00:00:00Z", "createdBy": "me", "comment": "",
@@ -229,7 +245,8 @@ async fn pages_of_other_sites_change_nothing_unless_they_are_allowed() {
     let port = tocsin.port();
     let post = |path: &str, headers: &[(&str, String)]| {
         let request = tocsin.request(Method::POST, path).json(&silence);
-        let request = headers.iter().fold(request, |request, (name, value)| request.header(*name, value));
+        let request =
+            headers.iter().fold(request, |request, (name, value)| request.header(*name, value));
         async move { request.send().await.expect("an answer").status().as_u16() }
     };
     let header = |name: &'static str, value: &str| (name, value.to_owned());
@@ -238,7 +255,11 @@ async fn pages_of_other_sites_change_nothing_unless_they_are_allowed() {
         ("/api/v2/silences", vec![], 200),
         ("/api/v2/silences", vec![header("host", "alertmanager-main.monitoring.svc:9093")], 200),
         // A page of our own, opened as http://mon01:9093.
-        ("/api/v2/silences", vec![header("host", "mon01:9093"), header("origin", "http://mon01:9093")], 200),
+        (
+            "/api/v2/silences",
+            vec![header("host", "mon01:9093"), header("origin", "http://mon01:9093")],
+            200,
+        ),
         // Grafana passes on what its own page has sent, without the origin.
         (
             "/api/v2/silences",
@@ -253,7 +274,11 @@ async fn pages_of_other_sites_change_nothing_unless_they_are_allowed() {
         ),
         ("/api/v2/silences", vec![header("origin", "http://karma.example:8080")], 200),
         ("/api/v2/silences", vec![header("origin", "http://evil.example")], 403),
-        ("/api/v2/silences", vec![header("origin", "null"), header("sec-fetch-site", "cross-site")], 403),
+        (
+            "/api/v2/silences",
+            vec![header("origin", "null"), header("sec-fetch-site", "cross-site")],
+            403,
+        ),
         ("/-/reload", vec![header("origin", "http://evil.example")], 403),
         ("/api/v2/alerts", vec![header("origin", &format!("http://localhost:{}", port + 1))], 403),
         // DNS rebinding.
@@ -265,9 +290,13 @@ async fn pages_of_other_sites_change_nothing_unless_they_are_allowed() {
     ] {
         assert_eq!(post(path, &headers).await, status, "{path} {headers:?}");
     }
-    let read = tocsin.request(Method::GET, "/api/v2/alerts").header("origin", "http://evil.example");
+    let read =
+        tocsin.request(Method::GET, "/api/v2/alerts").header("origin", "http://evil.example");
     let headers = read.send().await.expect("an answer").headers().clone();
-    assert!(!headers.contains_key("access-control-allow-origin"), "no page of others reads it: {headers:?}");
+    assert!(
+        !headers.contains_key("access-control-allow-origin"),
+        "no page of others reads it: {headers:?}"
+    );
 }
 
 fn notifying() -> TocsinBuilder {
@@ -295,7 +324,11 @@ async fn who_is_taken_out_of_the_web_file_is_refused_at_once() {
     tocsin.set_file("web.yml", &users(&["one"]));
     assert_eq!((ask("one").await, ask("two").await), (Some(200), Some(401)));
     tocsin.set_file("web.yml", "basic_auth_user: {}\n");
-    assert_eq!((ask("one").await, ask("two").await), (Some(200), Some(401)), "a bad file changes nothing");
+    assert_eq!(
+        (ask("one").await, ask("two").await),
+        (Some(200), Some(401)),
+        "a bad file changes nothing"
+    );
     tocsin.wait_for_log(&["The web configuration cannot be used", "basic_auth_users"]).await;
 }
 
@@ -307,13 +340,22 @@ async fn the_store_keeps_within_its_bytes_and_there_is_a_way_out() {
         { "labels": { "alertname": "Long", "dump": "x".repeat(70_000) } },
         { "labels": { "alertname": "Dumps" }, "annotations": annotations(3_000_000) },
     ]);
-    let answer = tocsin.request(Method::POST, "/api/v2/alerts").json(&mixed).send().await.expect("an answer");
+    let answer = tocsin
+        .request(Method::POST, "/api/v2/alerts")
+        .json(&mixed)
+        .send()
+        .await
+        .expect("an answer");
     let (status, text) = (answer.status(), answer.text().await.expect("a text"));
     assert!(status == 400 && text.contains(r#"the alert \"Long\" have 70"#), "{status}: {text}");
     let shown = tocsin.json("/api/v2/alerts").await;
     let annotations_shown = &shown[0]["annotations"];
     let dump = annotations_shown["dump"].as_str().expect("a text");
-    assert!(dump.len() < 65_536 && dump.ends_with("xxx… (cut by tocsin: 3000000 bytes)"), "{}", dump.len());
+    assert!(
+        dump.len() < 65_536 && dump.ends_with("xxx… (cut by tocsin: 3000000 bytes)"),
+        "{}",
+        dump.len()
+    );
     assert_eq!(annotations_shown["summary"], "short", "what is short stays whole");
 
     // Alerts that nobody will ever resolve fill it.
@@ -344,7 +386,10 @@ async fn the_store_keeps_within_its_bytes_and_there_is_a_way_out() {
         .output()
         .await
         .expect("the binary");
-    assert!(output.status.success() && output.stdout.ends_with(b" alerts resolved\n"), "{output:?}");
+    assert!(
+        output.status.success() && output.stdout.ends_with(b" alerts resolved\n"),
+        "{output:?}"
+    );
     assert_eq!(tocsin.push(&fill(99)).await, Ok(200));
 }
 
@@ -367,7 +412,8 @@ async fn an_expensive_silence_is_refused() {
     assert!(status == 400 && text.contains("expression too large"), "{status}");
     let (status, text) = set(Value::Array(vec![matcher("a"); 1001])).await;
     assert!(status == 400 && text.contains("more than 1000 matchers"), "{status}: {text}");
-    let hosts: Vec<String> = (0..500).map(|number| format!("host-{number}.example.org:9100")).collect();
+    let hosts: Vec<String> =
+        (0..500).map(|number| format!("host-{number}.example.org:9100")).collect();
     assert_eq!(set(json!([matcher(&hosts.join("|")), matcher(".*disk.*")])).await.0, 200);
 }
 
@@ -384,7 +430,8 @@ fn modes(path: &Path) -> Vec<(PathBuf, bool, u32)> {
 
 #[tokio::test]
 async fn what_is_kept_is_for_its_owner_alone() {
-    let mut tocsin = notifying().launched_by(&["sh", "-c", r#"umask 022; exec "$@""#, "sh"]).start().await;
+    let mut tocsin =
+        notifying().launched_by(&["sh", "-c", r#"umask 022; exec "$@""#, "sh"]).start().await;
     assert_eq!(tocsin.push(&alert("Kept", "")).await, Ok(200));
     assert_eq!(tocsin.stop().await, Some(0));
     let modes = modes(&tocsin.directory().join("data"));
@@ -400,9 +447,13 @@ async fn what_is_kept_is_for_its_owner_alone() {
 fn the_systemd_unit_keeps_secrets_and_memory_in() {
     let unit = Path::new(env!("CARGO_MANIFEST_DIR")).join("packaging/tocsin.service");
     let unit = std::fs::read_to_string(unit).expect("the unit");
-    for setting in
-        ["UMask=0077", "StateDirectoryMode=0700", "LimitCORE=0", "MemoryMax=", "NoNewPrivileges=yes"]
-    {
+    for setting in [
+        "UMask=0077",
+        "StateDirectoryMode=0700",
+        "LimitCORE=0",
+        "MemoryMax=",
+        "NoNewPrivileges=yes",
+    ] {
         assert!(unit.lines().any(|line| line.starts_with(setting)), "{setting}");
     }
 }

@@ -12,7 +12,9 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
-use crate::harness::{Authority, LOOPBACK, Pair, Tocsin, TocsinBuilder, ago, eventually, free_addr};
+use crate::harness::{
+    Authority, LOOPBACK, Pair, Tocsin, TocsinBuilder, ago, eventually, free_addr,
+};
 
 const TLS: &str = "tls_server_config:\n  cert_file: cert.pem\n  key_file: key.pem\n  client_ca_file: ca.pem\n  \
                    client_auth_type: RequireAndVerifyClientCert\ntls_client_config:\n  ca_file: ca.pem\n  \
@@ -27,17 +29,18 @@ impl Member {
     /// One with this certificate that trusts these authorities and joins `peer`.
     async fn start(name: &str, pair: &Pair, trusted: &str, peer: Option<SocketAddr>) -> Self {
         let addr = free_addr();
-        let mut builder = TocsinBuilder::new("route: {receiver: nobody}\nreceivers: [{name: nobody}]\n")
-            .file("tls.yml", TLS)
-            .file("cert.pem", &pair.cert)
-            .file("key.pem", &pair.key)
-            .file("ca.pem", trusted)
-            .flag("--cluster.tls-config=tls.yml")
-            .flag(format!("--cluster.listen-address={addr}"))
-            .flag(format!("--cluster.peer-name={name}"))
-            // A connection each second, whatever happens.
-            .flag("--cluster.pushpull-interval=1s")
-            .flag("--cluster.reconnect-interval=1s");
+        let mut builder =
+            TocsinBuilder::new("route: {receiver: nobody}\nreceivers: [{name: nobody}]\n")
+                .file("tls.yml", TLS)
+                .file("cert.pem", &pair.cert)
+                .file("key.pem", &pair.key)
+                .file("ca.pem", trusted)
+                .flag("--cluster.tls-config=tls.yml")
+                .flag(format!("--cluster.listen-address={addr}"))
+                .flag(format!("--cluster.peer-name={name}"))
+                // A connection each second, whatever happens.
+                .flag("--cluster.pushpull-interval=1s")
+                .flag("--cluster.reconnect-interval=1s");
         if let Some(peer) = peer {
             builder = builder.flag(format!("--cluster.peer={peer}"));
         }
@@ -72,7 +75,8 @@ impl Member {
             "startsAt": ago(0), "endsAt": "2100-01-01T00:00:00Z", "createdBy": "test", "comment": comment,
         });
         let request = self.tocsin.request(reqwest::Method::POST, "/api/v2/silences").json(&body);
-        let answer: serde_json::Value = request.send().await.expect("an answer").json().await.expect("JSON");
+        let answer: serde_json::Value =
+            request.send().await.expect("an answer").json().await.expect("JSON");
         answer["silenceID"].as_str().expect("an id").to_owned()
     }
 
@@ -121,7 +125,11 @@ async fn connect(addr: SocketAddr, own: &Pair, trusted: &str) -> Option<TlsStrea
 }
 
 /// The certificate of the member at `addr`.
-pub(crate) async fn shown(addr: SocketAddr, own: &Pair, trusted: &str) -> Option<CertificateDer<'static>> {
+pub(crate) async fn shown(
+    addr: SocketAddr,
+    own: &Pair,
+    trusted: &str,
+) -> Option<CertificateDer<'static>> {
     let connection = connect(addr, own, trusted).await?;
     Some(connection.get_ref().1.peer_certificates()?.first()?.clone().into_owned())
 }
@@ -151,7 +159,8 @@ async fn certificates_and_their_authority_are_renewed_without_a_restart() {
     let both = format!("{}{}", old.pem, new.pem);
     let visitor = old.issue(LOOPBACK);
     let first = Member::start("first", &old.issue(LOOPBACK), &old.pem, None).await;
-    let mut second = Member::start("second", &old.issue(LOOPBACK), &old.pem, Some(first.addr)).await;
+    let mut second =
+        Member::start("second", &old.issue(LOOPBACK), &old.pem, Some(first.addr)).await;
     assert_together([&first, &second], "as started").await;
 
     let renewed = old.issue(LOOPBACK);
@@ -191,7 +200,8 @@ async fn a_certificate_of_an_unknown_authority_is_refused_and_said_so() {
     let id = first.silence("not for everybody").await;
 
     // It would trust us; we do not trust it.
-    let stranger = Member::start("stranger", &unknown.issue(LOOPBACK), &both, Some(first.addr)).await;
+    let stranger =
+        Member::start("stranger", &unknown.issue(LOOPBACK), &both, Some(first.addr)).await;
     first
         .tocsin
         .wait_for_log(&["level=WARN", "refused", "UnknownIssuer", "component=cluster", "127.0.0.1"])

@@ -13,8 +13,13 @@ use crate::harness::{Reply, Sink, TocsinBuilder, eventually, firing, free_port};
 /// Runs the program to its end; gives its exit code and what it printed on both outputs.
 async fn run(directory: &Path, arguments: &[&str]) -> (Option<i32>, String, String) {
     let mut command = Command::new(env!("CARGO_BIN_EXE_tocsin"));
-    let Output { status, stdout, stderr } =
-        command.args(arguments).current_dir(directory).kill_on_drop(true).output().await.expect("the binary");
+    let Output { status, stdout, stderr } = command
+        .args(arguments)
+        .current_dir(directory)
+        .kill_on_drop(true)
+        .output()
+        .await
+        .expect("the binary");
     let text = |bytes| String::from_utf8(bytes).expect("text");
     (status.code(), text(stdout), text(stderr))
 }
@@ -31,9 +36,12 @@ fn directory_with(files: &[(&str, &str)]) -> TempDir {
 async fn the_help_shows_every_flag_and_command() {
     let here = Path::new(".");
     let mut pages = Vec::new();
-    for arguments in
-        [&["--help"][..], &["check-config", "--help"], &["queues", "--help"], &["notify", "test", "--help"]]
-    {
+    for arguments in [
+        &["--help"][..],
+        &["check-config", "--help"],
+        &["queues", "--help"],
+        &["notify", "test", "--help"],
+    ] {
         let (code, page, errors) = run(here, arguments).await;
         assert_eq!((code, errors.as_str()), (Some(0), ""));
         pages.push(format!("$ tocsin {}\n{page}\n", arguments.join(" ")));
@@ -75,7 +83,10 @@ async fn a_wrong_command_line_is_2() {
         (&["--web.socket-mode=999"], "octal"),
         (&["--log.level=loud"], "--log.level"),
         (&["--alertmanager.drain-deadline=soon"], "--alertmanager.drain-deadline"),
-        (&["--alertmanager.notification-queue-capacity=many"], "--alertmanager.notification-queue-capacity"),
+        (
+            &["--alertmanager.notification-queue-capacity=many"],
+            "--alertmanager.notification-queue-capacity",
+        ),
         (&["queues", "--timeout=soon"], "--timeout"),
     ];
     let nowhere = directory_with(&[]);
@@ -84,7 +95,11 @@ async fn a_wrong_command_line_is_2() {
         assert_eq!((code, output.as_str()), (Some(2), ""), "{arguments:?}");
         assert!(errors.contains(expected), "{arguments:?}: {errors}");
     }
-    assert_eq!(std::fs::read_dir(nowhere.path()).expect("the directory").count(), 0, "nothing was made");
+    assert_eq!(
+        std::fs::read_dir(nowhere.path()).expect("the directory").count(),
+        0,
+        "nothing was made"
+    );
 }
 
 #[tokio::test]
@@ -186,8 +201,9 @@ async fn queues_shows_what_waits_and_why() {
     sink.wait_for(3).await;
     eventually("the delivery is shown", || async {
         let (_, page, _) = run(&here, &["queues", &by_tcp]).await;
-        (page.contains("queued     0 of 10000, 0 in flight") && page.contains("answer     delivered at 2"))
-            .then_some(())
+        (page.contains("queued     0 of 10000, 0 in flight")
+            && page.contains("answer     delivered at 2"))
+        .then_some(())
     })
     .await;
     tocsin.assert_balance().await;
@@ -195,9 +211,11 @@ async fn queues_shows_what_waits_and_why() {
 
 #[tokio::test]
 async fn the_help_of_a_command_names_its_exit_codes() {
-    for (command, code) in
-        [("explain", "3: it is not known"), ("test", "1 if a test fails"), ("replay", "1 if nobody")]
-    {
+    for (command, code) in [
+        ("explain", "3: it is not known"),
+        ("test", "1 if a test fails"),
+        ("replay", "1 if nobody"),
+    ] {
         let (_, help, _) = run(Path::new("."), &[command, "--help"]).await;
         assert!(help.replace("\n", " ").contains(code), "{help}");
     }
@@ -206,7 +224,8 @@ async fn the_help_of_a_command_names_its_exit_codes() {
 #[tokio::test]
 async fn queues_of_nobody_is_1() {
     let (code, output, errors) =
-        run(Path::new("."), &["queues", &format!("--tocsin.url=http://127.0.0.1:{}", free_port())]).await;
+        run(Path::new("."), &["queues", &format!("--tocsin.url=http://127.0.0.1:{}", free_port())])
+            .await;
     assert_eq!((code, output.as_str()), (Some(1), ""));
     assert!(errors.starts_with("tocsin: no answer from http://127.0.0.1:"), "{errors}");
     let sink = Sink::start().await;
@@ -229,6 +248,9 @@ async fn logs_are_logfmt_or_json() {
     assert_eq!(line["level"], "INFO");
     assert_eq!(line["msg"], "Server is ready to receive alerts.");
     let quiet = TocsinBuilder::forwarding_to(&[]).flag("--log.level=error").start().await;
-    assert_eq!(quiet.request(Method::GET, "/-/healthy").send().await.expect("an answer").status(), 200);
+    assert_eq!(
+        quiet.request(Method::GET, "/-/healthy").send().await.expect("an answer").status(),
+        200
+    );
     assert_eq!(quiet.log(), "");
 }

@@ -31,7 +31,8 @@ fn every_panel_has_its_place() {
 #[tokio::test]
 #[ignore = "needs real peers"]
 async fn every_query_finds_something() {
-    let (works, refuses, alertmanager) = (Sink::start().await, Sink::start().await, Sink::start().await);
+    let (works, refuses, alertmanager) =
+        (Sink::start().await, Sink::start().await, Sink::start().await);
     refuses.set_reply(Reply::Status(400));
     let receivers = format!(
         "route: {{receiver: a, group_wait: 0s}}\nreceivers:\n  - name: a\n    webhook_configs: [{{url: 'http://{}/'}}]\n    \
@@ -58,12 +59,15 @@ async fn every_query_finds_something() {
         answer["data"]["result"].as_array().expect("series").len()
     };
     // Counters have to be seen before they grow.
-    eventually("tocsin is watched", || async { (ask("tocsin_journal_durable").await > 0).then_some(()) })
-        .await;
+    eventually("tocsin is watched", || async {
+        (ask("tocsin_journal_durable").await > 0).then_some(())
+    })
+    .await;
     assert_eq!(tocsin.push(&firing(0..3)).await, Ok(200));
 
     let dashboard: Value = serde_json::from_str(DASHBOARD).expect("JSON");
-    let targets = panels(&dashboard).iter().filter_map(|panel| panel["targets"].as_array()).flatten();
+    let targets =
+        panels(&dashboard).iter().filter_map(|panel| panel["targets"].as_array()).flatten();
     let mut count = 0;
     for target in targets {
         let query = target["expr"].as_str().expect("a query").replace("$__rate_interval", "1m");

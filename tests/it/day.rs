@@ -71,7 +71,10 @@ fn annotations(number: usize, minute: usize) -> LabelSet {
             "description",
             format!("Filesystem has only {}.{:02}% available space left.", left / 100, left % 100),
         ),
-        ("runbook_url", "https://runbooks.example.org/node/filesystem-almost-out-of-space".to_owned()),
+        (
+            "runbook_url",
+            "https://runbooks.example.org/node/filesystem-almost-out-of-space".to_owned(),
+        ),
         ("summary", "Filesystem has less than 5% space left.".to_owned()),
     ])
 }
@@ -88,8 +91,9 @@ async fn play(directory: &Path, alerts: usize, options: Options) -> u64 {
     let (journal, _) = recovery.finish().expect("a journal");
     let mut engine = Engine::new(StoreLimits::default());
     let known: Vec<_> = (0..alerts).map(labels).collect();
-    let generator_url: Arc<str> =
-        Arc::from("http://prometheus.example.org/graph?g0.expr=node_filesystem_avail_bytes&g0.tab=1");
+    let generator_url: Arc<str> = Arc::from(
+        "http://prometheus.example.org/graph?g0.expr=node_filesystem_avail_bytes&g0.tab=1",
+    );
     let span = i64::try_from(MINUTES * 60).expect("a span");
     let starts_at = Timestamp::parse(&ago(span)).expect("a time");
     let (mut now, mut most) = (starts_at, 0);
@@ -107,7 +111,8 @@ async fn play(directory: &Path, alerts: usize, options: Options) -> u64 {
                 generator_url: Arc::clone(&generator_url),
                 timeout: false,
             });
-            let handled = engine.handle(now, Event::Alerts { alerts: states.collect(), path: None });
+            let handled =
+                engine.handle(now, Event::Alerts { alerts: states.collect(), path: None });
             position = Some(journal.append(handled.record.expect("a record")));
         }
         // A push waits for its sync each time; here that would only cost time.

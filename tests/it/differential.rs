@@ -109,7 +109,12 @@ where
 fn assert_all_passed(results: Vec<Result<(), String>>) {
     let total = results.len();
     let errors: Vec<String> = results.into_iter().filter_map(Result::err).collect();
-    assert!(errors.is_empty(), "{} of {total} scripts failed:\n{}", errors.len(), errors.join("\n"));
+    assert!(
+        errors.is_empty(),
+        "{} of {total} scripts failed:\n{}",
+        errors.len(),
+        errors.join("\n")
+    );
 }
 
 #[tokio::test(start_paused = true)]

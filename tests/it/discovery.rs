@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 use std::os::unix::fs::symlink;
 use std::sync::{Arc, Mutex};
 
-use crate::harness::{Answer, Peer, Sink, Tocsin, TocsinBuilder, eventually, firing, numbers, swap};
+use crate::harness::{
+    Answer, Peer, Sink, Tocsin, TocsinBuilder, eventually, firing, numbers, swap,
+};
 
 fn alertmanagers(entry: &str) -> String {
     let entry: String = entry.lines().map(|line| format!("      {line}\n")).collect();
@@ -60,7 +62,8 @@ async fn files_come_break_and_go() {
     let tocsin = TocsinBuilder::new(&config).start().await;
     wait_for_active(&tocsin, &[]).await;
     assert_eq!(tocsin.push(&firing(0..1)).await, Ok(200));
-    let nobody = serde_json::json!([{ "state": "failed", "receiver": "The discovery of Alertmanagers" }]);
+    let nobody =
+        serde_json::json!([{ "state": "failed", "receiver": "The discovery of Alertmanagers" }]);
     assert_eq!(tocsin.json("/api/v1/groups").await["groups"][0]["notifications"], nobody);
 
     tocsin.set_file("targets-a.json", &json_targets(&[&first]));
@@ -93,8 +96,9 @@ async fn files_come_break_and_go() {
 #[tokio::test]
 async fn a_config_map_with_targets_is_swapped() {
     let (first, second) = (Sink::start().await, Sink::start().await);
-    let config =
-        alertmanagers("file_sd_configs:\n  - files: ['mounted/targets.json']\n    refresh_interval: 1h");
+    let config = alertmanagers(
+        "file_sd_configs:\n  - files: ['mounted/targets.json']\n    refresh_interval: 1h",
+    );
     let builder = TocsinBuilder::new(&config);
     let mounted = builder.directory().join("mounted");
     std::fs::create_dir(&mounted).expect("a directory");
@@ -137,7 +141,10 @@ async fn relabelling_makes_drops_and_joins_targets() {
     for request in kept.received() {
         *by_path.entry(request.path).or_default() += request.alerts.len();
     }
-    assert_eq!(by_path, BTreeMap::from([("/api/v2/alerts".to_owned(), 5), ("/elsewhere".to_owned(), 5)]));
+    assert_eq!(
+        by_path,
+        BTreeMap::from([("/api/v2/alerts".to_owned(), 5), ("/elsewhere".to_owned(), 5)])
+    );
     assert!(dropped.received().is_empty());
     tocsin.assert_balance().await;
 }
@@ -159,7 +166,8 @@ async fn an_http_list_is_asked_again_and_again() {
     let (first, second) = (Sink::start().await, Sink::start().await);
     let [one, two] = [first.address().to_string(), second.address().to_string()];
     let (server, answer) = list_server().await;
-    let set = |status: u16, body: String| *answer.lock().expect("no poison") = (status, Vec::new(), body);
+    let set =
+        |status: u16, body: String| *answer.lock().expect("no poison") = (status, Vec::new(), body);
     let config = alertmanagers(&format!(
         "http_sd_configs:\n  - url: http://{}/targets\n    refresh_interval: 1s\n    basic_auth: {{ username: someone, password: some-secret }}",
         server.address()
@@ -228,19 +236,31 @@ mod dns {
                     Some(None) => answer.metadata.response_code = ResponseCode::NXDomain,
                     Some(Some(records)) => {
                         for data in records {
-                            answer.add_answer(Record::from_rdata(query.name().clone(), 1, data.clone()));
+                            answer.add_answer(Record::from_rdata(
+                                query.name().clone(),
+                                1,
+                                data.clone(),
+                            ));
                         }
                     }
                 }
-                socket.send_to(&answer.to_vec().expect("an answer"), peer).await.expect("a datagram");
+                socket
+                    .send_to(&answer.to_vec().expect("an answer"), peer)
+                    .await
+                    .expect("a datagram");
             }
         });
         address
     }
 
     /// Starts the program with its own `/etc/resolv.conf`, in a mount namespace that ends with the process.
-    const WITH_RESOLV_CONF: [&str; 5] =
-        ["unshare", "--mount", "sh", "-c", r#"mount --bind resolv.conf /etc/resolv.conf && exec "$0" "$@""#];
+    const WITH_RESOLV_CONF: [&str; 5] = [
+        "unshare",
+        "--mount",
+        "sh",
+        "-c",
+        r#"mount --bind resolv.conf /etc/resolv.conf && exec "$0" "$@""#,
+    ];
 
     fn srv(sink: &Sink, target: &str) -> RData {
         RData::SRV(SRV::new(0, 0, sink.address().port(), Name::from_ascii(target).expect("a name")))

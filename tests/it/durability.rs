@@ -65,7 +65,8 @@ async fn a_journal_that_cannot_be_read_is_set_aside() {
     assert_eq!(tocsin.stop().await, Some(0));
     let journal = tocsin.directory().join("data/journal");
     let files = || std::fs::read_dir(&journal).unwrap().map(|entry| entry.unwrap().path());
-    let snapshot = files().find(|file| file.extension().is_some_and(|end| end == "snapshot")).unwrap();
+    let snapshot =
+        files().find(|file| file.extension().is_some_and(|end| end == "snapshot")).unwrap();
     let mut bytes = std::fs::read(&snapshot).unwrap();
     bytes[8] = 200;
     let checksum = xxhash_rust::xxh64::xxh64(&bytes[..24], 0);
@@ -74,7 +75,10 @@ async fn a_journal_that_cannot_be_read_is_set_aside() {
 
     tocsin.start().await;
     let ready = tocsin.get("/-/ready?verbose").await.expect("an answer");
-    assert!(ready.contains("could not be read") && ready.contains("journal/set-aside-1"), "{ready}");
+    assert!(
+        ready.contains("could not be read") && ready.contains("journal/set-aside-1"),
+        "{ready}"
+    );
     tocsin.wait_for_log(&["journal/set-aside-1", "format 200"]).await;
     assert_eq!(
         std::fs::read(journal.join("set-aside-1").join(snapshot.file_name().unwrap())).unwrap(),
@@ -92,7 +96,8 @@ async fn a_journal_that_cannot_be_read_is_set_aside() {
 /// The kernel lets a process go on writing files that are deleted: nobody would find the alerts there.
 #[tokio::test]
 async fn a_storage_directory_that_is_deleted_is_noticed_and_made_again() {
-    let mut tocsin = TocsinBuilder::forwarding_to(&[format!("127.0.0.1:{}", free_port())]).start().await;
+    let mut tocsin =
+        TocsinBuilder::forwarding_to(&[format!("127.0.0.1:{}", free_port())]).start().await;
     assert_eq!(tocsin.push(&alert(1)).await, Ok(200));
     let storage = tocsin.directory().join("data");
     // The history may just be making a file there.
@@ -100,8 +105,10 @@ async fn a_storage_directory_that_is_deleted_is_noticed_and_made_again() {
     assert_eq!(tocsin.push(&alert(2)).await, Ok(200));
     tocsin.wait_for_log(&["kept in memory only", "somebody has deleted it"]).await;
     tocsin.wait_for_metric("tocsin_journal_durable", 1.0).await;
-    eventually("the history is there again", || async { storage.join("history.db").exists().then_some(()) })
-        .await;
+    eventually("the history is there again", || async {
+        storage.join("history.db").exists().then_some(())
+    })
+    .await;
     tocsin.kill().await;
     tocsin.start().await;
     assert_eq!(tocsin.firing("n").await, ["1", "2"]);

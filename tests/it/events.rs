@@ -22,7 +22,8 @@ fn alertmanager_yml(sink: &Peer, more: &str) -> String {
 async fn live(api: &Api, directory: &Path) {
     let written = async |parts: &'static [&'static str]| {
         eventually(parts[0], || async {
-            let events = std::fs::read_to_string(directory.join("events.jsonl")).unwrap_or_default();
+            let events =
+                std::fs::read_to_string(directory.join("events.jsonl")).unwrap_or_default();
             events.lines().any(|event| parts.iter().all(|part| event.contains(part))).then_some(())
         })
         .await;
@@ -32,10 +33,13 @@ async fn live(api: &Api, directory: &Path) {
         let answer: Value = request.send().await.expect("an answer").json().await.expect("JSON");
         answer["silenceID"].clone()
     };
-    let matching = |name: &str, value: &str| json!([{ "name": name, "value": value, "isRegex": true }]);
+    let matching =
+        |name: &str, value: &str| json!([{ "name": name, "value": value, "isRegex": true }]);
     let ends_at = "2099-01-01T00:00:00Z";
-    silence(json!({ "matchers": matching("instance", "2|3"), "startsAt": ago(0), "endsAt": ends_at,
-        "createdBy": "ops", "comment": "moving" }))
+    silence(
+        json!({ "matchers": matching("instance", "2|3"), "startsAt": ago(0), "endsAt": ends_at,
+        "createdBy": "ops", "comment": "moving" }),
+    )
     .await;
     // Pending, because a start in the past is moved to now, and an edit with another start replaces an active silence.
     let unused = json!({ "matchers": matching("instance", "x.*"), "startsAt": "2098-01-01T00:00:00Z",
@@ -76,12 +80,22 @@ fn events(directory: &Path) -> BTreeSet<String> {
         data.to_string()
     });
     // Alertmanager writes it for each state of an alert that comes in.
-    events.filter(|event| !(event.contains("alertGrouped") && event.contains("\"resolved\":true"))).collect()
+    events
+        .filter(|event| !(event.contains("alertGrouped") && event.contains("\"resolved\":true")))
+        .collect()
 }
 
 fn remove_life(value: &mut Value) {
-    const OF_A_LIFE: [&str; 8] =
-        ["id", "startsAt", "updatedAt", "groupUuid", "flushId", "version", "buildContext", "endsAt"];
+    const OF_A_LIFE: [&str; 8] = [
+        "id",
+        "startsAt",
+        "updatedAt",
+        "groupUuid",
+        "flushId",
+        "version",
+        "buildContext",
+        "endsAt",
+    ];
     match value {
         Value::Object(fields) => {
             fields.retain(|name, value| {
@@ -113,7 +127,9 @@ async fn events_of_tocsin(sink: &Peer) -> BTreeSet<String> {
     assert_eq!(std::fs::read_to_string(&log).expect("a new file").lines().count(), 1);
     let mut all = before;
     all.extend(events(ours.directory()));
-    for kind in ["alertmanagerStartupEvent", "silenceCreated", "alertCreated", "alertmanagerShutdownEvent"] {
+    for kind in
+        ["alertmanagerStartupEvent", "silenceCreated", "alertCreated", "alertmanagerShutdownEvent"]
+    {
         assert!(all.iter().any(|event| event.contains(kind)), "{kind}: {all:#?}");
     }
 

@@ -62,7 +62,9 @@ async fn every_file_passes_the_check() {
 #[tokio::test]
 #[ignore = "needs real peers"]
 async fn the_real_tools_accept_the_files() {
-    for (file, rules, receivers, templates) in FILES.into_iter().filter(|(file, ..)| *file != WITH_HIPCHAT) {
+    for (file, rules, receivers, templates) in
+        FILES.into_iter().filter(|(file, ..)| *file != WITH_HIPCHAT)
+    {
         let expected = found(file, rules, receivers, templates);
         assert_eq!(output(&amtool(), &["check-config", file]).await, (expected, true), "{file}");
     }
@@ -79,10 +81,12 @@ async fn a_printed_configuration_is_one_for_amtool() {
     for name in ["null-receiver.yml", "databases.yml", "mail-and-inhibition.yml"] {
         let path = directory().join(name);
         let text = std::fs::read_to_string(&path).expect("a file");
-        let file = AlertmanagerFile::parse(&path, &text, MatcherMode::Fallback).expect("a configuration");
+        let file =
+            AlertmanagerFile::parse(&path, &text, MatcherMode::Fallback).expect("a configuration");
         let printed = tempfile::NamedTempFile::new().expect("a file");
         std::fs::write(printed.path(), file.to_yaml()).expect("the printed form");
-        let (said, success) = output(&amtool, &["check-config", &printed.path().to_string_lossy()]).await;
+        let (said, success) =
+            output(&amtool, &["check-config", &printed.path().to_string_lossy()]).await;
         assert!(success, "{name}: {said}\n{}", file.to_yaml());
     }
 }
@@ -106,7 +110,11 @@ const ROUTES: [(&str, &[&str], &str); 12] = [
 async fn assert_routed(program: &Path, (file, labels, receiver): (&str, &[&str], &str)) {
     let configuration = format!("--config.file={file}");
     let arguments = [&["config", "routes", "test", &configuration], labels].concat();
-    assert_eq!(output(program, &arguments).await, (format!("{receiver}\n"), true), "{file} {labels:?}");
+    assert_eq!(
+        output(program, &arguments).await,
+        (format!("{receiver}\n"), true),
+        "{file} {labels:?}"
+    );
 }
 
 #[tokio::test]

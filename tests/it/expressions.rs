@@ -6,7 +6,8 @@ use std::process::Command;
 
 use serde_json::{Value, json};
 use tocsin::model::{
-    LabelSet, MatchType, Matcher, NameValidation, Regex, RelabelAction, RelabelConfig, quote, relabel,
+    LabelSet, MatchType, Matcher, NameValidation, Regex, RelabelAction, RelabelConfig, quote,
+    relabel,
 };
 
 use crate::harness::program;
@@ -83,8 +84,11 @@ fn replaced(first_group: Option<&str>) -> Option<String> {
 /// Runs `program`; what it printed, if it succeeded.
 fn run(program: &Path, arguments: &[&str]) -> Option<String> {
     let directory = tempfile::tempdir().expect("a directory");
-    let output =
-        Command::new(program).args(arguments).env("HOME", directory.path()).output().expect("it runs");
+    let output = Command::new(program)
+        .args(arguments)
+        .env("HOME", directory.path())
+        .output()
+        .expect("it runs");
     output.status.success().then(|| String::from_utf8(output.stdout).expect("text"))
 }
 
@@ -148,7 +152,12 @@ fn assert_routes_and_templates(amtool: &Path) {
     assert_same(&routes(amtool, &expressions).expect("a valid configuration"), &matched, "route");
     assert_same(&templates(amtool, &expressions).expect("a valid template"), &found, "template");
     for refused in REFUSED {
-        assert_eq!(routes(amtool, &[(refused, "a")]), None, "{refused} in a route of {}", amtool.display());
+        assert_eq!(
+            routes(amtool, &[(refused, "a")]),
+            None,
+            "{refused} in a route of {}",
+            amtool.display()
+        );
         let rendered = templates(amtool, &[(refused, "a")]);
         assert_eq!(rendered, None, "{refused} in a template of {}", amtool.display());
     }
@@ -170,7 +179,11 @@ fn an_expression_means_the_same_wherever_it_stands() {
         Matcher::new(MatchType::Regex, "a", expression).expect("an expression").matches_value(text)
     };
     assert_same(&expressions.map(matcher), &matched, "matcher");
-    assert_same(&expressions.map(|(expression, text)| relabelled(expression, text)), &found, "relabelling");
+    assert_same(
+        &expressions.map(|(expression, text)| relabelled(expression, text)),
+        &found,
+        "relabelling",
+    );
     for refused in REFUSED {
         assert!(Matcher::new(MatchType::Regex, "a", refused).is_err(), "{refused} in a matcher");
         assert!(Regex::relabel(refused).is_err(), "{refused} in a relabelling rule");
@@ -194,7 +207,8 @@ fn relabelled(expression: &str, text: &str) -> Option<String> {
         ..RelabelConfig::default()
     };
     let rule = rule.compile(NameValidation::Utf8).expect("a rule");
-    let labels = relabel(&[rule], &LabelSet::from_iter([("from", text)])).kept().expect("its labels");
+    let labels =
+        relabel(&[rule], &LabelSet::from_iter([("from", text)])).kept().expect("its labels");
     labels.get("to").map(str::to_owned)
 }
 
@@ -219,7 +233,8 @@ fn prometheus_relabels_the_same() {
     let file = tempfile::NamedTempFile::new().expect("a file");
     std::fs::write(file.path(), config.to_string()).expect("the configuration");
     let path = file.path().display().to_string();
-    let printed = run(&promtool, &["check", "service-discovery", &path, "job"]).expect("its labels");
+    let printed =
+        run(&promtool, &["check", "service-discovery", &path, "job"]).expect("its labels");
     let targets: Value = serde_json::from_str(&printed).expect("JSON");
     for (number, (expression, text, group)) in EXPRESSIONS.iter().enumerate() {
         let found = targets[0]["labels"][format!("r{number}")].as_str().map(str::to_owned);

@@ -16,12 +16,19 @@ fn outage() -> Duration {
 
 async fn journal_state(api: &Api) -> String {
     let page = api.get("/-/ready?verbose").await.expect("an answer");
-    page.lines().find_map(|line| line.strip_prefix("journal: ")).expect("a line on the journal").to_owned()
+    page.lines()
+        .find_map(|line| line.strip_prefix("journal: "))
+        .expect("a line on the journal")
+        .to_owned()
 }
 
 /// Pushes through an outage of the disk: every push is answered while the disk is still broken and is delivered, the daemon says how it is,
 /// and once the disk is back a power cut loses nothing.
-async fn survives(break_disk: impl Fn(&SimulatedDisk), repair: impl Fn(&SimulatedDisk), reason: &str) {
+async fn survives(
+    break_disk: impl Fn(&SimulatedDisk),
+    repair: impl Fn(&SimulatedDisk),
+    reason: &str,
+) {
     let (disk, sink) = (SimulatedDisk::new(), Sink::start().await);
     let target = [sink.address().to_string()];
     let daemon = InProcess::start(disk.clone(), &target).await;
@@ -74,14 +81,22 @@ async fn a_full_disk_costs_durability_and_nothing_else() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_disk_that_fails_costs_durability_and_nothing_else() {
-    survives(|disk| disk.fail_syncs(Some(ErrorKind::Other)), |disk| disk.fail_syncs(None), "other error")
-        .await;
+    survives(
+        |disk| disk.fail_syncs(Some(ErrorKind::Other)),
+        |disk| disk.fail_syncs(None),
+        "other error",
+    )
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_disk_that_hangs_costs_durability_and_nothing_else() {
-    survives(|disk| disk.hang_syncs(true), |disk| disk.hang_syncs(false), "a commit has not ended after")
-        .await;
+    survives(
+        |disk| disk.hang_syncs(true),
+        |disk| disk.hang_syncs(false),
+        "a commit has not ended after",
+    )
+    .await;
 }
 
 /// Pushes until asked to stop; notes every batch that was answered.

@@ -6,7 +6,9 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-use crate::harness::{DEADLINE, Reply, Sink, Tocsin, TocsinBuilder, ago, eventually, free_port, scaled};
+use crate::harness::{
+    DEADLINE, Reply, Sink, Tocsin, TocsinBuilder, ago, eventually, free_port, scaled,
+};
 
 /// Firing alerts `first..first + count`, each with its own label `n`.
 fn firing(first: usize, count: usize) -> Value {
@@ -75,7 +77,10 @@ async fn a_full_queue_loses_nothing_while_the_alertmanager_is_down() {
         .await;
     assert_eq!(tocsin.push(&firing(0, 150)).await, Ok(200));
     eventually("a failed request", || async {
-        tocsin.metric("prometheus_notifications_errors_total", &[]).await.filter(|errors| *errors > 0.0)
+        tocsin
+            .metric("prometheus_notifications_errors_total", &[])
+            .await
+            .filter(|errors| *errors > 0.0)
     })
     .await;
 
@@ -201,7 +206,10 @@ async fn one_alert_that_is_refused_does_not_hold_up_the_others() {
         listed.contains("Alert77{job=\"test\",n=\"77\"}") && listed.contains("start time must be"),
         "{listed}"
     );
-    assert_eq!(tocsin.printed(&["rejected", "Alert78"]).await, "No Alertmanager refuses an alert.\n");
+    assert_eq!(
+        tocsin.printed(&["rejected", "Alert78"]).await,
+        "No Alertmanager refuses an alert.\n"
+    );
     sink.set_reply(Reply::Ok);
     let retried = tocsin.printed(&["rejected", "retry", "n=77"]).await;
     assert!(retried.starts_with("1 sent again"), "{retried}");
@@ -221,11 +229,14 @@ async fn refusals_that_pass_lose_nothing() {
         let tocsin = start(&[&sink]).await;
         assert_eq!(tocsin.push(&firing(0, 300)).await, Ok(200));
         let attempts = 2 + scaled(20);
-        eventually("some attempts", || async { (sink.received().len() >= attempts.min(5)).then_some(()) })
-            .await;
+        eventually("some attempts", || async {
+            (sink.received().len() >= attempts.min(5)).then_some(())
+        })
+        .await;
         sink.set_reply(Reply::Ok);
         let sent = sink.wait_for(300).await;
-        let sent: BTreeSet<&str> = sent.iter().filter_map(|alert| alert["labels"]["n"].as_str()).collect();
+        let sent: BTreeSet<&str> =
+            sent.iter().filter_map(|alert| alert["labels"]["n"].as_str()).collect();
         assert_eq!(sent.len(), 300, "after {status}");
         tocsin.assert_balance().await;
     }
@@ -259,7 +270,8 @@ async fn tocsins_that_list_each_other_do_not_talk_in_circles() {
             let page = reqwest::get(url).await.expect("an answer").text().await.expect("a page");
             page.lines()
                 .filter(|line| {
-                    line.starts_with("tocsin_http_requests_total") && line.contains("method=\"post\"")
+                    line.starts_with("tocsin_http_requests_total")
+                        && line.contains("method=\"post\"")
                 })
                 .filter_map(|line| line.rsplit(' ').next()?.parse::<f64>().ok())
                 .sum::<f64>()

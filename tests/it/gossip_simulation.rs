@@ -56,7 +56,11 @@ fn log_entry(world: &World, group: usize) -> Entry {
     let now = world.wall();
     let entry = nflogpb::Entry {
         group_key: format!("{{}}:{{a=\"{group}\"}}").into_bytes(),
-        receiver: Some(nflogpb::Receiver { group_name: "r".into(), integration: "webhook".into(), idx: 0 }),
+        receiver: Some(nflogpb::Receiver {
+            group_name: "r".into(),
+            integration: "webhook".into(),
+            idx: 0,
+        }),
         timestamp: Some(now.into()),
         firing_alerts: vec![group as u64],
         ..Default::default()
@@ -201,10 +205,9 @@ fn pages(seed: u64) {
     settle(&mut world, "after healing");
     assert_eq!(page(&mut world, 21).len(), 1, "after healing");
     // The first in line dies before it notifies.
-    let first = world
-        .alive()
-        .into_iter()
-        .find(|index| world.nodes[*index].cluster.as_ref().is_some_and(|cluster| cluster.position() == 0));
+    let first = world.alive().into_iter().find(|index| {
+        world.nodes[*index].cluster.as_ref().is_some_and(|cluster| cluster.position() == 0)
+    });
     world.kill(first.expect("a first in line"));
     assert_eq!(page(&mut world, 22).len(), 1, "without the first");
 }

@@ -93,7 +93,8 @@ fn firing(name: &str) -> Value {
 }
 
 async fn silence(tocsin: &Tocsin, name: &str) {
-    post_silence(tocsin, name, 3600, json!({ "createdBy": "ops", "comment": "moving disks" })).await;
+    post_silence(tocsin, name, 3600, json!({ "createdBy": "ops", "comment": "moving disks" }))
+        .await;
 }
 
 async fn post_silence(tocsin: &Tocsin, name: &str, seconds: i64, more: Value) {
@@ -125,8 +126,7 @@ async fn bring_about(tocsin: &Tocsin, sink: &Sink) {
     beyond[0]["labels"]["instance"] = json!("db2");
     tocsin.push(&beyond).await.expect("an answer");
     sink.wait_for_body(|body| body["groupLabels"]["alertname"] == "Acknowledged").await;
-    let working =
-        json!({ "createdBy": "ana", "comment": "on it", "annotations": { "acknowledgement": "true" } });
+    let working = json!({ "createdBy": "ana", "comment": "on it", "annotations": { "acknowledgement": "true" } });
     post_silence(tocsin, "Acknowledged", 3600, working).await;
     eventually("the first attempt has failed", || async {
         (explain(tocsin, "Retried").await["verdict"]["answer"] == "failed").then_some(())
@@ -157,20 +157,22 @@ async fn check(tocsin: &Tocsin, yaml: &str, when: &str, at: &str) {
     for (name, word, sentence, line) in SITUATIONS {
         let is_right = |answer: &Value| {
             let verdict = &answer["verdict"];
-            let number = verdict["line"].as_u64().and_then(|line| usize::try_from(line).ok()).unwrap_or(0);
+            let number =
+                verdict["line"].as_u64().and_then(|line| usize::try_from(line).ok()).unwrap_or(0);
             // A list or a block begins in the line after its name.
             let lines: Vec<&str> = yaml.lines().skip(number.saturating_sub(2)).take(2).collect();
             let is_placed = verdict["file"] == "prometheus.yml"
                 && verdict["rule"].is_string()
                 && lines.iter().any(|decided| decided.contains(line));
             // Of the past other sentences are said.
-            let is_said =
-                !at.is_empty() || verdict["text"].as_str().is_some_and(|text| text.contains(sentence));
+            let is_said = !at.is_empty()
+                || verdict["text"].as_str().is_some_and(|text| text.contains(sentence));
             verdict["answer"] == word && is_said && (line.is_empty() || is_placed)
         };
         let began = tokio::time::Instant::now();
         loop {
-            let answer = tocsin.json(&format!("/api/v1/explain?filter=alertname={name}&at={at}")).await;
+            let answer =
+                tocsin.json(&format!("/api/v1/explain?filter=alertname={name}&at={at}")).await;
             if is_right(&answer) {
                 break;
             }
@@ -202,9 +204,16 @@ async fn every_situation_is_explained_with_the_line_that_decided() {
     assert!(over["events"].to_string().contains("Timed out: nobody has repeated it"), "{over:#}");
     let answer = explain(&tocsin, "Silenced").await;
     let by_fingerprint = answer["alert"]["fingerprint"].as_str().expect("a fingerprint").to_owned();
-    assert_eq!(tocsin.json(&format!("/api/v1/explain/{by_fingerprint}")).await["verdict"], answer["verdict"]);
-    let kinds: Vec<&str> =
-        answer["events"].as_array().unwrap().iter().filter_map(|event| event["kind"].as_str()).collect();
+    assert_eq!(
+        tocsin.json(&format!("/api/v1/explain/{by_fingerprint}")).await["verdict"],
+        answer["verdict"]
+    );
+    let kinds: Vec<&str> = answer["events"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .filter_map(|event| event["kind"].as_str())
+        .collect();
     assert_eq!(kinds, ["silenced", "accepted", "firing"], "{answer:#}");
     assert_eq!(answer["events"][0]["detail"], "moving disks");
     assert_eq!(answer["events"][2]["detail"], "Pushed by prometheus-1:9090");
@@ -218,7 +227,8 @@ async fn every_situation_is_explained_with_the_line_that_decided() {
     let ready = tocsin.get("/-/ready?verbose").await.expect("an answer");
     assert!(ready.contains("--alerts.per-alertname-limit=1 dropped 1"), "{ready}");
 
-    let ask = || tocsin.request(reqwest::Method::GET, "/api/v1/explain?filter=alertname=%22Muted%22");
+    let ask =
+        || tocsin.request(reqwest::Method::GET, "/api/v1/explain?filter=alertname=%22Muted%22");
     let tag = ask().send().await.expect("an answer").headers()["etag"].clone();
     assert_eq!(ask().header("if-none-match", tag).send().await.expect("an answer").status(), 304);
 
@@ -243,11 +253,16 @@ async fn every_situation_is_explained_with_the_line_that_decided() {
     assert!(listed.contains("Refused ×1") && listed.contains("FAILED"), "{listed}");
     assert!(listed.contains("refusing/webhook[0]"), "{listed}");
 
-    let nearly = tocsin.command(&["explain", "Notified{instance=\"db1\"}", "--receiver=teem"]).await;
+    let nearly =
+        tocsin.command(&["explain", "Notified{instance=\"db1\"}", "--receiver=teem"]).await;
     let text = String::from_utf8(nearly.stderr).unwrap();
-    assert!(text.contains("no receiver \"teem\": there are team, failing, refusing, nobody"), "{text}");
+    assert!(
+        text.contains("no receiver \"teem\": there are team, failing, refusing, nobody"),
+        "{text}"
+    );
     assert_eq!(nearly.status.code(), Some(2));
-    let tomorrow = tocsin.command(&["explain", "Notified", &format!("--at={}", ago(-86_400))]).await;
+    let tomorrow =
+        tocsin.command(&["explain", "Notified", &format!("--at={}", ago(-86_400))]).await;
     assert!(String::from_utf8(tomorrow.stderr).unwrap().contains("still to come"));
     let other = tocsin.command(&["explain", "Notified", "--receiver=failing"]).await;
     let text = String::from_utf8(other.stdout).unwrap();
@@ -278,8 +293,9 @@ async fn every_situation_is_explained_with_the_line_that_decided() {
     over[0]["startsAt"] = explain(&tocsin, "Acknowledged").await["alert"]["startsAt"].clone();
     over[0]["endsAt"] = json!(ago(0));
     tocsin.push(&over).await.expect("an answer");
-    tocsin
-        .set_config(&yaml.replace("[alertname=Moved], receiver: team", "[alertname=Moved], receiver: other"));
+    tocsin.set_config(
+        &yaml.replace("[alertname=Moved], receiver: team", "[alertname=Moved], receiver: other"),
+    );
     assert_eq!(tocsin.reload().await.0, 200);
     // What is only remembered enters no new group.
     tocsin.push(&firing("Moved")).await.expect("an answer");
@@ -313,7 +329,8 @@ async fn members_of_a_cluster_explain_each_other() {
     };
     let (first, mut second) = (member(0).start().await, member(1).start().await);
     eventually("they are a cluster", || async {
-        let peers = second.json("/api/v2/status").await["cluster"]["peers"].as_array().map(Vec::len);
+        let peers =
+            second.json("/api/v2/status").await["cluster"]["peers"].as_array().map(Vec::len);
         (peers == Some(2)).then_some(())
     })
     .await;
@@ -369,8 +386,10 @@ async fn follow(tocsin: &Tocsin) {
 #[tokio::test]
 async fn a_kill_leaves_no_gap() {
     let sink = Sink::start().await;
-    let mut tocsin =
-        TocsinBuilder::new(&alertmanager_yml(&sink)).flag("--cluster.listen-address=").start().await;
+    let mut tocsin = TocsinBuilder::new(&alertmanager_yml(&sink))
+        .flag("--cluster.listen-address=")
+        .start()
+        .await;
     eventually("the history", || async { tocsin.get("/api/v1/history").await }).await;
     tocsin.push(&firing("Notified")).await.expect("an answer");
     sink.wait_for_body(|body| body["groupLabels"]["alertname"] == "Notified").await;
@@ -410,7 +429,10 @@ async fn what_nobody_has_any_more_is_said_to_be_missing() {
     std::fs::remove_file(first).expect("the records before the snapshot");
     tocsin.start().await;
     eventually("a note", || async {
-        tocsin.json("/api/v1/history").await["notes"].to_string().contains("could not keep all").then_some(())
+        tocsin.json("/api/v1/history").await["notes"]
+            .to_string()
+            .contains("could not keep all")
+            .then_some(())
     })
     .await;
 }
@@ -418,8 +440,10 @@ async fn what_nobody_has_any_more_is_said_to_be_missing() {
 /// It has notified twice, and its history has only the first.
 async fn stopped_while_locked() -> (Tocsin, Sink) {
     let sink = Sink::start().await;
-    let mut tocsin =
-        TocsinBuilder::new(&alertmanager_yml(&sink)).flag("--cluster.listen-address=").start().await;
+    let mut tocsin = TocsinBuilder::new(&alertmanager_yml(&sink))
+        .flag("--cluster.listen-address=")
+        .start()
+        .await;
     notify(&tocsin, &sink, "Before").await;
     wait_for_notified(&tocsin, 1).await;
     let other = lock(&tocsin).await;
@@ -455,7 +479,10 @@ async fn lock(tocsin: &Tocsin) -> Connection {
 #[tokio::test]
 async fn a_deleted_history_is_made_anew_from_the_journal() {
     let sink = Sink::start().await;
-    let tocsin = TocsinBuilder::new(&alertmanager_yml(&sink)).flag("--cluster.listen-address=").start().await;
+    let tocsin = TocsinBuilder::new(&alertmanager_yml(&sink))
+        .flag("--cluster.listen-address=")
+        .start()
+        .await;
     silence(&tocsin, "Silenced").await;
     for name in ["Silenced", "Notified"] {
         tocsin.push(&firing(name)).await.expect("an answer");
@@ -478,7 +505,8 @@ async fn a_deleted_history_is_made_anew_from_the_journal() {
     assert!(page.contains("team  not notified: silenced by"), "{page}");
     let page = tocsin.printed(&["explain", "--verbose", "Notified"]).await;
     assert!(
-        page.contains("passes by  route: alertname=") && page.contains(r#"does not match "Notified""#),
+        page.contains("passes by  route: alertname=")
+            && page.contains(r#"does not match "Notified""#),
         "{page}"
     );
 }
@@ -488,8 +516,9 @@ async fn who_pushed_an_alert_and_its_labels_before_relabelling_are_kept() {
     let yaml = "global: {external_labels: {cluster: eu1}}\n\
                 alerting: {alert_relabel_configs: [{regex: replica, action: labeldrop}]}\n";
     let tocsin = TocsinBuilder::new(yaml).start().await;
-    let push =
-        tocsin.request(reqwest::Method::POST, "/api/v2/alerts").header("user-agent", "Prometheus/3.5.3");
+    let push = tocsin
+        .request(reqwest::Method::POST, "/api/v2/alerts")
+        .header("user-agent", "Prometheus/3.5.3");
     push.json(&json!([{ "labels": { "alertname": "Disk", "replica": "a" } }]))
         .send()
         .await
@@ -527,11 +556,16 @@ async fn forwarded_alerts_are_explained() {
         })
         .await;
         let dropped = explained(&tocsin, "Dropped").await;
-        assert!(dropped.contains("prometheus.yml:3: alert_relabel_configs[0] dropped"), "{dropped}");
+        assert!(
+            dropped.contains("prometheus.yml:3: alert_relabel_configs[0] dropped"),
+            "{dropped}"
+        );
         let rows = tocsin.json("/api/v1/groups").await;
         let rows = rows["groups"].as_array().expect("rows");
-        let spared = rows.iter().find(|row| row["labels"]["alertname"] == "Spared").expect("its row");
-        let nobody = json!([{ "state": "dropped", "receiver": alertmanager.address().to_string() }]);
+        let spared =
+            rows.iter().find(|row| row["labels"]["alertname"] == "Spared").expect("its row");
+        let nobody =
+            json!([{ "state": "dropped", "receiver": alertmanager.address().to_string() }]);
         assert_eq!(spared["notifications"], nobody);
         let never = explained(&tocsin, "Never").await;
         assert_eq!(never.contains("--history.enabled=false"), flag.ends_with("false"), "{never}");
@@ -544,11 +578,20 @@ async fn forwarded_alerts_are_explained() {
             assert_eq!(tocsin.stop().await, Some(0));
             tocsin.start().await;
             let dropped = explained(&tocsin, "Dropped").await;
-            assert!(dropped.contains("prometheus.yml:3: alert_relabel_configs[0] dropped"), "{dropped}");
+            assert!(
+                dropped.contains("prometheus.yml:3: alert_relabel_configs[0] dropped"),
+                "{dropped}"
+            );
             let spared = &explain(&tocsin, "Spared").await["verdict"];
             let text = spared["text"].as_str().unwrap_or_default();
-            assert!(text.contains("Nobody was notified: the alert_relabel_configs for"), "{spared}");
-            assert_eq!((&spared["rule"], &spared["line"]), (&json!("alert_relabel_configs[0]"), &json!(6)));
+            assert!(
+                text.contains("Nobody was notified: the alert_relabel_configs for"),
+                "{spared}"
+            );
+            assert_eq!(
+                (&spared["rule"], &spared["line"]),
+                (&json!("alert_relabel_configs[0]"), &json!(6))
+            );
         }
     }
 }
@@ -591,7 +634,8 @@ async fn an_alertmanager_says_what_it_makes_of_an_alert() {
         tocsin.push(&firing(name)).await.expect("an answer");
         eventually("it is known what becomes of it", || async {
             let verdict = explain(&tocsin, name).await["verdict"].clone();
-            (verdict["answer"] == word && verdict["text"].as_str()?.contains(sentence)).then_some(())
+            (verdict["answer"] == word && verdict["text"].as_str()?.contains(sentence))
+                .then_some(())
         })
         .await;
     }
@@ -606,12 +650,15 @@ async fn a_fallback_is_explained_before_and_after() {
         (
             "1h",
             "pending",
-            format!("127.0.0.1:{dead} has not acknowledged this alert. If no Alertmanager does, team"),
+            format!(
+                "127.0.0.1:{dead} has not acknowledged this alert. If no Alertmanager does, team"
+            ),
         ),
         ("1s", "notified", "team was notified after".to_owned()),
     ] {
-        let yaml =
-            format!("alerting: {{alertmanagers: [{{static_configs: [{{targets: ['127.0.0.1:{dead}']}}]}}]}}");
+        let yaml = format!(
+            "alerting: {{alertmanagers: [{{static_configs: [{{targets: ['127.0.0.1:{dead}']}}]}}]}}"
+        );
         let tocsin = TocsinBuilder::new(&yaml)
             .file("alertmanager.yml", alertmanager_yml(&sink))
             .flag("--config.file=alertmanager.yml")
@@ -621,7 +668,8 @@ async fn a_fallback_is_explained_before_and_after() {
         tocsin.push(&firing("Notified")).await.expect("an answer");
         eventually(word, || async {
             let verdict = explain(&tocsin, "Notified").await["verdict"].clone();
-            (verdict["answer"] == word && verdict["text"].as_str()?.contains(&sentence)).then_some(())
+            (verdict["answer"] == word && verdict["text"].as_str()?.contains(&sentence))
+                .then_some(())
         })
         .await;
         if word == "notified" {
@@ -638,7 +686,8 @@ async fn a_fallback_is_explained_before_and_after() {
 #[tokio::test]
 async fn what_no_alertmanager_took_is_explained_when_it_is_over() {
     let target = format!("127.0.0.1:{}", free_port());
-    let yaml = format!("alerting: {{alertmanagers: [{{static_configs: [{{targets: ['{target}']}}]}}]}}");
+    let yaml =
+        format!("alerting: {{alertmanagers: [{{static_configs: [{{targets: ['{target}']}}]}}]}}");
     let tocsin = TocsinBuilder::new(&yaml).start().await;
     let mut alert = firing("Brief");
     tocsin.push(&alert).await.expect("an answer");
@@ -647,7 +696,8 @@ async fn what_no_alertmanager_took_is_explained_when_it_is_over() {
     eventually("it is over", || async {
         let verdict = explain(&tocsin, "Brief").await["verdict"].clone();
         let sentence = "before an Alertmanager had acknowledged it.";
-        (verdict["answer"] == "resolved" && verdict["text"].as_str()?.ends_with(sentence)).then_some(())
+        (verdict["answer"] == "resolved" && verdict["text"].as_str()?.ends_with(sentence))
+            .then_some(())
     })
     .await;
 }
@@ -660,7 +710,8 @@ async fn what_waits_is_counted_when_the_last_alertmanager_is_gone() {
     };
     let tocsin = TocsinBuilder::new(&yaml(&format!("'{target}'"))).start().await;
     let count = async |name: &str| tocsin.json("/api/v1/queues").await["data"][name].clone();
-    eventually("it is discovered", || async { count("alertmanagers").await.get(0).map(drop) }).await;
+    eventually("it is discovered", || async { count("alertmanagers").await.get(0).map(drop) })
+        .await;
     tocsin.push(&firing("Waiting")).await.expect("an answer");
     tocsin.set_config(&yaml(""));
     assert_eq!(tocsin.reload().await.0, 200);
@@ -678,7 +729,10 @@ async fn explained(tocsin: &Tocsin, name: &str) -> String {
 #[tokio::test]
 async fn a_locked_history_delays_no_notification() {
     let sink = Sink::start().await;
-    let tocsin = TocsinBuilder::new(&alertmanager_yml(&sink)).flag("--cluster.listen-address=").start().await;
+    let tocsin = TocsinBuilder::new(&alertmanager_yml(&sink))
+        .flag("--cluster.listen-address=")
+        .start()
+        .await;
     let other = lock(&tocsin).await;
     notify(&tocsin, &sink, "Notified").await;
     eventually("it is said that the history is not written", || async {
@@ -710,7 +764,8 @@ async fn a_notification_becomes_a_test() {
     for alerts in 1..=2 {
         let labels = json!({ "alertname": "Disk", "instance": alerts.to_string() });
         tocsin.push(&json!([{ "labels": labels, "startsAt": ago(0) }])).await.expect("an answer");
-        sink.wait_for_body(|body| body["alerts"].as_array().is_some_and(|all| all.len() == alerts)).await;
+        sink.wait_for_body(|body| body["alerts"].as_array().is_some_and(|all| all.len() == alerts))
+            .await;
     }
     let id = eventually("both are in the history", || async {
         let history = tocsin.json("/api/v1/history?outcome=notified").await;

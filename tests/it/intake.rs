@@ -5,7 +5,9 @@ use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
-use crate::harness::{Alertmanager, Api, DEADLINE, Sink, TocsinBuilder, ago, eventually, firing, numbers};
+use crate::harness::{
+    Alertmanager, Api, DEADLINE, Sink, TocsinBuilder, ago, eventually, firing, numbers,
+};
 
 const JSON: &str = "Content-Type: application/json\r\n";
 
@@ -50,7 +52,11 @@ fn exchanges() -> Vec<(String, &'static str)> {
         ),
         (with("Content-Type: application/json\r\nAccept: text/html\r\n"), "200 - "),
         (
-            request("POST /api/v2/alerts", "Content-Type: application/json\r\nAccept: text/html\r\n", ""),
+            request(
+                "POST /api/v2/alerts",
+                "Content-Type: application/json\r\nAccept: text/html\r\n",
+                "",
+            ),
             r#"406 application/json {"code":406,"message":"unsupported media type requested, only [application/json] are available"}"#,
         ),
         (
@@ -64,7 +70,10 @@ fn exchanges() -> Vec<(String, &'static str)> {
         (post("[] and more"), "200 - "),
         (post(""), r#"422 application/json {"code":602,"message":"alerts in body is required"}"#),
         (post("null"), "200 - "),
-        (post("[{}]"), r#"422 application/json {"code":602,"message":"0.labels in body is required"}"#),
+        (
+            post("[{}]"),
+            r#"422 application/json {"code":602,"message":"0.labels in body is required"}"#,
+        ),
         (
             post(r#"[{"labels":{"a":"1"}},{"labels":{"a":"2"},"generatorURL":"foo"}]"#),
             r#"422 application/json {"code":601,"message":"1.generatorURL in body must be of type uri: \"foo\""}"#,
@@ -86,7 +95,9 @@ fn essence(answer: &str) -> String {
     let status = head.split(' ').nth(1).expect("a status");
     let content_type = head
         .lines()
-        .find_map(|line| line.to_ascii_lowercase().strip_prefix("content-type: ").map(str::to_owned))
+        .find_map(|line| {
+            line.to_ascii_lowercase().strip_prefix("content-type: ").map(str::to_owned)
+        })
         .unwrap_or_else(|| "-".to_owned());
     // Go lists them in the order of a map, which is another each time.
     let body = body.replace("[POST,GET]", "[GET,POST]");
@@ -112,7 +123,8 @@ async fn answers_are_those_of_alertmanager() {
 #[tokio::test]
 #[ignore = "needs real peers"]
 async fn a_real_alertmanager_gives_the_expected_responses() {
-    let peer = Alertmanager::start("0.33", "route: { receiver: x }\nreceivers: [{ name: x }]\n").await;
+    let peer =
+        Alertmanager::start("0.33", "route: { receiver: x }\nreceivers: [{ name: x }]\n").await;
     assert_answers("Alertmanager", &Api::new(peer.port())).await;
 }
 
@@ -120,7 +132,8 @@ async fn a_real_alertmanager_gives_the_expected_responses() {
 async fn the_removed_api_says_what_to_use() {
     let tocsin = TocsinBuilder::forwarding_to(&[]).start().await;
     let answer = tocsin.wire(&request("POST /api/v1/alerts", JSON, "[]")).await;
-    let (status, body) = (answer.split(' ').nth(1), answer.split("\r\n\r\n").nth(1).expect("a body"));
+    let (status, body) =
+        (answer.split(' ').nth(1), answer.split("\r\n\r\n").nth(1).expect("a body"));
     assert_eq!(status, Some("410"));
     let body: Value = serde_json::from_str(body).expect("JSON");
     assert_eq!(body["status"], "deprecated");
@@ -139,7 +152,10 @@ async fn a_body_that_is_too_large_is_refused_before_it_is_read() {
     );
     for request in [announced, chunked] {
         let answer = tocsin.wire(&request).await;
-        assert_eq!(essence(&answer), "413 application/json \"the request body is larger than 1000 bytes\"\n");
+        assert_eq!(
+            essence(&answer),
+            "413 application/json \"the request body is larger than 1000 bytes\"\n"
+        );
     }
     assert_eq!(tocsin.push(&firing(0..1)).await, Ok(200));
 }
@@ -154,8 +170,9 @@ async fn stuck(api: &Api, bytes: &str) -> TcpStream {
 #[tokio::test]
 async fn slow_and_broken_clients_cost_the_others_nothing() {
     let tocsin = TocsinBuilder::forwarding_to(&[]).flag("--web.read-timeout=1s").start().await;
-    let half =
-        format!("POST /api/v2/alerts HTTP/1.1\r\nHost: x\r\n{JSON}Content-Length: 500\r\n\r\n[{{\"labels\":");
+    let half = format!(
+        "POST /api/v2/alerts HTTP/1.1\r\nHost: x\r\n{JSON}Content-Length: 500\r\n\r\n[{{\"labels\":"
+    );
     let mut waiting = Vec::new();
     for number in 0..100 {
         let bytes = if number % 2 == 0 { half.as_str() } else { "POST /api/v2/al" };
@@ -191,7 +208,8 @@ async fn times_are_set_or_left_as_they_came() {
     let before = ago(1);
     assert_eq!(tocsin.push(&alerts).await, Ok(200));
     let taken = sink.wait_for(5).await;
-    let alert = |number: &str| taken.iter().find(|alert| alert["labels"]["n"] == *number).expect("it");
+    let alert =
+        |number: &str| taken.iter().find(|alert| alert["labels"]["n"] == *number).expect("it");
     let set = alert("0")["startsAt"].as_str().expect("a time").to_owned();
     assert!(set >= before, "{set}");
     // Go's zero time, which Alertmanager takes for missing: its resolve_timeout rules.
@@ -284,7 +302,10 @@ async fn external_labels_and_relabelling_are_applied_and_drops_are_shown() {
     );
     let why = tocsin.json("/api/v1/explain?filter=alertname=%22C%22").await;
     let why = why["error"].as_str().expect("a sentence");
-    assert!(why.starts_with("prometheus.yml:10: alert_relabel_configs[0] dropped {alertname=\"C\""), "{why}");
+    assert!(
+        why.starts_with("prometheus.yml:10: alert_relabel_configs[0] dropped {alertname=\"C\""),
+        "{why}"
+    );
     let dropped = "tocsin_alerts_relabel_dropped_total";
     assert_eq!(tocsin.metric(dropped, &["rule=\"0\""]).await, Some(2.0));
     assert_eq!(tocsin.metric(dropped, &["rule=\"3\""]).await, Some(2.0));

@@ -10,8 +10,8 @@ use tocsin::config::yaml::reinterpret;
 use tokio::process::Command;
 
 use crate::harness::{
-    Api, ApiServer, Authority, LOOPBACK, Sink, Tocsin, TocsinBuilder, Trouble, eventually, firing, free_port,
-    server_config,
+    Api, ApiServer, Authority, LOOPBACK, Sink, Tocsin, TocsinBuilder, Trouble, eventually, firing,
+    free_port, server_config,
 };
 
 const OPERATOR: &str = "\
@@ -85,7 +85,9 @@ async fn start_server(directory: &Path) -> ApiServer {
     let authority = Authority::new("cluster");
     let account = directory.join("account");
     std::fs::create_dir(&account).expect("a directory");
-    for (name, text) in [("token", "some-token\n"), ("ca.crt", &authority.pem), ("namespace", "monitoring")] {
+    for (name, text) in
+        [("token", "some-token\n"), ("ca.crt", &authority.pem), ("namespace", "monitoring")]
+    {
         std::fs::write(account.join(name), text).expect("a file");
     }
     ApiServer::start(Some(server_config(&authority.issue(LOOPBACK), None).into())).await
@@ -104,7 +106,8 @@ async fn start_in_cluster(prometheus_yml: &str) -> (ApiServer, Tocsin) {
 }
 
 async fn wait_for_active(tocsin: &Api, addresses: &[String]) {
-    let wanted: Vec<_> = addresses.iter().map(|address| format!("http://{address}/api/v2/alerts")).collect();
+    let wanted: Vec<_> =
+        addresses.iter().map(|address| format!("http://{address}/api/v2/alerts")).collect();
     eventually(&format!("{wanted:?} are active"), || async {
         let page = tocsin.json("/api/v1/alertmanagers").await;
         let active = page["data"]["activeAlertmanagers"].as_array().expect("a list");
@@ -163,13 +166,17 @@ async fn operators_alertmanagers_are_followed(role: &str, port_name: &str) {
         server.suffer(trouble);
     }
     let failures = "prometheus_sd_kubernetes_failures_total";
-    eventually("failures", || async { tocsin.metric(failures, &[]).await.filter(|count| *count > 3.0) })
-        .await;
+    eventually("failures", || async {
+        tocsin.metric(failures, &[]).await.filter(|count| *count > 3.0)
+    })
+    .await;
     wait_for_active(&tocsin, &[second.address().to_string()]).await;
     point_to(&server, &first);
     server.suffer(Trouble::Back);
     wait_for_active(&tocsin, &[first.address().to_string()]).await;
-    assert!(server.asked().iter().all(|head| head.contains("authorization: Bearer some-token\r\n")));
+    assert!(
+        server.asked().iter().all(|head| head.contains("authorization: Bearer some-token\r\n"))
+    );
     assert!(!tocsin.log().contains("some-token"));
     tocsin.assert_balance().await;
 }
@@ -198,11 +205,13 @@ async fn a_charts_section() {
             "status": { "podIP": address, "phase": "Running" },
         })
     };
-    let labels =
-        json!({ "app.kubernetes.io/name": "alertmanager", "app.kubernetes.io/instance": "prometheus" });
+    let labels = json!({ "app.kubernetes.io/name": "alertmanager", "app.kubernetes.io/instance": "prometheus" });
     let [first, second, other] = [1, 2, 3].map(|last| Ipv4Addr::new(127, 93, 93, last));
     server.set("pods", pod("prometheus-alertmanager-0", labels.clone(), first));
-    server.set("pods", pod("somebody-else", json!({ "app.kubernetes.io/name": "alertmanager" }), other));
+    server.set(
+        "pods",
+        pod("somebody-else", json!({ "app.kubernetes.io/name": "alertmanager" }), other),
+    );
     wait_for_active(&tocsin, &[format!("{first}:9093")]).await;
     server.set("pods", pod("prometheus-alertmanager-0", labels.clone(), second));
     wait_for_active(&tocsin, &[format!("{second}:9093")]).await;
@@ -237,10 +246,12 @@ fn mount(root: &str, container: &Value, volumes: &Value, all: &[&Value]) {
         let source = [&volume["configMap"]["name"], &volume["secret"]["secretName"]];
         let Some(source) = source.into_iter().find(|name| name.is_string()) else { continue };
         let files = all.iter().filter(|found| found["metadata"]["name"] == *source);
-        let files =
-            files.flat_map(|found| found["data"].as_object().or_else(|| found["stringData"].as_object()));
+        let files = files.flat_map(|found| {
+            found["data"].as_object().or_else(|| found["stringData"].as_object())
+        });
         for (name, text) in files.flatten() {
-            std::fs::write(format!("{directory}/{name}"), text.as_str().expect("a text")).expect("a file");
+            std::fs::write(format!("{directory}/{name}"), text.as_str().expect("a text"))
+                .expect("a file");
         }
     }
 }
@@ -256,20 +267,28 @@ async fn example_runs(file: &str, finds: bool) {
     let all: Vec<&Value> = documents.iter().flat_map(mappings).collect();
     assert!(all.iter().any(|one| one["replicas"] == 2), "{file}: a pair");
     let name = json!("tocsin");
-    let in_pod = all.iter().find_map(|pod| Some((named(&pod["containers"], &name)?, &pod["volumes"])));
+    let in_pod =
+        all.iter().find_map(|pod| Some((named(&pod["containers"], &name)?, &pod["volumes"])));
     let (container, volumes) = in_pod.expect("tocsin's container");
     assert!(container["resources"]["limits"]["memory"].is_string(), "{file}: {container}");
 
     let directory = tempfile::tempdir().expect("a directory");
     let root = directory.path().display().to_string();
     mount(&root, container, volumes, &all);
-    let (server, sink, port) = (start_server(directory.path()).await, Sink::start().await, free_port());
+    let (server, sink, port) =
+        (start_server(directory.path()).await, Sink::start().await, free_port());
     server.set("services", json!({ "metadata": metadata("alertmanager-operated", json!({})) }));
     point_to(&server, &sink);
     let arguments = container["args"].as_array().expect("arguments").iter().map(|argument| {
-        let argument =
-            argument.as_str().expect("a text").replace("127.0.0.1:9095", &format!("127.0.0.1:{port}"));
-        argument.replacen("=/", &format!("={root}/"), 1).replacen("unix:/", &format!("unix:{root}/"), 1)
+        let argument = argument
+            .as_str()
+            .expect("a text")
+            .replace("127.0.0.1:9095", &format!("127.0.0.1:{port}"));
+        argument.replacen("=/", &format!("={root}/"), 1).replacen(
+            "unix:/",
+            &format!("unix:{root}/"),
+            1,
+        )
     });
     let _running = Command::new(AS_A_POD[0])
         .args(&AS_A_POD[1..])
@@ -292,8 +311,10 @@ async fn example_runs(file: &str, finds: bool) {
     let probe = probe.iter().map(|word| word.as_str().expect("a text")).collect::<Vec<_>>();
     assert_eq!(probe[0], "/usr/bin/tocsin");
     let mut command = Command::new(env!("CARGO_BIN_EXE_tocsin"));
-    let command =
-        command.args(&probe[1..]).arg(format!("--tocsin.url={}", tocsin.url(""))).kill_on_drop(true);
+    let command = command
+        .args(&probe[1..])
+        .arg(format!("--tocsin.url={}", tocsin.url("")))
+        .kill_on_drop(true);
     let output = command.output().await.expect("the binary");
     assert!(output.status.success(), "{file}: {output:?}");
 }

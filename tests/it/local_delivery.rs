@@ -12,7 +12,9 @@ use tocsin::model::{MatchType, Silence, SilenceMatcher, Timestamp};
 use tokio::process::Command;
 use tokio::sync::watch;
 
-use crate::harness::{Alertmanager, Api, Peer, Reply, Sink, Tocsin, TocsinBuilder, ago, eventually, ok};
+use crate::harness::{
+    Alertmanager, Api, Peer, Reply, Sink, Tocsin, TocsinBuilder, ago, eventually, ok,
+};
 
 /// One route for everything, to a webhook at the sink.
 fn alertmanager_yml(sink: &Sink, group_wait: &str, group_interval: &str) -> String {
@@ -71,7 +73,10 @@ async fn an_alert_reaches_the_webhook_firing_and_resolved() {
     assert_eq!(tocsin.push(&firing("Down")).await, Ok(200));
     wait_notified(&sink, 1).await;
     assert_eq!(tocsin.push(&ended("Down")).await, Ok(200));
-    assert_eq!(wait_notified(&sink, 2).await, [message("Down", "firing"), message("Down", "resolved")]);
+    assert_eq!(
+        wait_notified(&sink, 2).await,
+        [message("Down", "firing"), message("Down", "resolved")]
+    );
     let first = &sink.received()[0];
     assert_eq!(first.path, "/hook");
     assert_eq!(first.body["version"], "4");
@@ -94,25 +99,31 @@ async fn an_alert_reaches_the_webhook_firing_and_resolved() {
 #[tokio::test]
 async fn an_acknowledged_alert_is_not_repeated() {
     let sink = Sink::start().await;
-    let yaml = alertmanager_yml(&sink, "0s", "1s").replace("repeat_interval: 4h", "repeat_interval: 1s");
+    let yaml =
+        alertmanager_yml(&sink, "0s", "1s").replace("repeat_interval: 4h", "repeat_interval: 1s");
     let tocsin = notifying(&yaml).await;
     tocsin.push(&firing("Down")).await.unwrap();
     wait_notified(&sink, 2).await;
     let acknowledge = async |name: &str| {
         let url = format!("--tocsin.url=http://{}", tocsin.address());
         let mut command = Command::new(env!("CARGO_BIN_EXE_tocsin"));
-        let output = command.args(["ack", name, "-a", "ana", "--for=1h", &url]).output().await.unwrap();
+        let output =
+            command.args(["ack", name, "-a", "ana", "--for=1h", &url]).output().await.unwrap();
         (output.status.code(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
     };
     let (code, said) = acknowledge("Down").await;
-    assert!(code == Some(0) && said.starts_with("1 alert acknowledged by ana until it resolves"), "{said}");
+    assert!(
+        code == Some(0) && said.starts_with("1 alert acknowledged by ana until it resolves"),
+        "{said}"
+    );
     let (code, said) = acknowledge("Up").await;
     assert!(code == Some(1) && said.contains("no alert fires that matches"), "{said}");
 
     // Another group's repeats show that there was time for one.
     let before = received(&sink).len();
     tocsin.push(&firing("Other")).await.unwrap();
-    let others = |received: &[(String, String)]| received.iter().filter(|(name, _)| name == "Other").count();
+    let others =
+        |received: &[(String, String)]| received.iter().filter(|(name, _)| name == "Other").count();
     let received = eventually("repeats of the other", || async {
         let received = received(&sink)[before..].to_vec();
         (others(&received) >= 4).then_some(received)
@@ -137,8 +148,9 @@ async fn a_webhook_that_fails_is_tried_again() {
     sink.set_reply(Reply::Ok);
     assert_eq!(wait_notified(&sink, 1).await, [message("Down", "firing")]);
     eventually("the attempts are counted", || async {
-        let failed =
-            tocsin.metric("alertmanager_notification_requests_failed_total", &["\"webhook\""]).await?;
+        let failed = tocsin
+            .metric("alertmanager_notification_requests_failed_total", &["\"webhook\""])
+            .await?;
         let failed_for_good =
             tocsin.metric("alertmanager_notifications_failed_total", &["\"webhook\""]).await?;
         (failed >= 2.0 && failed_for_good == 0.0).then_some(())
@@ -217,8 +229,9 @@ async fn alertmanagers_files_are_merged_in_and_written() {
     tocsin.push(&firing("Loud")).await.unwrap();
     assert_eq!(wait_notified(&sink, 1).await, [message("Loud", "firing")]);
     eventually("the silence is counted", || async {
-        let suppressed =
-            tocsin.metric("alertmanager_notifications_suppressed_total", &["reason=\"silence\""]).await?;
+        let suppressed = tocsin
+            .metric("alertmanager_notifications_suppressed_total", &["reason=\"silence\""])
+            .await?;
         (suppressed >= 1.0).then_some(())
     })
     .await;
@@ -231,7 +244,10 @@ async fn alertmanagers_files_are_merged_in_and_written() {
     tocsin.push(&firing("Loud")).await.unwrap();
     tocsin.push(&firing("Quiet")).await.unwrap();
     tocsin.push(&firing("New")).await.unwrap();
-    assert_eq!(wait_notified(&sink, 2).await, [message("Loud", "firing"), message("New", "firing")]);
+    assert_eq!(
+        wait_notified(&sink, 2).await,
+        [message("Loud", "firing"), message("New", "firing")]
+    );
     tocsin.assert_balance().await;
 }
 
@@ -244,8 +260,11 @@ async fn a_reload_is_invisible_and_a_bad_file_changes_nothing() {
     let file = tocsin.directory().join("prometheus.yml");
     let good = std::fs::read_to_string(&file).unwrap();
     for round in 0..6 {
-        let text =
-            if round == 3 { good.replace("receiver: team,", "receiver: nobody,") } else { good.clone() };
+        let text = if round == 3 {
+            good.replace("receiver: team,", "receiver: nobody,")
+        } else {
+            good.clone()
+        };
         std::fs::write(&file, format!("{text}# {round}\n")).unwrap();
         assert_eq!(tocsin.reload().await.0, if round == 3 { 500 } else { 200 });
     }
@@ -279,8 +298,10 @@ async fn a_dead_receiver_holds_up_nobody() {
         assert_eq!(tocsin.push(&firing(&format!("Alert{number}"))).await, Ok(200));
     }
     wait_notified(&alive, 50).await;
-    eventually("the dead one is asked as well", || async { (dead.received().len() == 50).then_some(()) })
-        .await;
+    eventually("the dead one is asked as well", || async {
+        (dead.received().len() == 50).then_some(())
+    })
+    .await;
     tocsin.assert_balance().await;
 }
 
@@ -351,7 +372,8 @@ async fn the_fallback_notifies_what_an_alertmanager_acknowledged_and_could_not_n
         .flag("--delivery.fallback-after=1s")
         .start()
         .await;
-    let late = json!([{ "labels": { "alertname": "Late", "instance": "a" }, "startsAt": ago(7200) }]);
+    let late =
+        json!([{ "labels": { "alertname": "Late", "instance": "a" }, "startsAt": ago(7200) }]);
     tocsin.push(&late).await.unwrap();
     alertmanager.wait_for(1).await;
     alertmanager.set_reply(Reply::Status(503));
@@ -403,7 +425,10 @@ async fn the_fallback_minds_the_alertmanagers_silences() {
         (silenced == 1.0).then_some(())
     })
     .await;
-    assert!(alertmanager.pushes().iter().any(|push| push.alerts() > 0), "the Alertmanager is asked first");
+    assert!(
+        alertmanager.pushes().iter().any(|push| push.alerts() > 0),
+        "the Alertmanager is asked first"
+    );
     tocsin.assert_balance().await;
 }
 
@@ -454,7 +479,8 @@ async fn people_come_from_a_real_alertmanager_and_go_back() {
         theirs.push(&firing(name)).await.unwrap();
     }
     eventually("the Alertmanager has looked at all of them", || async {
-        let silenced = theirs.metric("alertmanager_notifications_suppressed_total", &["\"silence\""]).await?;
+        let silenced =
+            theirs.metric("alertmanager_notifications_suppressed_total", &["\"silence\""]).await?;
         let asked = theirs.metric("alertmanager_nflog_queries_total", &[]).await?;
         (silenced >= 1.0 && asked >= 3.0).then_some(())
     })
@@ -471,12 +497,16 @@ async fn the_log_at_debug_level_has_the_way_of_an_alert() {
         + "inhibit_rules: [{source_matchers: [alertname=Down], target_matchers: [alertname=Slow]}]\n";
     let tocsin = alone(&yaml).flag("--log.level=debug").start().await;
     tocsin.push(&firing("Down")).await.unwrap();
-    tocsin.wait_for_log(&["msg=\"Received alert\"", "component=dispatcher alert=Down[", "[active]"]).await;
+    tocsin
+        .wait_for_log(&["msg=\"Received alert\"", "component=dispatcher alert=Down[", "[active]"])
+        .await;
     let group = "aggrGroup=\"{}:{alertname=\\\"Down\\\"}\"";
     tocsin.wait_for_log(&["msg=flushing", group, "alerts=[Down["]).await;
-    let success = ["msg=\"Notify success\"", "receiver=team integration=webhook[0]", group, "attempts=1"];
+    let success =
+        ["msg=\"Notify success\"", "receiver=team integration=webhook[0]", group, "attempts=1"];
     tocsin.wait_for_log(&success).await;
     tocsin.push(&firing("Slow")).await.unwrap();
-    let muted = ["msg=\"Notifications will not be sent for muted alerts\"", "[Slow[", "reason=inhibition"];
+    let muted =
+        ["msg=\"Notifications will not be sent for muted alerts\"", "[Slow[", "reason=inhibition"];
     tocsin.wait_for_log(&muted).await;
 }

@@ -8,7 +8,10 @@ use tokio::process::Command;
 use crate::harness::{Peer, Sink, ok};
 
 /// Runs it; gives the exit code and what was printed on both outputs.
-pub(crate) async fn notify_test(directory: &Path, arguments: &[&str]) -> (Option<i32>, String, String) {
+pub(crate) async fn notify_test(
+    directory: &Path,
+    arguments: &[&str],
+) -> (Option<i32>, String, String) {
     let mut command = Command::new(env!("CARGO_BIN_EXE_tocsin"));
     command.args(["notify", "test"]).args(arguments).current_dir(directory).kill_on_drop(true);
     let Output { status, stdout, stderr } = command.output().await.expect("the binary");
@@ -20,7 +23,9 @@ pub(crate) async fn notify_test(directory: &Path, arguments: &[&str]) -> (Option
 async fn every_integration_says_what_its_service_answers() {
     let good = Sink::start().await;
     let bad = Peer::start(|seen| match seen.uri.path() {
-        "/refuses" => (400, Vec::new(), format!("no: {}\n{:?}", seen.uri, seen.header("authorization"))),
+        "/refuses" => {
+            (400, Vec::new(), format!("no: {}\n{:?}", seen.uri, seen.header("authorization")))
+        }
         "/fails" => (503, Vec::new(), "busy".to_owned()),
         _ => ok("taken"),
     })
@@ -50,12 +55,15 @@ async fn every_integration_says_what_its_service_answers() {
     let body = &good.bodies()[0];
     assert_eq!(body["status"], "firing");
     assert_eq!(body["groupLabels"]["alertname"], "TocsinTestNotification");
-    assert!(body["alerts"][0]["annotations"]["summary"].as_str().unwrap_or_default().contains("test"));
+    assert!(
+        body["alerts"][0]["annotations"]["summary"].as_str().unwrap_or_default().contains("test")
+    );
 
     let (_, printed, _) = notify_test(here, &["--receiver=team", "--state=resolved"]).await;
     assert!(
-        printed
-            .ends_with("team/webhook/3: skipped: it does not want resolved alerts (send_resolved: false)\n"),
+        printed.ends_with(
+            "team/webhook/3: skipped: it does not want resolved alerts (send_resolved: false)\n"
+        ),
         "{printed}"
     );
     assert_eq!(good.bodies()[1]["status"], "resolved");
@@ -72,7 +80,8 @@ async fn every_integration_says_what_its_service_answers() {
 #[tokio::test]
 async fn without_anybody_to_notify_it_fails() {
     let directory = tempfile::tempdir().expect("a directory");
-    let write = |name: &str, text: &str| std::fs::write(directory.path().join(name), text).expect("a file");
+    let write =
+        |name: &str, text: &str| std::fs::write(directory.path().join(name), text).expect("a file");
     write("alertmanager.yml", "route: {receiver: a}\nreceivers: [{name: a}, {name: b}]\n");
     write("prometheus.yml", "alerting: {}\n");
     for (arguments, message) in [

@@ -63,7 +63,8 @@ async fn play(case: Case) {
     tokio::time::sleep_until(last + PEER_TIMEOUT + GROUP_WAIT + GROUP_INTERVAL).await;
     let pages = pair.notified("firing");
     // A page that was under way as its teller died may come twice: the other cannot know.
-    let most = if case.may_repeat(notified_at_death) { 2 * INCIDENTS.len() } else { INCIDENTS.len() };
+    let most =
+        if case.may_repeat(notified_at_death) { 2 * INCIDENTS.len() } else { INCIDENTS.len() };
     assert!((INCIDENTS.len()..=most).contains(&pages.len()), "{case:?}: {}", pair.story());
 
     pair.incidents_end().await;

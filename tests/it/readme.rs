@@ -16,7 +16,9 @@ fn blocks<'a>(page: &'a str, language: &str) -> Vec<&'a str> {
 /// A command of the README.
 fn tocsin(line: &str) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_tocsin"));
-    command.args(line.strip_prefix("tocsin ").expect("a command").split_whitespace()).kill_on_drop(true);
+    command
+        .args(line.strip_prefix("tocsin ").expect("a command").split_whitespace())
+        .kill_on_drop(true);
     command
 }
 
@@ -24,8 +26,10 @@ fn tocsin(line: &str) -> Command {
 /// addresses and the root of the paths are others.
 #[tokio::test]
 async fn every_layout_works() {
-    let page = std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("README.md")).expect("it");
-    let layouts: Vec<&str> = page.split("\n## ").filter(|section| section.contains("```bash")).collect();
+    let page = std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("README.md"))
+        .expect("it");
+    let layouts: Vec<&str> =
+        page.split("\n## ").filter(|section| section.contains("```bash")).collect();
     assert_eq!(layouts.len(), 2);
     for layout in layouts {
         let (root, port) = (tempfile::tempdir().expect("a directory"), free_port());
@@ -39,8 +43,9 @@ async fn every_layout_works() {
             .replace("tocsin queues", "tocsin queues --tocsin.url=http://localhost:9095")
             .replace("localhost:9095", &format!("localhost:{port}"));
         for file in blocks(&layout, "yaml") {
-            let path =
-                Path::new(file.lines().next().and_then(|line| line.strip_prefix("# ")).expect("a path"));
+            let path = Path::new(
+                file.lines().next().and_then(|line| line.strip_prefix("# ")).expect("a path"),
+            );
             std::fs::create_dir_all(path.parent().expect("a directory")).expect("a directory");
             std::fs::write(path, file).expect("a file");
         }
@@ -50,7 +55,8 @@ async fn every_layout_works() {
         let api = Api::new(port);
         let greeting = eventually(&command, || api.get("/")).await;
         assert!(greeting.starts_with("tocsin: point Prometheus"), "{greeting}");
-        let checks = layout.lines().find(|line| line.starts_with("*Does it work?*")).expect("a check");
+        let checks =
+            layout.lines().find(|line| line.starts_with("*Does it work?*")).expect("a check");
         for check in checks.split('`').skip(1).step_by(2) {
             let output = tocsin(check).output().await.expect("the binary");
             assert!(output.status.success(), "{check}: {output:?}");
@@ -65,15 +71,19 @@ async fn every_layout_works() {
 #[tokio::test]
 async fn the_tests_of_a_configuration_end_as_their_page_says() {
     let page =
-        std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/testing.md")).expect("it");
+        std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/testing.md"))
+            .expect("it");
     let directory = tempfile::tempdir().expect("a directory");
     for file in blocks(&page, "yaml") {
         let name = file.lines().next().and_then(|line| line.strip_prefix("# ")).expect("a name");
         std::fs::write(directory.path().join(name), file).expect("a file");
     }
     let (command, printed) = blocks(&page, "console")[0].split_once('\n').expect("lines");
-    let output =
-        tocsin(command.trim_start_matches("$ ")).current_dir(&directory).output().await.expect("the binary");
+    let output = tocsin(command.trim_start_matches("$ "))
+        .current_dir(&directory)
+        .output()
+        .await
+        .expect("the binary");
     assert_eq!(String::from_utf8_lossy(&output.stdout), printed);
     assert_eq!(output.status.code(), Some(1));
 }

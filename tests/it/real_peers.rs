@@ -44,7 +44,10 @@ fn alertmanager_yml(webhook: &Sink) -> String {
 }
 
 fn names(alerts: &[Value]) -> BTreeSet<String> {
-    alerts.iter().filter_map(|alert| alert["labels"]["alertname"].as_str().map(str::to_owned)).collect()
+    alerts
+        .iter()
+        .filter_map(|alert| alert["labels"]["alertname"].as_str().map(str::to_owned))
+        .collect()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -68,7 +71,8 @@ async fn prometheus_fires_and_both_alertmanagers_show_it() {
             (alerts.len() == 2).then_some(alerts)
         })
         .await;
-        let cpu = alerts.iter().find(|alert| alert["labels"]["alertname"] == "CpuHigh").expect("CpuHigh");
+        let cpu =
+            alerts.iter().find(|alert| alert["labels"]["alertname"] == "CpuHigh").expect("CpuHigh");
         assert_eq!(
             cpu["labels"],
             serde_json::json!({
@@ -81,8 +85,10 @@ async fn prometheus_fires_and_both_alertmanagers_show_it() {
     // One is killed and comes back empty: it has the alerts again without waiting for Prometheus's next repeat.
     first.kill().await;
     first.start_again().await;
-    eventually("the alerts are back", || async { (names(&first.alerts().await).len() == 2).then_some(()) })
-        .await;
+    eventually("the alerts are back", || async {
+        (names(&first.alerts().await).len() == 2).then_some(())
+    })
+    .await;
 
     // One rule ends.
     let only_down = RULES.replace("vector(93.456)", "vector(13)");
@@ -106,7 +112,10 @@ async fn an_alert_resolved_during_a_restart_does_not_close_the_incident() {
     let tocsin = TocsinBuilder::forwarding_to(&[alertmanager.address()]).start().await;
     let alert = |name: &str, ends_at: &str| alert("shop", name, Some(ends_at));
     let later = "2100-01-01T00:00:00Z";
-    assert_eq!(tocsin.push(&serde_json::json!([alert("One", later), alert("Two", later)])).await, Ok(200));
+    assert_eq!(
+        tocsin.push(&serde_json::json!([alert("One", later), alert("Two", later)])).await,
+        Ok(200)
+    );
     let pages_both = || {
         webhook
             .bodies()
@@ -131,7 +140,11 @@ async fn an_alert_resolved_during_a_restart_does_not_close_the_incident() {
             .collect::<BTreeSet<_>>()
     };
     let message = webhook.bodies().pop().expect("a message");
-    assert_eq!(statuses(&message), BTreeSet::from(["firing".to_owned(), "resolved".to_owned()]), "{message}");
+    assert_eq!(
+        statuses(&message),
+        BTreeSet::from(["firing".to_owned(), "resolved".to_owned()]),
+        "{message}"
+    );
     for body in webhook.bodies() {
         assert_eq!(
             body["status"],
@@ -181,7 +194,11 @@ async fn our_own_restart_makes_no_alertmanager_notify() {
         alert("partly", "Left", later),
     ];
     let ends = |ends_at: Option<&str>| {
-        [alert("partly", "Over", ends_at), alert("over", "One", ends_at), alert("over", "Two", ends_at)]
+        [
+            alert("partly", "Over", ends_at),
+            alert("over", "One", ends_at),
+            alert("over", "Two", ends_at),
+        ]
     };
     assert_eq!(tocsin.push(&Value::from([&fires[..], &ends(later)].concat())).await, Ok(200));
     let notified = |webhook: &Sink, status: &str, jobs: &[&str]| {
@@ -227,7 +244,8 @@ async fn our_own_restart_makes_no_alertmanager_notify() {
         for alertmanager in &alertmanagers {
             let address = alertmanager.address();
             eventually("it gets the repeats", || async {
-                let sent = tocsin.metric("prometheus_notifications_sent_total", &[&address]).await?;
+                let sent =
+                    tocsin.metric("prometheus_notifications_sent_total", &[&address]).await?;
                 (sent >= fires.len() as f64).then_some(())
             })
             .await;
@@ -235,7 +253,13 @@ async fn our_own_restart_makes_no_alertmanager_notify() {
             let looked = looks(alertmanager).await;
             eventually("it looks at its groups", || async {
                 let now = webhooks.each_ref().map(|webhook| webhook.received().len());
-                assert_eq!(now, before, "in round {round}: {:#?}\n{}", webhooks[0].bodies(), tocsin.log());
+                assert_eq!(
+                    now,
+                    before,
+                    "in round {round}: {:#?}\n{}",
+                    webhooks[0].bodies(),
+                    tocsin.log()
+                );
                 (looks(alertmanager).await >= looked + 9.0).then_some(())
             })
             .await;

@@ -6,7 +6,9 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use crate::harness::{Reply, Sink, Tocsin, TocsinBuilder, eventually, firing, free_port, numbers, swap};
+use crate::harness::{
+    Reply, Sink, Tocsin, TocsinBuilder, eventually, firing, free_port, numbers, swap,
+};
 
 const SUCCESSFUL: &str = "prometheus_config_last_reload_successful";
 
@@ -54,7 +56,8 @@ async fn version_at(tocsin: &Tocsin, sink: &Sink, number: usize) -> String {
 async fn a_bad_file_changes_nothing_and_its_faults_have_their_place() {
     let sink = Sink::start().await;
     let target = sink.address().to_string();
-    let tocsin = TocsinBuilder::new(&config("a", &target)).flag("--no-config.auto-reload").start().await;
+    let tocsin =
+        TocsinBuilder::new(&config("a", &target)).flag("--no-config.auto-reload").start().await;
     assert_eq!(version_at(&tocsin, &sink, 0).await, "a");
     let (started, mut number) = (tocsin.json("/api/v2/status").await, 1);
     for (text, expected) in faults(&target) {
@@ -71,7 +74,9 @@ async fn a_bad_file_changes_nothing_and_its_faults_have_their_place() {
         assert!(ready.starts_with("OK\n") && ready.contains("nothing was changed: "), "{ready}");
         let queues = tocsin.json("/api/v1/queues").await;
         assert!(
-            queues["data"]["reloadError"].as_str().is_some_and(|error| error.contains("prometheus.yml:"))
+            queues["data"]["reloadError"]
+                .as_str()
+                .is_some_and(|error| error.contains("prometheus.yml:"))
         );
         assert_eq!(tocsin.json("/api/v2/status").await, started);
         assert_eq!(version_at(&tocsin, &sink, number).await, "a", "delivery goes on as before");
@@ -119,12 +124,14 @@ async fn alerts_that_wait_for_an_alertmanager_are_no_reason_to_be_not_ready() {
 async fn sighup_reloads() {
     let sink = Sink::start().await;
     let target = sink.address().to_string();
-    let tocsin = TocsinBuilder::new(&config("a", &target)).flag("--no-config.auto-reload").start().await;
+    let tocsin =
+        TocsinBuilder::new(&config("a", &target)).flag("--no-config.auto-reload").start().await;
     for (number, (text, expected)) in faults(&target).into_iter().enumerate() {
         tocsin.set_config(&text);
         tocsin.signal("HUP").await;
         tocsin.wait_for_metric(SUCCESSFUL, 0.0).await;
-        let mut parts = vec!["level=ERROR", "Loading configuration file failed", "component=configuration"];
+        let mut parts =
+            vec!["level=ERROR", "Loading configuration file failed", "component=configuration"];
         parts.extend(expected);
         tocsin.wait_for_log(&parts).await;
         assert_eq!(version_at(&tocsin, &sink, number).await, "a");
@@ -174,8 +181,9 @@ async fn a_file_that_is_written_in_two_pieces_is_never_taken_half() {
         receiver("everybody", &everybody),
         receiver("team", &team)
     );
-    let whole =
-        |more: &str| format!("{first}{more}  routes: [{{matchers: ['n=~\".+\"'], receiver: team}}]\n");
+    let whole = |more: &str| {
+        format!("{first}{more}  routes: [{{matchers: ['n=~\".+\"'], receiver: team}}]\n")
+    };
     let tocsin = TocsinBuilder::new(&whole("")).flag("--cluster.listen-address=").start().await;
     let file = tocsin.directory().join("prometheus.yml");
     std::fs::write(&file, &first).expect("the first half");
@@ -242,9 +250,15 @@ async fn what_is_left_of_a_file_is_refused_and_the_old_one_notifies_on() {
         tocsin.set_config(text);
         let (status, answer) = tocsin.reload().await;
         assert!(status == 500 && answer.contains(received), "{status} {answer}");
-        assert_eq!(tocsin.metric("alertmanager_config_last_reload_successful", &[]).await, Some(0.0));
+        assert_eq!(
+            tocsin.metric("alertmanager_config_last_reload_successful", &[]).await,
+            Some(0.0)
+        );
         assert_eq!(tocsin.push(&firing(number..number + 1)).await, Ok(200));
-        eventually("it is notified", || async { (sink.received().len() == number + 1).then_some(()) }).await;
+        eventually("it is notified", || async {
+            (sink.received().len() == number + 1).then_some(())
+        })
+        .await;
     }
     tocsin.assert_balance().await;
 }
@@ -253,12 +267,16 @@ async fn what_is_left_of_a_file_is_refused_and_the_old_one_notifies_on() {
 async fn a_prometheus_yml_that_leads_only_to_us_is_refused() {
     let sink = Sink::start().await;
     let target = sink.address().to_string();
-    let mut tocsin = TocsinBuilder::new(&config("a", &target)).flag("--no-config.auto-reload").start().await;
+    let mut tocsin =
+        TocsinBuilder::new(&config("a", &target)).flag("--no-config.auto-reload").start().await;
     tocsin.set_config(&config("b", &tocsin.address()));
     let (status, answer) = tocsin.reload().await;
     assert_eq!(status, 500);
     let received = "prometheus.yml:7:11: the only Alertmanager is this tocsin itself";
-    assert!(answer.contains(received) && answer.contains("a prometheus.yml of its own"), "{answer}");
+    assert!(
+        answer.contains(received) && answer.contains("a prometheus.yml of its own"),
+        "{answer}"
+    );
     assert_eq!(version_at(&tocsin, &sink, 0).await, "a");
     tocsin.assert_balance().await;
     assert_eq!(tocsin.stop().await, Some(0));
@@ -303,7 +321,9 @@ async fn a_queue_survives_when_its_entry_moves() {
     let tocsin = TocsinBuilder::new(&alerting(&[entry(&address, "")])).start().await;
     assert_eq!(tocsin.push(&firing(0..50)).await, Ok(200));
     let before = eventually("a failed request", || async {
-        queue(&tocsin, &url).await.filter(|queue| queue["length"] == 50 && queue["lastAnswer"].is_object())
+        queue(&tocsin, &url)
+            .await
+            .filter(|queue| queue["length"] == 50 && queue["lastAnswer"].is_object())
     })
     .await;
 
@@ -370,17 +390,22 @@ async fn two_entries_with_one_configuration_are_one_set() {
     let url = format!("http://{address}/api/v2/alerts");
     let same = || entry(&address, "");
     let tocsin = TocsinBuilder::new(&alerting(&[same(), same()])).start().await;
-    tocsin.wait_for_log(&["level=WARN", "Two entries of alerting.alertmanagers are the same"]).await;
+    tocsin
+        .wait_for_log(&["level=WARN", "Two entries of alerting.alertmanagers are the same"])
+        .await;
     assert_eq!(tocsin.push(&firing(0..50)).await, Ok(200));
     let before = eventually("a failed request", || async {
-        queue(&tocsin, &url).await.filter(|queue| queue["length"] == 50 && queue["lastAnswer"].is_object())
+        queue(&tocsin, &url)
+            .await
+            .filter(|queue| queue["length"] == 50 && queue["lastAnswer"].is_object())
     })
     .await;
     let other = Sink::start().await;
     let queues = tocsin.json("/api/v1/queues").await;
     assert_eq!(queues["data"]["alertmanagers"].as_array().map(Vec::len), Some(1), "{queues}");
     // Whichever copy goes, what is queued stays.
-    for entries in [vec![entry(&other.address().to_string(), ""), same()], vec![same(), same()], vec![same()]]
+    for entries in
+        [vec![entry(&other.address().to_string(), ""), same()], vec![same(), same()], vec![same()]]
     {
         tocsin.set_config(&alerting(&entries));
         assert_eq!(tocsin.reload().await.0, 200);

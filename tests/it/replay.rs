@@ -20,7 +20,10 @@ const MAX_STALLS: usize = 5;
 fn alertmanager_yml(sink: &Sink, route: &str, rules: &str) -> String {
     let receivers: Vec<String> = ["team", "chat", "last"]
         .map(|name| {
-            format!("{{name: {name}, webhook_configs: [{{url: 'http://{}/{name}'}}]}}", sink.address())
+            format!(
+                "{{name: {name}, webhook_configs: [{{url: 'http://{}/{name}'}}]}}",
+                sink.address()
+            )
         })
         .into();
     format!(
@@ -41,8 +44,7 @@ receivers: [{{name: nobody}}, {}]
 const LAST: &str = "{matchers: [alertname=Last], receiver: last, group_wait: 0s}";
 
 fn alert(name: &str, instance: usize, starts_at: &str, is_resolved: bool) -> Value {
-    let mut alert =
-        json!({ "labels": { "alertname": name, "instance": instance.to_string() }, "startsAt": starts_at });
+    let mut alert = json!({ "labels": { "alertname": name, "instance": instance.to_string() }, "startsAt": starts_at });
     if is_resolved {
         alert["endsAt"] = json!(now());
     }
@@ -56,7 +58,8 @@ fn now() -> String {
 /// How far we are in the period.
 fn phase() -> Duration {
     let now = jiff::Timestamp::now().as_millisecond().cast_unsigned();
-    Duration::from_millis(now) - PERIOD * u32::try_from(u128::from(now) / PERIOD.as_millis()).expect("few")
+    Duration::from_millis(now)
+        - PERIOD * u32::try_from(u128::from(now) / PERIOD.as_millis()).expect("few")
 }
 
 /// Both live the same random life. Whether every step was in time.
@@ -93,8 +96,11 @@ async fn live(both: [&Tocsin; 2], random: &mut fastrand::Rng) -> bool {
         for tocsin in both {
             tocsin.push(&json!(alerts)).await.expect("an answer");
             if let Some(silence) = &silence {
-                let set =
-                    tocsin.request(reqwest::Method::POST, "/api/v2/silences").json(silence).send().await;
+                let set = tocsin
+                    .request(reqwest::Method::POST, "/api/v2/silences")
+                    .json(silence)
+                    .send()
+                    .await;
                 assert!(set.expect("an answer").status().is_success());
             }
         }
@@ -131,7 +137,8 @@ async fn replay(tocsin: &Tocsin, arguments: &[&str]) -> (Option<i32>, Value) {
     let output = run(tocsin, &[&["replay", "--json", "--since=1h"], arguments].concat()).await;
     let text = String::from_utf8_lossy(&output.stdout);
     let answer = serde_json::from_str(&text);
-    let answer = answer.unwrap_or_else(|_| panic!("{text}{}", String::from_utf8_lossy(&output.stderr)));
+    let answer =
+        answer.unwrap_or_else(|_| panic!("{text}{}", String::from_utf8_lossy(&output.stderr)));
     (output.status.code(), answer)
 }
 
@@ -170,8 +177,11 @@ async fn a_replay_decides_as_the_real_ones_did() {
 async fn check(tocsin: &Tocsin, sinks: &[Sink; 2]) {
     let all = crate::harness::eventually("the history has the last notification", || async {
         let (_, answer) = replay(tocsin, &[]).await;
-        let last =
-            answer["notifications"].as_array()?.iter().find(|row| row["to"] == "last/webhook[0]")?.clone();
+        let last = answer["notifications"]
+            .as_array()?
+            .iter()
+            .find(|row| row["to"] == "last/webhook[0]")?
+            .clone();
         (last["now"] == 1).then_some(answer)
     })
     .await;
@@ -182,13 +192,19 @@ async fn check(tocsin: &Tocsin, sinks: &[Sink; 2]) {
 
     let (code, answer) = replay(tocsin, &["--config.file=new.yml"]).await;
     let copy = tocsin.directory().join("copy.db");
-    assert!(tocsin.command(&["history", "export", copy.to_str().expect("text")]).await.status.success());
+    assert!(
+        tocsin.command(&["history", "export", copy.to_str().expect("text")]).await.status.success()
+    );
     assert_eq!(replay(tocsin, &["copy.db", "--config.file=new.yml"]).await, (code, answer.clone()));
     let [(old, was), (new, is)] = [&sinks[0], &sinks[1]].map(notified);
     for row in answer["notifications"].as_array().expect("a list") {
         let to = row["to"].as_str().expect("a name");
         let real = [&old, &new].map(|counts| counts.get(to).copied().unwrap_or_default());
-        assert_eq!([&row["now"], &row["new"]], [&json!(real[0]), &json!(real[1])], "{to}: {answer:#}");
+        assert_eq!(
+            [&row["now"], &row["new"]],
+            [&json!(real[0]), &json!(real[1])],
+            "{to}: {answer:#}"
+        );
     }
     let nobody = BTreeSet::new();
     let mut real = BTreeMap::new();

@@ -61,7 +61,8 @@ async fn a_shadow_notifies_nobody_and_says_so() {
         .start()
         .await;
     eventually("they are a cluster", || async {
-        let members = real.json("/api/v2/status").await["cluster"]["peers"].as_array().map(Vec::len);
+        let members =
+            real.json("/api/v2/status").await["cluster"]["peers"].as_array().map(Vec::len);
         (members == Some(2)).then_some(())
     })
     .await;

@@ -129,7 +129,10 @@ impl Roles {
             ("Version", "2011-06-15"),
         ];
         let wanted = wanted.map(|(name, value)| (name.to_owned(), value.to_owned()));
-        if form != BTreeMap::from(wanted) || seen.uri.path() != "/" || seen.method != http::Method::POST {
+        if form != BTreeMap::from(wanted)
+            || seen.uri.path() != "/"
+            || seen.method != http::Method::POST
+        {
             return refused("ValidationError");
         }
         let Mood::Grants(lifetime) = *self.mood.lock().expect("no poison") else {
@@ -162,7 +165,10 @@ impl Roles {
 }
 
 /// The clock by which STS says when keys end.
-#[expect(clippy::disallowed_methods, reason = "STS and the process under test go by the same clock")]
+#[expect(
+    clippy::disallowed_methods,
+    reason = "STS and the process under test go by the same clock"
+)]
 fn now() -> SystemTime {
     SystemTime::now()
 }
@@ -223,11 +229,16 @@ async fn a_roles_keys_are_asked_for_anew_before_they_end() {
     eventually("a request signed with new keys", || async {
         assert_eq!(tocsin.push(&firing(0..10)).await, Ok(200));
         let newest = format!("Credential=ASIA{}/", roles.handed_out());
-        let signed = alertmanager.seen().iter().any(|seen| seen.header("authorization").contains(&newest));
+        let signed =
+            alertmanager.seen().iter().any(|seen| seen.header("authorization").contains(&newest));
         (roles.handed_out() > first && signed).then_some(())
     })
     .await;
-    assert_eq!(refused.load(Ordering::Relaxed), 0, "no key was used that had ended, or was another's");
+    assert_eq!(
+        refused.load(Ordering::Relaxed),
+        0,
+        "no key was used that had ended, or was another's"
+    );
     assert_silent_about(&tocsin, &["base-secret", "temporary-", "session-"]).await;
     tocsin.assert_balance().await;
 }

@@ -107,7 +107,11 @@ fn the_layer_check_sees_every_form_of_path() {
         ("use crate::a::B;", 2, "a"),
         ("let x = crate::a::f(crate::b::g());", 2, "a b"),
         ("use crate::{a, b::c, d as e};", 2, "a b d"),
-        ("use crate::{\n    a::{x, y::{z}},\n    // why, and so\n    b,\n};\nuse std::{c, d};", 2, "a b"),
+        (
+            "use crate::{\n    a::{x, y::{z}},\n    // why, and so\n    b,\n};\nuse std::{c, d};",
+            2,
+            "a b",
+        ),
         ("use crate::{{a, b}, c};", 2, "a b c"),
         ("use crate::*;", 2, "*"),
         ("use super::a;\nuse super::super::{b, c};", 2, "b c"),
@@ -181,15 +185,18 @@ fn the_map_leads_to_what_exists() {
         let text: String = files
             .iter()
             .map(|file| {
-                std::fs::read_to_string(file).unwrap_or_else(|error| panic!("{}: {error}", file.display()))
+                std::fs::read_to_string(file)
+                    .unwrap_or_else(|error| panic!("{}: {error}", file.display()))
             })
             .collect();
         for name in names {
-            let defined = ["fn ", "struct ", "enum ", "trait ", "type ", "mod "].iter().any(|keyword| {
-                text.match_indices(&format!("{keyword}{name}")).any(|(at, found)| {
-                    text[at + found.len()..].starts_with(|next: char| !next.is_alphanumeric() && next != '_')
-                })
-            });
+            let defined =
+                ["fn ", "struct ", "enum ", "trait ", "type ", "mod "].iter().any(|keyword| {
+                    text.match_indices(&format!("{keyword}{name}")).any(|(at, found)| {
+                        text[at + found.len()..]
+                            .starts_with(|next: char| !next.is_alphanumeric() && next != '_')
+                    })
+                });
             assert!(defined, "{name} is not in {}", place.display());
         }
     }
@@ -203,11 +210,13 @@ fn pages_name_files_that_exist() {
         // Not the lines between fences: three backquotes would turn inside and outside round.
         let lines = text.lines().filter(|line| !line.starts_with("```"));
         let names = lines.flat_map(quoted).filter(|name| {
-            let is_path = ["src/", "docs/", "tests/", "examples/"].iter().any(|root| name.starts_with(root));
+            let is_path =
+                ["src/", "docs/", "tests/", "examples/"].iter().any(|root| name.starts_with(root));
             is_path && !name.contains(' ')
         });
-        missing
-            .extend(names.filter(|name| !root().join(name).exists()).map(|name| format!("{page}: {name}")));
+        missing.extend(
+            names.filter(|name| !root().join(name).exists()).map(|name| format!("{page}: {name}")),
+        );
     }
     assert!(missing.is_empty(), "{}", missing.join("\n"));
 }

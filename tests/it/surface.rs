@@ -27,7 +27,8 @@ fn released(list: &str) -> Vec<(String, String)> {
     for entry in std::fs::read_dir(fixtures().join("releases")).expect("the releases") {
         let entry = entry.expect("a release");
         let release = entry.file_name().into_string().expect("a name");
-        let lines = std::fs::read_to_string(entry.path().join(list)).expect("a list for each release");
+        let lines =
+            std::fs::read_to_string(entry.path().join(list)).expect("a list for each release");
         facts.extend(lines.lines().map(|fact| (release.clone(), fact.to_owned())));
     }
     facts
@@ -40,18 +41,21 @@ fn assert_nothing_missing(list: &str, found: &Facts) {
     let lines: String = found.iter().flat_map(|fact| [fact, "\n"]).collect();
     std::fs::write(directory.join(list), lines).expect("a file");
 
-    let exceptions = std::fs::read_to_string(fixtures().join("exceptions.txt")).expect("the exceptions");
+    let exceptions =
+        std::fs::read_to_string(fixtures().join("exceptions.txt")).expect("the exceptions");
     let released = released(list);
     assert!(!released.is_empty(), "no release has a {list}");
     let missing = released.iter().filter(|(_, fact)| !found.contains(fact));
     let missing = missing.map(|(release, fact)| format!("{release}: {fact}"));
-    let missing: Vec<String> = missing.filter(|fact| exceptions.lines().all(|line| line != fact)).collect();
+    let missing: Vec<String> =
+        missing.filter(|fact| exceptions.lines().all(|line| line != fact)).collect();
     assert!(missing.is_empty(), "released, but missing from this binary:\n{}", missing.join("\n"));
 }
 
 /// Runs the binary in `directory`, which is also its home, so that no amtool configuration of the user applies.
 async fn run(directory: &Path, arguments: &str) -> Output {
-    let binary = std::env::var_os("TOCSIN_BINARY").unwrap_or_else(|| env!("CARGO_BIN_EXE_tocsin").into());
+    let binary =
+        std::env::var_os("TOCSIN_BINARY").unwrap_or_else(|| env!("CARGO_BIN_EXE_tocsin").into());
     let mut command = Command::new(binary);
     command
         .args(arguments.split_whitespace())
@@ -59,7 +63,10 @@ async fn run(directory: &Path, arguments: &str) -> Output {
         .env("HOME", directory)
         .stdin(Stdio::null())
         .kill_on_drop(true);
-    tokio::time::timeout(DEADLINE, command.output()).await.expect("the command ends").expect("the binary")
+    tokio::time::timeout(DEADLINE, command.output())
+        .await
+        .expect("the command ends")
+        .expect("the binary")
 }
 
 #[tokio::test]

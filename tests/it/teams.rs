@@ -6,7 +6,8 @@ use std::collections::BTreeMap;
 use serde_json::{Value, json};
 
 use crate::harness::{
-    Authority, Behaviour, LOOPBACK, MailServer, Peer, TocsinBuilder, ago, eventually, ok, server_config,
+    Authority, Behaviour, LOOPBACK, MailServer, Peer, TocsinBuilder, ago, eventually, ok,
+    server_config,
 };
 use crate::notify_test::notify_test;
 use crate::transport::tunnel;
@@ -55,7 +56,8 @@ async fn five_receivers_are_notified_and_the_sixth_can_be_tried() {
     let services = Peer::start(|_| ok("taken")).await;
     services.set_tls(&authority.issue(LOOPBACK), None);
     let (proxy, _) = tunnel(services.address()).await;
-    let tocsin = TocsinBuilder::new(&teams_yml(&mail, &proxy)).file("ca.pem", &authority.pem).start().await;
+    let tocsin =
+        TocsinBuilder::new(&teams_yml(&mail, &proxy)).file("ca.pem", &authority.pem).start().await;
 
     // Whom each alert reaches: by mail, and by PagerDuty's key.
     for (name, labels, to, key) in [
@@ -76,8 +78,10 @@ async fn five_receivers_are_notified_and_the_sixth_can_be_tried() {
         all.insert("alertname", name);
         // Older than its group waits, so that it is notified at once.
         assert_eq!(tocsin.push(&json!([{ "labels": all, "startsAt": ago(60) }])).await, Ok(200));
-        let (wanted_mails, wanted_events) =
-            (mails_before + usize::from(!to.is_empty()), events_before + usize::from(!key.is_empty()));
+        let (wanted_mails, wanted_events) = (
+            mails_before + usize::from(!to.is_empty()),
+            events_before + usize::from(!key.is_empty()),
+        );
         eventually(name, || async {
             let received = (mails(&mail).len(), events(&services).len());
             (received == (wanted_mails, wanted_events)).then_some(())
@@ -91,7 +95,10 @@ async fn five_receivers_are_notified_and_the_sixth_can_be_tried() {
         if !key.is_empty() {
             let [host, path, received, kind, description] = events(&services).remove(events_before);
             assert_eq!((host.as_str(), kind.as_str()), ("events.pagerduty.com", "trigger"));
-            assert_eq!((path.as_str(), received.as_str()), ("/generic/2010-04-15/create_event.json", key));
+            assert_eq!(
+                (path.as_str(), received.as_str()),
+                ("/generic/2010-04-15/create_event.json", key)
+            );
             assert!(description.starts_with(&format!("[FIRING:1] {name}")), "{description}");
         }
     }

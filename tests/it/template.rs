@@ -110,13 +110,20 @@ fn check(file: &str, least: usize) -> (usize, usize) {
                 let same = text(&case, "error") == error.to_string();
                 same_text += usize::from(same);
                 if !same && std::env::var_os("TEMPLATE_ERRORS").is_some() {
-                    println!("{}\n  Go:   {}\n  ours: {error}", text(&case, "text"), text(&case, "error"));
+                    println!(
+                        "{}\n  Go:   {}\n  ours: {error}",
+                        text(&case, "text"),
+                        text(&case, "error")
+                    );
                 }
             }
             (wanted, ours) => {
-                let wanted = wanted
-                    .map_or_else(|| format!("error {}", text(&case, "error")), |text| format!("{text:?}"));
-                let ours = ours.map_or_else(|error| format!("error {error}"), |text| format!("{text:?}"));
+                let wanted = wanted.map_or_else(
+                    || format!("error {}", text(&case, "error")),
+                    |text| format!("{text:?}"),
+                );
+                let ours =
+                    ours.map_or_else(|error| format!("error {error}"), |text| format!("{text:?}"));
                 writeln!(
                     report,
                     "{line_no}: {source}\n  Go:   {wanted}\n  ours: {ours}",
@@ -161,17 +168,27 @@ fn run_text(source: &str) -> Result<String, Error> {
 
 #[test]
 fn hostile_templates_end_with_an_error() {
-    let nested = |open: &str, close: &str| format!("{}1{}", open.repeat(20_000), close.repeat(20_000));
+    let nested =
+        |open: &str, close: &str| format!("{}1{}", open.repeat(20_000), close.repeat(20_000));
     let mut tight = environment();
     tight.limits.steps = 1_000_000;
     tight.limits.output = 2 << 20;
     for (source, fault) in [
-        (r#"{{define "r"}}{{template "r" .}}{{end}}{{template "r" .}}"#.to_owned(), "maximum template depth"),
+        (
+            r#"{{define "r"}}{{template "r" .}}{{end}}{{template "r" .}}"#.to_owned(),
+            "maximum template depth",
+        ),
         ("{{range 1000000000}}{{range 1000000000}}{{end}}{{end}}".to_owned(), "steps"),
-        ("{{$x := printf `%900000d` 1}}{{range 9}}{{$x = print $x $x}}{{end}}".to_owned(), "longer than"),
+        (
+            "{{$x := printf `%900000d` 1}}{{range 9}}{{$x = print $x $x}}{{end}}".to_owned(),
+            "longer than",
+        ),
         ("{{$x := list}}{{range 100}}{{$x = list $x $x}}{{end}}".to_owned(), "nested more than"),
         ("{{$x := list 1}}{{range 40}}{{$x = list $x $x}}{{end}}{{$x}}".to_owned(), "longer than"),
-        ("{{$x := list 1}}{{range 40}}{{$x = list $x $x}}{{end}}{{toJson $x}}".to_owned(), "longer than"),
+        (
+            "{{$x := list 1}}{{range 40}}{{$x = list $x $x}}{{end}}{{toJson $x}}".to_owned(),
+            "longer than",
+        ),
         (
             "{{$x := list 1}}{{range 40}}{{$x = list $x $x}}{{end}}{{printf `%d` $x}}".to_owned(),
             "longer than",
@@ -182,13 +199,17 @@ fn hostile_templates_end_with_an_error() {
         ("{{match `((((a{1000}){1000}){1000}){1000})` `a`}}".to_owned(), "error parsing regexp"),
         ("{{range 1000000}}{{match (printf `a%d` .) `a`}}{{end}}".to_owned(), "steps"),
         (
-            "{{$x := stringSlice `a`}}{{range 100}}{{$x = (stringSlice ($x.Join `a`))}}{{end}}".to_owned(),
+            "{{$x := stringSlice `a`}}{{range 100}}{{$x = (stringSlice ($x.Join `a`))}}{{end}}"
+                .to_owned(),
             "Join",
         ),
         (format!("{{{{{}}}}}", nested("(", ")")), "max expression depth"),
         (nested("{{if 1}}", "{{end}}"), "max expression depth"),
         (nested("{{range .Alerts}}", "{{else}}x{{end}}"), "max expression depth"),
-        (format!("{{{{if 1}}}}{}{{{{end}}}}", "{{else if 1}}".repeat(20_000)), "max expression depth"),
+        (
+            format!("{{{{if 1}}}}{}{{{{end}}}}", "{{else if 1}}".repeat(20_000)),
+            "max expression depth",
+        ),
     ] {
         let template = TemplateSet::empty().text(&source);
         let error = template
@@ -204,8 +225,9 @@ fn hostile_html_ends_with_an_error() {
     let set = TemplateSet::empty();
     let loops = format!("{}<b>{}", "{{range .Alerts}}".repeat(40), "{{end}}".repeat(40));
     assert!(set.html(&loops).unwrap_err().to_string().contains("too large to be escaped"));
-    let call =
-        |n: usize| format!(r#"{{{{define "t{n}"}}}}{{{{template "t{}"}}}}<a title='{{{{end}}}}"#, n + 1);
+    let call = |n: usize| {
+        format!(r#"{{{{define "t{n}"}}}}{{{{template "t{}"}}}}<a title='{{{{end}}}}"#, n + 1)
+    };
     let calls: String = (0..60).map(call).collect();
     assert!(set.html(&(calls + r#"{{template "t0"}}"#)).is_err());
 }
@@ -234,17 +256,26 @@ fn route_labels_refer_to_each_other_but_not_in_a_circle() {
     ]
     .into_iter()
     .collect();
-    let data = Data::new("r.x", "unknown", "http://am", Kv::default(), Kv::default(), vec![firing("node")])
-        .with_templated_route_labels(labels);
+    let data = Data::new(
+        "r.x",
+        "unknown",
+        "http://am",
+        Kv::default(),
+        Kv::default(),
+        vec![firing("node")],
+    )
+    .with_templated_route_labels(labels);
     let data = Arc::new(data);
     let rendered = set.route_labels(&data, &environment());
-    let label =
-        |name: &str| rendered[&tocsin::template::Text::from(name)].clone().map(|text| text.to_string());
+    let label = |name: &str| {
+        rendered[&tocsin::template::Text::from(name)].clone().map(|text| text.to_string())
+    };
     assert_eq!(label("owner").as_deref(), Ok("team-NODE"));
     assert_eq!(label("page").as_deref(), Ok("team-NODE/p"));
     assert!(label("a").unwrap_err().contains("route label cycle detected: a -> b -> a"));
     assert!(label("bad").unwrap_err().contains(r#"function "nope" not defined"#));
-    let asked = set.text(r#"{{ routeLabels "page" }} {{ .RouteLabels.plain }} {{ .Receiver }}"#).unwrap();
+    let asked =
+        set.text(r#"{{ routeLabels "page" }} {{ .RouteLabels.plain }} {{ .Receiver }}"#).unwrap();
     assert_eq!(asked.render(&data, &environment()).as_deref(), Ok(r"team-NODE/p p r\.x"));
 }
 
@@ -267,7 +298,8 @@ fn resolved(job: &str) -> Alert {
 
 fn mail(alerts: Vec<Alert>) -> String {
     let group: Kv = [("alertname", "HighCPU"), ("zone", "<eu>")].into_iter().collect();
-    let data = Data::new("team-x", "first notification", "http://am:9093", group, Kv::default(), alerts);
+    let data =
+        Data::new("team-x", "first notification", "http://am:9093", group, Kv::default(), alerts);
     let set = TemplateSet::with_defaults().unwrap();
     let template = set.html(r#"{{ template "email.default.html" . }}"#).unwrap();
     template.render(&Arc::new(data), &environment()).unwrap()
@@ -306,7 +338,8 @@ fn the_mail_has_alertmanagers_parts() {
 #[test]
 fn a_string_of_the_configuration_can_redefine_what_the_defaults_call() {
     let set = TemplateSet::with_defaults().unwrap();
-    let render = |source: &str| set.text(source).unwrap().render(&datasets()[1], &environment()).unwrap();
+    let render =
+        |source: &str| set.text(source).unwrap().render(&datasets()[1], &environment()).unwrap();
     let own = r#"{{ define "__subject" }}mine{{ end }}{{ template "slack.default.title" . }}"#;
     assert_eq!(render(own), "mine");
     let blank = r#"{{ define "__alertmanager" }} {{/* nothing */}} {{ end }}{{ template "slack.default.username" . }}"#;

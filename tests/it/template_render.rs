@@ -65,13 +65,21 @@ const PRINTED: [(&str, &str, &str); 9] = [
         "2026-08-01 10:20:30.123 +0200 +0200|-62135596800|alertname=HighCPU, b=, job=<node>\n\
          2026-08-01 10:20:30 +0000 UTC|1785583230|alertname=HighCPU, job=db\n",
     ),
-    ("text", "{{ .CommonAnnotations }}|{{ .GroupLabels.nope }}|{{ .ExternalURL }}", "||http://am:9093"),
+    (
+        "text",
+        "{{ .CommonAnnotations }}|{{ .GroupLabels.nope }}|{{ .ExternalURL }}",
+        "||http://am:9093",
+    ),
     (
         "html",
         "{{ range .Alerts }}<a href='{{ .GeneratorURL }}'>{{ .Labels.job }}</a>{{ end }}",
         "<a href='#ZgotmplZ'>&lt;node&gt;</a><a href=''>db</a>",
     ),
-    ("html", "{{ template `__subject` . }}<b>{{ .Receiver }}</b>", r"[FIRING:1] HighCPU <b>team\.x</b>"),
+    (
+        "html",
+        "{{ template `__subject` . }}<b>{{ .Receiver }}</b>",
+        r"[FIRING:1] HighCPU <b>team\.x</b>",
+    ),
     ("text", "no line break at the end", "no line break at the end"),
 ];
 
@@ -79,7 +87,8 @@ fn assert_prints(program: &Path, first: &[&str]) {
     let directory = files();
     for (kind, text, printed) in PRINTED {
         let own = ["--template.type", kind, "--template.data=data.json", "--template.text", text];
-        let arguments = [first, &["--template.glob=*.tmpl", "--template.glob", "none/*"], &own].concat();
+        let arguments =
+            [first, &["--template.glob=*.tmpl", "--template.glob", "none/*"], &own].concat();
         let (code, out, err) = run(program, directory.path(), &arguments);
         assert_eq!((code, out.as_str(), err.as_str()), (Some(0), printed, ""), "{text}");
     }
@@ -127,7 +136,10 @@ const REFUSED: [(&[&str], &str); 14] = [
     (&["--template.glob=*.tmpl", "--template.text=a", "--template.type=xml"], "xml"),
     (&["--template.glob=*.tmpl", "--template.text=a", "more"], "more"),
     (&["--template.glob=[", "--template.text=a"], "syntax error in pattern"),
-    (&["--template.glob=bad.txt", "--template.text=a"], "template: bad.txt:2: function \"nope\" not defined"),
+    (
+        &["--template.glob=bad.txt", "--template.text=a"],
+        "template: bad.txt:2: function \"nope\" not defined",
+    ),
     (
         &["--template.glob=*.tmpl", "--template.text={{ nope }}"],
         "template: :1: function \"nope\" not defined",
@@ -170,7 +182,8 @@ fn what_amtool_refuses_is_refused_with_its_exit_code() {
 fn amtool_prints_and_rejects_the_same() {
     let (amtool, directory) = (amtool(), files());
     // Debian's build has the default templates in files.
-    let shipped = amtool.ancestors().nth(2).expect("usr").join("share/prometheus/alertmanager/*.tmpl");
+    let shipped =
+        amtool.ancestors().nth(2).expect("usr").join("share/prometheus/alertmanager/*.tmpl");
     assert_prints(&amtool, &[&format!("--template.glob={}", shipped.display())]);
     assert_renders_example(&amtool);
     for (arguments, message) in REFUSED {

@@ -7,8 +7,8 @@ use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 
 use crate::harness::{
-    Answer, Authority, Behaviour, LOOPBACK, MailServer, Peer, Seen, Tocsin, TocsinBuilder, eventually,
-    firing, ok, self_signed, server_config,
+    Answer, Authority, Behaviour, LOOPBACK, MailServer, Peer, Seen, Tocsin, TocsinBuilder,
+    eventually, firing, ok, self_signed, server_config,
 };
 
 /// A tocsin with one Alertmanager, whose entry has these lines too.
@@ -18,7 +18,9 @@ pub(crate) fn sending_to(target: &str, entry: &str) -> TocsinBuilder {
 
 fn config(target: &str, entry: &str) -> String {
     let entry: String = entry.lines().map(|line| format!("      {line}\n")).collect();
-    format!("alerting:\n  alertmanagers:\n    - static_configs:\n        - targets: ['{target}']\n{entry}")
+    format!(
+        "alerting:\n  alertmanagers:\n    - static_configs:\n        - targets: ['{target}']\n{entry}"
+    )
 }
 
 /// Waits until the last request failed for a reason with `part` in it.
@@ -33,8 +35,13 @@ pub(crate) async fn wait_for_failure(tocsin: &Tocsin, part: &str) {
 
 /// Secrets are in no page and in no log.
 pub(crate) async fn assert_silent_about(tocsin: &Tocsin, secrets: &[&str]) {
-    for page in ["/api/v1/queues", "/api/v1/alertmanagers", "/api/v2/status", "/-/ready?verbose", "/metrics"]
-    {
+    for page in [
+        "/api/v1/queues",
+        "/api/v1/alertmanagers",
+        "/api/v2/status",
+        "/-/ready?verbose",
+        "/metrics",
+    ] {
         let text = tocsin.get(page).await.expect("a page");
         assert!(!secrets.iter().any(|secret| text.contains(secret)), "{page}: {text}");
     }
@@ -84,9 +91,13 @@ async fn a_server_name_is_verified() {
     let servers = Authority::new("servers");
     let peer = Peer::start(closing).await;
     peer.set_tls(&servers.issue(LOOPBACK), None);
-    let tls = |name: &str| format!("scheme: https\ntls_config: {{ ca_file: ca.pem, server_name: {name} }}");
-    let tocsin =
-        sending_to(&peer.address(), &tls("elsewhere.example")).file("ca.pem", &servers.pem).start().await;
+    let tls = |name: &str| {
+        format!("scheme: https\ntls_config: {{ ca_file: ca.pem, server_name: {name} }}")
+    };
+    let tocsin = sending_to(&peer.address(), &tls("elsewhere.example"))
+        .file("ca.pem", &servers.pem)
+        .start()
+        .await;
     assert_eq!(tocsin.push(&firing(0..10)).await, Ok(200));
     wait_for_failure(&tocsin, "elsewhere.example").await;
     assert_eq!(peer.taken(), 0);
@@ -173,7 +184,8 @@ async fn oauth2_fetches_one_token_and_sends_it() {
     assert_eq!(tokens.seen().len(), fetched, "a token is used until it expires");
     let asked = tokens.seen().pop().expect("a request");
     let form: BTreeMap<_, _> = url::form_urlencoded::parse(&asked.body).into_owned().collect();
-    let expected = [("audience", "alerts"), ("grant_type", "client_credentials"), ("scope", "one two")];
+    let expected =
+        [("audience", "alerts"), ("grant_type", "client_credentials"), ("scope", "one two")];
     assert_eq!(form, expected.map(|(name, value)| (name.to_owned(), value.to_owned())).into());
     assert_silent_about(&tocsin, &["the-token", "some-secret", "wrong-secret"]).await;
     tocsin.assert_balance().await;
@@ -222,11 +234,15 @@ pub(crate) async fn tunnel(target: String) -> (String, Arc<Mutex<String>>) {
         while let Ok((stream, _)) = listener.accept().await {
             let mut client = BufReader::new(stream);
             let mut text = String::new();
-            while !text.ends_with("\r\n\r\n") && client.read_line(&mut text).await.unwrap_or(0) > 0 {}
+            while !text.ends_with("\r\n\r\n") && client.read_line(&mut text).await.unwrap_or(0) > 0
+            {
+            }
             noted.lock().expect("no poison").clone_from(&text);
             let Ok(mut server) = TcpStream::connect(&target).await else { continue };
             drop(client.write_all(b"HTTP/1.1 200 OK\r\n\r\n").await);
-            tokio::spawn(async move { tokio::io::copy_bidirectional(&mut client, &mut server).await });
+            tokio::spawn(
+                async move { tokio::io::copy_bidirectional(&mut client, &mut server).await },
+            );
         }
     });
     (address, seen)
@@ -241,7 +257,8 @@ async fn tls_goes_through_a_tunnel_of_the_proxy() {
     let entry = format!(
         "scheme: https\nproxy_url: http://{proxy}\nproxy_connect_header: {{ X-Tunnel: [yes please] }}\ntls_config: {{ ca_file: ca.pem, server_name: localhost }}"
     );
-    let tocsin = sending_to("alertmanager.invalid:9093", &entry).file("ca.pem", &servers.pem).start().await;
+    let tocsin =
+        sending_to("alertmanager.invalid:9093", &entry).file("ca.pem", &servers.pem).start().await;
     assert_eq!(tocsin.push(&firing(0..10)).await, Ok(200));
     peer.wait_for(10).await;
     let asked = asked.lock().expect("no poison").clone();

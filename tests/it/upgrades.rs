@@ -25,7 +25,8 @@ struct Fixture {
 
 impl Fixture {
     fn all(mode: &'static str) -> impl Iterator<Item = Self> {
-        let endings = move |release| ["clean", "killed"].map(|ending| Self { release, mode, ending });
+        let endings =
+            move |release| ["clean", "killed"].map(|ending| Self { release, mode, ending });
         RELEASES.into_iter().flat_map(endings).inspect(|fixture| println!("{fixture:?}"))
     }
 
@@ -80,7 +81,13 @@ fn notifications(receiver: &Sink) -> Vec<String> {
 
 async fn silences(tocsin: &Tocsin) -> Vec<String> {
     let silences = tocsin.json("/api/v2/silences").await;
-    sorted(silences.as_array().expect("a list").iter().map(|silence| text(&silence["comment"]).to_owned()))
+    sorted(
+        silences
+            .as_array()
+            .expect("a list")
+            .iter()
+            .map(|silence| text(&silence["comment"]).to_owned()),
+    )
 }
 
 /// Does what Prometheus does after a restart of tocsin.
@@ -116,10 +123,14 @@ async fn the_binary_opens_each_release_and_delivers_what_was_pending() {
         receiver.wait_for_body(|body| body["groupLabels"]["alertname"] == "Unnotified").await;
         assert!(!forwarded().contains(&"Closed".to_owned()));
         let silences = silences(&tocsin).await;
-        assert!(silences.ends_with(&["Silenced".to_owned(), "SilencedLater".to_owned()]), "{silences:?}");
+        assert!(
+            silences.ends_with(&["Silenced".to_owned(), "SilencedLater".to_owned()]),
+            "{silences:?}"
+        );
         if fixture.release == "e485d82" {
             eventually("a snapshot in the current format is written", || async {
-                let snapshots = tocsin.metric("tocsin_journal_total", &["event=\"snapshot\""]).await;
+                let snapshots =
+                    tocsin.metric("tocsin_journal_total", &["event=\"snapshot\""]).await;
                 snapshots.filter(|count| *count > 0.0)
             })
             .await;

@@ -29,7 +29,8 @@ fn fallback(alertmanagers: &[String], timeout: &str, hook: &Sink) -> TocsinBuild
 /// Pushes an alert of the job `shop` that ends in so many seconds.
 async fn push(to: &Api, name: &str, ends_in: i64) {
     let labels = json!({ "alertname": name, "job": "shop" });
-    let alerts = json!([{ "labels": labels, "startsAt": "2026-01-01T00:00:00Z", "endsAt": ago(-ends_in) }]);
+    let alerts =
+        json!([{ "labels": labels, "startsAt": "2026-01-01T00:00:00Z", "endsAt": ago(-ends_in) }]);
     assert_eq!(to.push(&alerts).await, Ok(200));
 }
 

@@ -82,14 +82,17 @@ fn builder(text: &str) -> TocsinBuilder {
 /// What the log has warned of since its `from`th byte.
 fn warnings(log: &str, from: usize) -> BTreeSet<String> {
     let lines = log[from..].lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
-    let warnings = lines.filter(|line| line["level"] == "WARN" && line["component"] == "configuration");
+    let warnings =
+        lines.filter(|line| line["level"] == "WARN" && line["component"] == "configuration");
     warnings.filter_map(|line| line["msg"].as_str().map(str::to_owned)).collect()
 }
 
 async fn checked(directory: &Path) -> Verdict {
     let command = &mut Command::new(env!("CARGO_BIN_EXE_tocsin"));
-    let command = command.args(["check-config", "prometheus.yml"]).envs(ENVIRONMENT).current_dir(directory);
-    let Output { status, stdout, .. } = command.kill_on_drop(true).output().await.expect("the binary");
+    let command =
+        command.args(["check-config", "prometheus.yml"]).envs(ENVIRONMENT).current_dir(directory);
+    let Output { status, stdout, .. } =
+        command.kill_on_drop(true).output().await.expect("the binary");
     let page = String::from_utf8(stdout).expect("text");
     match page.split_once("  FAILED: ") {
         Some((_, reason)) => {
@@ -140,7 +143,9 @@ async fn a_check_a_start_and_a_reload_say_the_same_of_a_file() {
         let reloaded = reloaded(running, text).await;
         match &reloaded {
             Verdict::Refused(_) => assert!(!is_taken, "{text}: {reloaded:?}"),
-            Verdict::Taken(warnings) => assert!(is_taken && !warnings.is_empty(), "{text}: {reloaded:?}"),
+            Verdict::Taken(warnings) => {
+                assert!(is_taken && !warnings.is_empty(), "{text}: {reloaded:?}")
+            }
         }
         assert_eq!(checked(running.directory()).await, reloaded, "{text}");
         assert_eq!(started(text, is_taken).await, reloaded, "{text}");

@@ -7,7 +7,9 @@ use std::path::Path;
 use reqwest::{Certificate, Client, Identity, Method};
 use tokio::net::UnixDatagram;
 
-use crate::harness::{Authority, DEADLINE, LOOPBACK, Pair, Sink, Tocsin, TocsinBuilder, eventually, firing};
+use crate::harness::{
+    Authority, DEADLINE, LOOPBACK, Pair, Sink, Tocsin, TocsinBuilder, eventually, firing,
+};
 
 const NO_ALERTMANAGERS: &str = "alerting: {}\n";
 
@@ -47,7 +49,8 @@ async fn only_known_clients_get_in_and_certificates_may_change() {
 
     let url = tocsin.url("/-/ready");
     let stranger = servers.issue(LOOPBACK);
-    for refused in [client(&servers, None), client(&servers, Some(&stranger)), client(&clients, Some(&mine))]
+    for refused in
+        [client(&servers, None), client(&servers, Some(&stranger)), client(&clients, Some(&mine))]
     {
         assert!(refused.get(&url).send().await.is_err());
     }
@@ -115,8 +118,9 @@ async fn a_bad_web_file_ends_the_start_with_its_place() {
         ("tls_sever_config: {}", "tls_server_config"),
     ];
     for (text, place) in cases {
-        let builder =
-            TocsinBuilder::new(NO_ALERTMANAGERS).file("web.yml", text).flag("--web.config.file=web.yml");
+        let builder = TocsinBuilder::new(NO_ALERTMANAGERS)
+            .file("web.yml", text)
+            .flag("--web.config.file=web.yml");
         let said = refusal(builder).await;
         assert!(said.contains(place) && said.contains("web.yml:"), "{said}");
         assert!(!said.contains("some-secret"), "{said}");
@@ -147,7 +151,9 @@ async fn the_socket_has_the_mode_and_the_group_that_were_asked_for() {
         .start()
         .await;
     assert_eq!(access(&tocsin.socket()), (0o600, group));
-    let said = refusal(TocsinBuilder::new(NO_ALERTMANAGERS).flag("--web.socket-group=no-such-group")).await;
+    let said =
+        refusal(TocsinBuilder::new(NO_ALERTMANAGERS).flag("--web.socket-group=no-such-group"))
+            .await;
     assert!(said.contains("no-such-group"), "{said}");
 }
 
@@ -245,8 +251,9 @@ async fn without_sockets_from_systemd_it_does_not_start() {
 
 #[tokio::test]
 async fn everything_is_below_the_prefix() {
-    let mut tocsin =
-        TocsinBuilder::new(NO_ALERTMANAGERS).flag("--web.external-url=http://example.org/tocsin/").build();
+    let mut tocsin = TocsinBuilder::new(NO_ALERTMANAGERS)
+        .flag("--web.external-url=http://example.org/tocsin/")
+        .build();
     tocsin.spawn();
     eventually("tocsin is ready", || async {
         tocsin.get("/tocsin/-/ready").await.filter(|answer| answer == "OK")

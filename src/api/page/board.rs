@@ -57,9 +57,21 @@ impl State {
     }
 }
 
-const CRITICAL: [&str; 11] =
-    ["critical", "crit", "page", "fatal", "emergency", "disaster", "high", "error", "p1", "sev1", "alert"];
-const INFO: [&str; 8] = ["info", "information", "informational", "low", "none", "debug", "notice", "ok"];
+const CRITICAL: [&str; 11] = [
+    "critical",
+    "crit",
+    "page",
+    "fatal",
+    "emergency",
+    "disaster",
+    "high",
+    "error",
+    "p1",
+    "sev1",
+    "alert",
+];
+const INFO: [&str; 8] =
+    ["info", "information", "informational", "low", "none", "debug", "notice", "ok"];
 
 /// How urgent an alert is, by its label `severity`. Everybody has words of their own for it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -122,7 +134,8 @@ impl Muted {
         let delivery = live.delivery.as_ref().filter(|_| !live.is_idle)?;
         let options = &group.options;
         let (names, until) = delivery.muted(options, live.at)?;
-        let muting = delivery.plan().time_intervals.containing(&options.mute_time_intervals, live.at);
+        let muting =
+            delivery.plan().time_intervals.containing(&options.mute_time_intervals, live.at);
         Some(Self { names: names.join(", "), is_outside: muting.is_empty(), until })
     }
 }
@@ -166,17 +179,19 @@ impl Board {
         let mut end = 0;
         let mut entries = Vec::with_capacity(live.alerts.len());
         for (place, alert) in live.alerts.iter().enumerate() {
-            let before = before.zip(known[place]).map(|(before, place)| (before, &before.entries[place]));
+            let before =
+                before.zip(known[place]).map(|(before, place)| (before, &before.entries[place]));
             let begin = end;
             while id_at(end) == Some(alert.id) {
                 end += 1;
             }
             let groups = || memberships[begin..end].iter().map(|(_, group, _)| *group as usize);
-            let targets = live.targets(alert, before.map(|(before, entry)| (&*before.live, &entry.targets)));
+            let targets =
+                live.targets(alert, before.map(|(before, entry)| (&*before.live, &entry.targets)));
             let held = live.held_as(alert, &targets);
             let acknowledgement = live.acknowledgement(alert).cloned();
-            let is_muted =
-                !alert.is_covered && muted_in_all(groups().map(|group| muted[group].as_ref())).is_some();
+            let is_muted = !alert.is_covered
+                && muted_in_all(groups().map(|group| muted[group].as_ref())).is_some();
             entries.push(Entry {
                 state: match &held {
                     Some(Held::Silenced(_)) => State::Silenced,
@@ -187,7 +202,8 @@ impl Board {
                 },
                 held,
                 acknowledgement,
-                severity: before.map_or_else(|| Severity::of(&alert.alert), |(_, entry)| entry.severity),
+                severity: before
+                    .map_or_else(|| Severity::of(&alert.alert), |(_, entry)| entry.severity),
                 starts_at: alert.starts_at,
                 targets,
                 row: rows.of(&alert.alert, &live.groups, groups()),
@@ -253,7 +269,8 @@ type Membership = (AlertId, u32, u32);
 fn memberships(live: &Live) -> Vec<Membership> {
     let mut memberships = Vec::with_capacity(live.alerts.len());
     for (group, place) in live.groups.iter().zip(0..) {
-        memberships.extend(group.members.iter().zip(0..).map(|(member, of)| (member.id, place, of)));
+        memberships
+            .extend(group.members.iter().zip(0..).map(|(member, of)| (member.id, place, of)));
     }
     // Each group is in order: a stable sort makes use of that.
     memberships.sort();
@@ -308,18 +325,28 @@ impl<'a> Rows<'a> {
 
     /// The row of an alert in `groups`, given by their places. People know alerts by their name, so that a group of many
     /// names is many rows. Of several groups that with the most labels counts: every alert stands in one row.
-    fn of(&mut self, alert: &'a Alert, all: &[LiveGroup], groups: impl Iterator<Item = usize>) -> usize {
+    fn of(
+        &mut self,
+        alert: &'a Alert,
+        all: &[LiveGroup],
+        groups: impl Iterator<Item = usize>,
+    ) -> usize {
         let group = groups.max_by_key(|group| all[*group].labels.as_packed().len());
         let alike = group.map_or(usize::MAX, |group| self.groups[group].alike);
         let mut new = |name| {
-            self.rows
-                .push(Row { group: group.map(|group| all[group].labels.clone()).unwrap_or_default(), name });
+            self.rows.push(Row {
+                group: group.map(|group| all[group].labels.clone()).unwrap_or_default(),
+                name,
+            });
             self.rows.len() - 1
         };
         if let Some(known) = self.groups.get_mut(alike).filter(|group| group.is_named) {
             return *known.row.get_or_insert_with(|| new(None));
         }
         let name = alert.name();
-        *self.by_name.entry((alike, name)).or_insert_with(|| new((!name.is_empty()).then(|| name.into())))
+        *self
+            .by_name
+            .entry((alike, name))
+            .or_insert_with(|| new((!name.is_empty()).then(|| name.into())))
     }
 }

@@ -55,14 +55,20 @@ struct ShownValue<'a> {
 
 impl Facets {
     /// Of `before` is taken what it knows: `places` has the place there of each alert, whose labels never change.
-    pub(super) fn of(alerts: &[LiveAlert], before: Option<&Self>, places: &[Option<usize>]) -> Self {
+    pub(super) fn of(
+        alerts: &[LiveAlert],
+        before: Option<&Self>,
+        places: &[Option<usize>],
+    ) -> Self {
         let names = names(alerts);
         // It keeps the values of alerts that are gone, until there are more of them than alerts.
-        let is_same =
-            |column: &Column, name: &str| *column.name == *name && column.values.names.len() <= alerts.len();
+        let is_same = |column: &Column, name: &str| {
+            *column.name == *name && column.values.names.len() <= alerts.len()
+        };
         let find = |name: &&str| before?.0.iter().find(|column| is_same(column, name));
         let known: Option<Vec<&Column>> = names.iter().map(find).collect();
-        let mut columns: Vec<Column> = names.iter().map(|name| Column::new(name, alerts.len())).collect();
+        let mut columns: Vec<Column> =
+            names.iter().map(|name| Column::new(name, alerts.len())).collect();
         for (column, known) in columns.iter_mut().zip(known.iter().flatten()) {
             column.values = Arc::clone(&known.values);
         }
@@ -76,7 +82,10 @@ impl Facets {
                 let stays = |(place, now): &(usize, &Option<usize>)| **now == Some(*place);
                 let length = (place..).zip(&places[next..]).take_while(stays).count();
                 let known = known.iter().map(|column| &column.of[place..place + length]);
-                columns.iter_mut().zip(known).for_each(|(column, known)| column.of.extend_from_slice(known));
+                columns
+                    .iter_mut()
+                    .zip(known)
+                    .for_each(|(column, known)| column.of.extend_from_slice(known));
                 next += length;
                 continue;
             }

@@ -62,7 +62,8 @@ impl Files {
     /// The page that the program carries, or that in the folder of the hidden flag.
     #[must_use]
     pub fn new(mode: PageMode, folder: Option<PathBuf>) -> Self {
-        let files = CARRIED.iter().map(|(name, text)| ((*name).to_owned(), Bytes::from_static(text)));
+        let files =
+            CARRIED.iter().map(|(name, text)| ((*name).to_owned(), Bytes::from_static(text)));
         Self { mode, folder, carried: Arc::new(Version::new(files.collect())) }
     }
 
@@ -74,7 +75,12 @@ impl Files {
 
     /// `GET /` of a browser. `path` is what it asked for: without the slash at its end every address in the page would
     /// lead elsewhere. `settings` are the words that `settings.js` reads.
-    pub(in crate::api) async fn page(&self, path: &str, headers: &HeaderMap, settings: &str) -> Answer {
+    pub(in crate::api) async fn page(
+        &self,
+        path: &str,
+        headers: &HeaderMap,
+        settings: &str,
+    ) -> Answer {
         if !path.ends_with('/') {
             let last = path.rsplit('/').next().unwrap_or_default();
             let mut answer = answer::empty(StatusCode::FOUND);
@@ -106,12 +112,13 @@ impl Files {
         let (name, hash) = (parts.next().unwrap_or_default(), parts.next().unwrap_or_default());
         let version = self.version().await;
         let Some(file) = version.get(name) else { return not_found() };
-        let content_type = match Path::new(name).extension().and_then(|extension| extension.to_str()) {
-            Some("css") => "text/css; charset=utf-8",
-            Some("js") => "text/javascript; charset=utf-8",
-            Some("svg") => "image/svg+xml",
-            _ => return not_found(),
-        };
+        let content_type =
+            match Path::new(name).extension().and_then(|extension| extension.to_str()) {
+                Some("css") => "text/css; charset=utf-8",
+                Some("js") => "text/javascript; charset=utf-8",
+                Some("svg") => "image/svg+xml",
+                _ => return not_found(),
+            };
         let answer = with_headers(tagged(headers, content_type, file.clone()), &OF_ALL);
         let is_this = hash == version.hash;
         if is_this { answer::with_header(answer, CACHE_CONTROL, FOR_GOOD) } else { answer }
@@ -151,7 +158,8 @@ mod tests {
     #[test]
     fn the_program_carries_the_whole_folder() {
         let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/api/ui");
-        let mut there: Vec<String> = page_folder(&folder).into_iter().map(|(name, _)| name).collect();
+        let mut there: Vec<String> =
+            page_folder(&folder).into_iter().map(|(name, _)| name).collect();
         there.sort();
         assert_eq!(there, CARRIED.map(|(name, _)| name));
     }
@@ -175,6 +183,11 @@ mod tests {
         assert_eq!(answer.headers()[LOCATION], "path/");
         let answer = files.page("/some/path/", &HeaderMap::new(), "").await;
         assert_eq!(answer.status(), StatusCode::OK);
-        assert!(answer.headers()["content-security-policy"].to_str().unwrap().contains("default-src 'none'"));
+        assert!(
+            answer.headers()["content-security-policy"]
+                .to_str()
+                .unwrap()
+                .contains("default-src 'none'")
+        );
     }
 }

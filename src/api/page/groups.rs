@@ -127,7 +127,9 @@ impl Wanted {
         let limit = text("limit").map_or(Ok(ROWS), str::parse);
         let state = |word| {
             let known = State::ALL.into_iter().find(|state| state.as_str() == word);
-            known.ok_or_else(|| refuse(StatusCode::BAD_REQUEST, &format!("{word:?} is no state of an alert")))
+            known.ok_or_else(|| {
+                refuse(StatusCode::BAD_REQUEST, &format!("{word:?} is no state of an alert"))
+            })
         };
         Ok(Self {
             states: states.map(state).collect::<Result<_, _>>()?,
@@ -140,8 +142,15 @@ impl Wanted {
     }
 }
 
-fn show(board: &Board, found: &[usize], wanted: &Wanted, failing: &Failing, durable: bool) -> Bytes {
-    let mut counts: BTreeMap<_, usize> = State::ALL.into_iter().map(|state| (state.as_str(), 0)).collect();
+fn show(
+    board: &Board,
+    found: &[usize],
+    wanted: &Wanted,
+    failing: &Failing,
+    durable: bool,
+) -> Bytes {
+    let mut counts: BTreeMap<_, usize> =
+        State::ALL.into_iter().map(|state| (state.as_str(), 0)).collect();
     let mut listed = Vec::new();
     for place in found {
         let state = board.entries[*place].state;
@@ -154,11 +163,13 @@ fn show(board: &Board, found: &[usize], wanted: &Wanted, failing: &Failing, dura
     let (rows, more) = rows.most_urgent(board, &listed, wanted.limit);
     let mut bytes = 0;
     let fit = rows.iter().take_while(|(_, alerts)| {
-        let shown = alerts.iter().take(MEMBERS).map(|place| &board.live.alerts[*place].alert.labels);
+        let shown =
+            alerts.iter().take(MEMBERS).map(|place| &board.live.alerts[*place].alert.labels);
         bytes += shown.map(|labels| labels.as_packed().len()).sum::<usize>();
         bytes <= MOST_LABELS
     });
-    let groups: Vec<_> = fit.map(|(labels, alerts)| show_row(board, labels.clone(), alerts)).collect();
+    let groups: Vec<_> =
+        fit.map(|(labels, alerts)| show_row(board, labels.clone(), alerts)).collect();
     let shown = Shown {
         counts,
         facets: board.facets.count(&listed, wanted.expand.as_deref()),
@@ -201,7 +212,8 @@ impl Rows {
         let (mut labels, mut places) = (Vec::new(), HashMap::new());
         let of = listed.iter().map(|place| {
             let alert = &board.live.alerts[*place].alert;
-            let own: LabelSet = alert.labels.iter().filter(|(name, _)| names.contains(name)).collect();
+            let own: LabelSet =
+                alert.labels.iter().filter(|(name, _)| names.contains(name)).collect();
             *places.entry(own.clone()).or_insert_with(|| {
                 labels.push(own);
                 labels.len() - 1
@@ -247,7 +259,8 @@ impl Rows {
         order.truncate(limit);
         let mut place_of = vec![usize::MAX; self.labels.len()];
         order.iter().enumerate().for_each(|(place, row)| place_of[*row] = place);
-        let mut rows: Vec<_> = order.iter().map(|row| (self.labels[*row].clone(), Vec::new())).collect();
+        let mut rows: Vec<_> =
+            order.iter().map(|row| (self.labels[*row].clone(), Vec::new())).collect();
         for (row, place) in self.of.iter().zip(listed) {
             if let Some((_, alerts)) = rows.get_mut(place_of[*row]) {
                 alerts.push(*place);
@@ -261,8 +274,10 @@ impl Rows {
 fn show_row<'a>(board: &'a Board, labels: LabelSet, places: &[usize]) -> ShownRow<'a> {
     let labels_of = |place: &usize| &board.live.alerts[*place].alert.labels;
     let first = places.first().copied().unwrap_or_default();
-    let since = places.iter().map(|place| board.entries[*place].starts_at).min().unwrap_or(Timestamp::ZERO);
-    let sample = places.iter().take(MEMBERS).chain(places.iter().step_by(places.len() / SAMPLE + 1));
+    let since =
+        places.iter().map(|place| board.entries[*place].starts_at).min().unwrap_or(Timestamp::ZERO);
+    let sample =
+        places.iter().take(MEMBERS).chain(places.iter().step_by(places.len() / SAMPLE + 1));
     let shared = if places.len() > 1 { shared(sample.map(labels_of)) } else { Vec::new() };
     ShownRow {
         key: serde_json::to_string(&labels).unwrap_or_default(),
@@ -272,7 +287,11 @@ fn show_row<'a>(board: &'a Board, labels: LabelSet, places: &[usize]) -> ShownRo
         since: since.to_rfc3339_millis(),
         summary: short(board.live.alerts[first].alert.summary()),
         notifications: notifications(board, places),
-        alerts: places.iter().take(MEMBERS).map(|place| show_alert(board, *place, &shared)).collect(),
+        alerts: places
+            .iter()
+            .take(MEMBERS)
+            .map(|place| show_alert(board, *place, &shared))
+            .collect(),
     }
 }
 
@@ -321,14 +340,19 @@ fn problems(board: &Board, failing: &Failing) -> Vec<Problem> {
     }
     let alertmanagers =
         refused.into_iter().map(|(url, pending)| Problem { name: host(url).to_owned(), pending });
-    let discovery = failing.discovery.then(|| Problem { name: DISCOVERY.to_owned(), pending: alerts.len() });
+    let discovery =
+        failing.discovery.then(|| Problem { name: DISCOVERY.to_owned(), pending: alerts.len() });
     let mut receivers: BTreeMap<&str, usize> = BTreeMap::new();
     for group in &board.live.groups {
         let Some((alert, member)) = board.live.members(group).next() else { continue };
-        if group.standings(alert, member).any(|(_, standing)| matches!(standing, Standing::Failed { .. })) {
+        if group
+            .standings(alert, member)
+            .any(|(_, standing)| matches!(standing, Standing::Failed { .. }))
+        {
             *receivers.entry(&group.options.receiver).or_default() += 1;
         }
     }
-    let receivers = receivers.into_iter().map(|(name, pending)| Problem { name: name.to_owned(), pending });
+    let receivers =
+        receivers.into_iter().map(|(name, pending)| Problem { name: name.to_owned(), pending });
     receivers.chain(discovery).chain(alertmanagers).collect()
 }

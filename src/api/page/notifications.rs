@@ -103,7 +103,8 @@ fn add(sums: &mut Sums, board: &Board, alert: &LiveAlert, entry: &Entry) {
             let sum = sums.entry((Kind::Silenced, silence.created_by.as_str().into())).or_default();
             sum.alerts += 1;
             if sum.until < Some(silence.ends_at) {
-                (sum.until, sum.silence) = (Some(silence.ends_at), Some(silence.id.as_str().into()));
+                (sum.until, sum.silence) =
+                    (Some(silence.ends_at), Some(silence.id.as_str().into()));
             }
             return;
         }
@@ -114,7 +115,9 @@ fn add(sums: &mut Sums, board: &Board, alert: &LiveAlert, entry: &Entry) {
         None => {}
     }
     if let Some(acknowledgement) = &entry.acknowledgement {
-        let sum = sums.entry((Kind::Acknowledged, acknowledgement.created_by.as_str().into())).or_default();
+        let sum = sums
+            .entry((Kind::Acknowledged, acknowledgement.created_by.as_str().into()))
+            .or_default();
         sum.alerts += 1;
         sum.at = sum.at.max(Some(acknowledgement.starts_at));
     }
@@ -126,7 +129,8 @@ fn add(sums: &mut Sums, board: &Board, alert: &LiveAlert, entry: &Entry) {
             sum.until = sum.until.max(muted.until);
             sum.is_outside = muted.is_outside;
         } else if !group.has_integrations() && !alert.is_covered {
-            sums.entry((Kind::Nobody, Arc::clone(&group.options.receiver))).or_default().alerts += 1;
+            sums.entry((Kind::Nobody, Arc::clone(&group.options.receiver))).or_default().alerts +=
+                1;
         } else {
             is_forwarded |= add_receiver(sums, group, alert, member);
         }
@@ -141,13 +145,17 @@ fn add_receiver(sums: &mut Sums, group: &LiveGroup, alert: &LiveAlert, member: L
     let standings = group.standings(alert, member).map(|(_, standing)| match standing {
         Standing::Failed { next, error, .. } => (Kind::Failed, None, next, error),
         Standing::Queued => (Kind::Pending, None, None, None),
-        Standing::Pending { next } | Standing::PeersFirst { next } => (Kind::Pending, None, next, None),
+        Standing::Pending { next } | Standing::PeersFirst { next } => {
+            (Kind::Pending, None, next, None)
+        }
         Standing::Notified { at, next } => (Kind::Notified, at, next, None),
         Standing::NotifiedBefore { next, .. } => (Kind::Pending, None, next, None),
         Standing::Withheld { at, next } => (Kind::Withheld, at, next, None),
         Standing::Forwarded => (Kind::Sent, None, None, None),
     });
-    let Some((kind, at, next, error)) = standings.min_by_key(|(kind, ..)| *kind) else { return false };
+    let Some((kind, at, next, error)) = standings.min_by_key(|(kind, ..)| *kind) else {
+        return false;
+    };
     if kind == Kind::Sent {
         return true;
     }
@@ -163,7 +171,8 @@ fn add_alertmanagers(sums: &mut Sums, board: &Board, alert: &LiveAlert) {
     if board.live.alertmanagers.is_empty() && who_notifies(&board.live) != "shadow" {
         sums.entry((Kind::Failed, DISCOVERY.into())).or_default().alerts += 1;
     }
-    let is_dropped = board.live.at_alertmanagers(alert).all(|(_, at)| matches!(at, AtAlertmanager::Nothing));
+    let is_dropped =
+        board.live.at_alertmanagers(alert).all(|(_, at)| matches!(at, AtAlertmanager::Nothing));
     for (url, at) in board.live.at_alertmanagers(alert) {
         let (kind, error) = match at {
             AtAlertmanager::Pending => (Kind::Pending, None),

@@ -17,14 +17,18 @@ pub(in crate::api) async fn show(
     mode: MatcherMode,
 ) -> Answer {
     let Some(delivery) = daemon.delivery().await else {
-        return *refuse(StatusCode::NOT_FOUND, "No alertmanager.yml is loaded: there are no routes here.");
+        return *refuse(
+            StatusCode::NOT_FOUND,
+            "No alertmanager.yml is loaded: there are no routes here.",
+        );
     };
     let query = Query::new(query);
     let made = matching(move || {
         let labels = labels(query.last("filter").unwrap_or_default(), mode)?;
         let plan = delivery.plan();
         let matched = if labels.is_empty() { Vec::new() } else { plan.routes.matching(&labels) };
-        let matched = matched.into_iter().filter_map(|place| plan.routes.get(place)).map(|route| &route.id);
+        let matched =
+            matched.into_iter().filter_map(|place| plan.routes.get(place)).map(|route| &route.id);
         Ok(json!({ "tree": tree(plan, 0), "matched": matched.collect::<Vec<_>>() }).to_string())
     });
     match made.await {
@@ -50,7 +54,8 @@ fn labels(filter: &str, mode: MatcherMode) -> Result<LabelSet, Box<Answer>> {
 fn tree(plan: &Plan, place: usize) -> Value {
     let Some(route) = plan.routes.get(place) else { return Value::Null };
     let Route { options, .. } = route;
-    let matchers = if route.matchers.is_empty() { String::new() } else { route.matchers.to_string() };
+    let matchers =
+        if route.matchers.is_empty() { String::new() } else { route.matchers.to_string() };
     json!({
         "id": route.id,
         "matchers": matchers,

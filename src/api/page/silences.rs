@@ -19,14 +19,19 @@ use crate::model::{MatcherMode, short};
 const SAMPLE: usize = 20;
 
 /// How many alerts each silence holds, by its id; silences that hold none are left out.
-pub(in crate::api) async fn silenced(daemon: &Handle, boards: &Arc<Boards>, headers: &HeaderMap) -> Answer {
+pub(in crate::api) async fn silenced(
+    daemon: &Handle,
+    boards: &Arc<Boards>,
+    headers: &HeaderMap,
+) -> Answer {
     let Some(live) = daemon.live().await else { return *stopping() };
     let boards = Arc::clone(boards);
     let made = matching(move || {
         let board = boards.of(&live);
         board.answer("silenced", || {
             let mut alerts: BTreeMap<&str, usize> = BTreeMap::new();
-            for (_, alert, _) in board.alerts().filter(|(.., entry)| entry.state == State::Silenced) {
+            for (_, alert, _) in board.alerts().filter(|(.., entry)| entry.state == State::Silenced)
+            {
                 for silence in live.silences(alert) {
                     *alerts.entry(&silence.id).or_default() += 1;
                 }
@@ -53,7 +58,8 @@ pub(in crate::api) async fn preview(
     let made = matching(move || {
         let board = boards.of(&live);
         let selection = Selection::read(&query, mode)?;
-        let found = if selection.matchers.is_empty() { Vec::new() } else { selection.find(&board)? };
+        let found =
+            if selection.matchers.is_empty() { Vec::new() } else { selection.find(&board)? };
         let sample = found.iter().take(SAMPLE).map(|place| {
             let alert = &board.live.alerts[*place].alert;
             json!({

@@ -55,9 +55,11 @@ where
     let Some(live) = daemon.live().await else { return *stopping() };
     let history = daemon.history().cloned();
     let made = matching(move || {
-        let bad = |error: &dyn std::fmt::Display| refuse(StatusCode::BAD_REQUEST, &error.to_string());
+        let bad =
+            |error: &dyn std::fmt::Display| refuse(StatusCode::BAD_REQUEST, &error.to_string());
         let asked: Asked = serde_json::from_slice(body.as_ref()).map_err(|error| bad(&error))?;
-        let file = AlertmanagerFile::from_outside(Path::new("alertmanager.yml"), &asked.config, mode);
+        let file =
+            AlertmanagerFile::from_outside(Path::new("alertmanager.yml"), &asked.config, mode);
         let file = file.map_err(|error| bad(&error))?;
         let Some(delivery) = &live.delivery else {
             return Err(refuse(
@@ -100,7 +102,10 @@ fn compare(
         visited.map_err(|error| unreadable(&error))?;
     }
     if comparison.began.elapsed() > PATIENCE {
-        return Err(refuse(StatusCode::BAD_REQUEST, "these routes take too long: write simpler expressions"));
+        return Err(refuse(
+            StatusCode::BAD_REQUEST,
+            "these routes take too long: write simpler expressions",
+        ));
     }
     Ok(comparison.show())
 }
@@ -146,12 +151,13 @@ impl<'a> Comparison<'a> {
     /// Those of whom nobody would be notified any more come first, then what concerns the most alerts.
     fn show(self) -> Value {
         let receivers = self.receivers.iter();
-        let receivers = receivers
-            .map(|(name, [before, after])| json!({ "name": name, "before": before, "after": after }));
+        let receivers = receivers.map(
+            |(name, [before, after])| json!({ "name": name, "before": before, "after": after }),
+        );
         let mut changes: Vec<_> = self.changes.iter().collect();
         changes.sort_by_key(|((_, _, after), (alerts, _))| (!after.is_empty(), Reverse(*alerts)));
-        let shown =
-            changes.iter().take(MOST_CHANGES).map(|((name, before, after), (alerts, fingerprint))| {
+        let shown = changes.iter().take(MOST_CHANGES).map(
+            |((name, before, after), (alerts, fingerprint))| {
                 json!({
                     "alertname": name,
                     "alerts": alerts,
@@ -159,7 +165,8 @@ impl<'a> Comparison<'a> {
                     "before": before,
                     "after": after,
                 })
-            });
+            },
+        );
         json!({
             "alerts": self.alerts,
             "receivers": receivers.collect::<Vec<_>>(),
@@ -172,7 +179,9 @@ impl<'a> Comparison<'a> {
 /// The receivers that notify somebody of such an alert, each once.
 fn notified(plan: &Plan, labels: &LabelSet) -> Names {
     let mut names = plan.receivers_of(labels);
-    names.retain(|name| plan.receiver(name).is_some_and(|receiver| !receiver.integrations.is_empty()));
+    names.retain(|name| {
+        plan.receiver(name).is_some_and(|receiver| !receiver.integrations.is_empty())
+    });
     names.sort_unstable();
     names.dedup();
     names
@@ -191,7 +200,9 @@ mod tests {
             "route: {{receiver: a, routes: [{routes}]}}\nreceivers: [{}, {{name: none}}]\n",
             receivers.join(", ")
         );
-        let file = AlertmanagerFile::from_outside(Path::new("a.yml"), &text, MatcherMode::default()).unwrap();
+        let file =
+            AlertmanagerFile::from_outside(Path::new("a.yml"), &text, MatcherMode::default())
+                .unwrap();
         Plan::new(PlanDefinition::from_config(&file, Options::default())).unwrap()
     }
 

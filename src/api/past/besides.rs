@@ -20,21 +20,24 @@ pub(super) fn forwarded_before(story: &Story, notified: &Event) -> Option<String
 /// Nobody can be notified of what is not known here.
 pub(super) fn late(firing: &Firing) -> Option<String> {
     let late = firing.accepted_at.since(firing.starts_at);
-    (late > LATE)
-        .then(|| format!("tocsin heard of it {} after it began.", fired_for(firing, firing.accepted_at)))
+    (late > LATE).then(|| {
+        format!("tocsin heard of it {} after it began.", fired_for(firing, firing.accepted_at))
+    })
 }
 
 pub(super) fn queued(story: &Story) -> Option<String> {
     let names = story.now.as_ref()?.receivers(|standing| *standing == Standing::Queued);
-    (!names.is_empty())
-        .then(|| format!("A notification to {} still waits for other requests to end.", some(&names)))
+    (!names.is_empty()).then(|| {
+        format!("A notification to {} still waits for other requests to end.", some(&names))
+    })
 }
 
 /// Somebody works on it. Its group is notified again all the same if something else fires there.
 pub(super) fn acknowledged(story: &Story) -> Option<String> {
     let now = story.now.as_ref()?;
     let name = now.acknowledged_by.as_deref()?;
-    let is_repeated = |standing: &Standing| matches!(standing, Standing::Notified { next: Some(_), .. });
+    let is_repeated =
+        |standing: &Standing| matches!(standing, Standing::Notified { next: Some(_), .. });
     let repeats = if now.receivers(is_repeated).is_empty() { ": there are no repeats" } else { "" };
     Some(format!("{name} works on it{repeats}."))
 }
@@ -52,7 +55,9 @@ pub(super) fn failing(story: &Story) -> Option<(String, bool)> {
         seen.push(who);
         if event.outcome == "failed" {
             let knows = |other: &Event| {
-                other.to == event.to && other.integration != event.integration && other.outcome == "notified"
+                other.to == event.to
+                    && other.integration != event.integration
+                    && other.outcome == "notified"
             };
             let others_know = own(story).any(knows);
             let name = if others_know { format!("{}/{}", who.0, who.1) } else { who.0.to_owned() };
@@ -77,6 +82,8 @@ pub(super) fn failing(story: &Story) -> Option<(String, bool)> {
 /// Which of its receivers failed at a past time. A group waits for its notification before it makes the next.
 pub(super) fn failing_then(story: &Story) -> Option<String> {
     let names = story.receivers.iter().map(|name| &**name);
-    let names: Vec<&str> = names.filter(|name| story.failing.iter().any(|failing| failing == name)).collect();
-    (!names.is_empty()).then(|| format!("Other notifications to {} were failing at that time.", some(&names)))
+    let names: Vec<&str> =
+        names.filter(|name| story.failing.iter().any(|failing| failing == name)).collect();
+    (!names.is_empty())
+        .then(|| format!("Other notifications to {} were failing at that time.", some(&names)))
 }

@@ -50,7 +50,9 @@ fn interrupted(firings: &[Firing]) -> Option<&Firing> {
 
 /// Takes out what happened here before such an end. Who was notified then and never heard of the end still knows.
 pub(super) fn take_earlier(firings: &[Firing], events: &mut Vec<Event>) -> Vec<Event> {
-    let Some(back) = interrupted(firings).and_then(|_| firings.first()).map(|last| last.accepted_at) else {
+    let Some(back) =
+        interrupted(firings).and_then(|_| firings.first()).map(|last| last.accepted_at)
+    else {
         return Vec::new();
     };
     let is_before = |event: &Event| !event.is_forwarded && event.flushed_at < back;
@@ -89,7 +91,8 @@ impl Story {
     /// What held it back last, if nobody was notified that it fires since. Of an alert that fires now the engine says it.
     pub(super) fn held_last(&self) -> Option<&Event> {
         let last = self.events.iter().find(|event| !event.is_forwarded && event.firing)?;
-        (self.now.is_none() && matches!(&*last.outcome, "silenced" | "inhibited" | "muted")).then_some(last)
+        (self.now.is_none() && matches!(&*last.outcome, "silenced" | "inhibited" | "muted"))
+            .then_some(last)
     }
 
     /// Whether a silence held it at the time that is asked about.

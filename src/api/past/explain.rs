@@ -35,7 +35,8 @@ pub(in crate::api) async fn explain(
 ) -> Answer {
     let Some(live) = daemon.live().await else { return *stopping() };
     let (history, rules) = (daemon.history().cloned(), daemon.rules());
-    let fingerprint = uri.path().rsplit_once("/explain/").map(|(_, fingerprint)| fingerprint.to_owned());
+    let fingerprint =
+        uri.path().rsplit_once("/explain/").map(|(_, fingerprint)| fingerprint.to_owned());
     let (around, now) = ((daemon.lacks_alertmanagers(), has_peers(daemon)), Arc::clone(&live));
     let made = filtering(Query::new(uri.query()), move |query| {
         let (at, history) = (moment(&query)?, history.as_ref());
@@ -80,7 +81,10 @@ pub(in crate::api) async fn explain(
 fn moment(query: &Query) -> Result<Option<Timestamp>, Box<Answer>> {
     let at = time(query, "at")?;
     if at.is_some_and(|at| at > clock::now() + AHEAD) {
-        return Err(refuse(StatusCode::BAD_REQUEST, "That time is still to come: only the past is known."));
+        return Err(refuse(
+            StatusCode::BAD_REQUEST,
+            "That time is still to come: only the past is known.",
+        ));
     }
     Ok(at)
 }
@@ -141,7 +145,9 @@ impl Story {
         };
         let known = history.map(read).transpose().map_err(|error| unreadable(&error))?;
         let (gaps, past, failing) = known.unwrap_or_default();
-        if let Some(receiver) = receiver.filter(|name| !past.events.iter().any(|event| event.to == *name)) {
+        if let Some(receiver) =
+            receiver.filter(|name| !past.events.iter().any(|event| event.to == *name))
+        {
             no_such_receiver(live, receiver)?;
         }
         let story = Self::new(live, past, labels, at, receiver)
@@ -161,7 +167,9 @@ impl Story {
         let is_it = |live: &LiveAlert| live.alert.labels == *labels;
         let mut now = Now::of(live, is_it).filter(|_| at.is_none());
         let texts = match &now {
-            Some(now) => Texts { origin: past.alert.unwrap_or_default().origin, ..Texts::of(&now.alert) },
+            Some(now) => {
+                Texts { origin: past.alert.unwrap_or_default().origin, ..Texts::of(&now.alert) }
+            }
             None => past.alert?,
         };
         let (mut receivers, mut events, mut firings) =
@@ -181,13 +189,16 @@ impl Story {
         }
         let fired = firings.first().map(|firing| (firing.starts_at, firing.resolved_at));
         let fired = now.as_ref().map(|now| (now.alert.starts_at, None)).or(fired);
-        let acknowledgements = live.delivery.iter().zip(fired).flat_map(|(delivery, (since, until))| {
-            let until = [until, at].into_iter().flatten().min().unwrap_or(live.at);
-            delivery.silences().acknowledgements(&texts.labels, since, until)
-        });
+        let acknowledgements =
+            live.delivery.iter().zip(fired).flat_map(|(delivery, (since, until))| {
+                let until = [until, at].into_iter().flatten().min().unwrap_or(live.at);
+                delivery.silences().acknowledgements(&texts.labels, since, until)
+            });
         let acknowledgements = acknowledgements.collect();
         let is_theirs = now.as_ref().is_some_and(|now| now.is_covered);
-        let nobody = receivers.first().filter(|_| !receivers.iter().any(|name| has_integrations(live, name)));
+        let nobody = receivers
+            .first()
+            .filter(|_| !receivers.iter().any(|name| has_integrations(live, name)));
         let nobody = nobody.cloned();
         let options = live.delivery.as_ref().map(|delivery| delivery.plan().options());
         let options = options.filter(|options| !options.shadow);
@@ -217,8 +228,13 @@ impl Story {
     /// The push URLs of those that have it while it fires.
     fn alertmanagers(&self) -> Vec<Arc<str>> {
         let Some(now) = &self.now else { return Vec::new() };
-        let taken = self.events.iter().filter(|event| event.is_forwarded && event.outcome == "delivered");
-        now.alertmanagers.iter().cloned().chain(taken.map(|event| event.to.as_str().into())).collect()
+        let taken =
+            self.events.iter().filter(|event| event.is_forwarded && event.outcome == "delivered");
+        now.alertmanagers
+            .iter()
+            .cloned()
+            .chain(taken.map(|event| event.to.as_str().into()))
+            .collect()
     }
 
     fn state(&self) -> &'static str {
@@ -251,7 +267,8 @@ impl Story {
             json!({ "from": firing.starts_at.to_rfc3339_millis(), "to": to })
         });
         let mut verdict = verdict(self);
-        let is_routed = matches!(verdict["answer"].as_str(), Some("nobody" | "pending" | "resolved"));
+        let is_routed =
+            matches!(verdict["answer"].as_str(), Some("nobody" | "pending" | "resolved"));
         if is_routed && verdict["rule"].is_null() && !self.is_theirs {
             // Whatever nothing else has decided follows from the route.
             add_rule(&mut verdict, self.route(live, rules));
@@ -297,6 +314,8 @@ fn awaited(live: &Live) -> &'static str {
     match &live.delivery {
         None => "an Alertmanager had acknowledged it",
         Some(_) if live.alertmanagers.is_empty() => "a notification of it was sent",
-        Some(_) => "an Alertmanager had acknowledged it, or a notification of it was sent from here",
+        Some(_) => {
+            "an Alertmanager had acknowledged it, or a notification of it was sent from here"
+        }
     }
 }

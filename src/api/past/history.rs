@@ -44,10 +44,12 @@ fn find(
     mode: MatcherMode,
     has_peers: bool,
 ) -> Result<String, Box<Answer>> {
-    let text = |name| query.last(name).map(str::trim).filter(|text| !text.is_empty()).map(str::to_owned);
+    let text =
+        |name| query.last(name).map(str::trim).filter(|text| !text.is_empty()).map(str::to_owned);
     let hours = text("hours").map_or(Ok(0), |hours| hours.parse::<u32>());
-    let hours =
-        hours.map_err(|_error| refuse(StatusCode::BAD_REQUEST, "hours is no number"))?.min(MOST_HOURS);
+    let hours = hours
+        .map_err(|_error| refuse(StatusCode::BAD_REQUEST, "hours is no number"))?
+        .min(MOST_HOURS);
     let search = Search {
         labels: filter(query, mode)?,
         text: text("text").unwrap_or_default(),
@@ -83,10 +85,17 @@ fn find(
 }
 
 /// What the list lacks, and what it does not mean.
-pub(super) fn notes(gaps: &[Gap], search: &Search, has_peers: bool, is_theirs: bool) -> Vec<String> {
-    let (since, until) = (search.since.unwrap_or(Timestamp::ZERO), search.until.unwrap_or_else(clock::now));
+pub(super) fn notes(
+    gaps: &[Gap],
+    search: &Search,
+    has_peers: bool,
+    is_theirs: bool,
+) -> Vec<String> {
+    let (since, until) =
+        (search.since.unwrap_or(Timestamp::ZERO), search.until.unwrap_or_else(clock::now));
     // While we were away nobody was notified from here: only what peers did is missing.
-    let lacks = |gap: &&Gap| gap.touches(since, until) && (has_peers || !matches!(gap, Gap::Away(..)));
+    let lacks =
+        |gap: &&Gap| gap.touches(since, until) && (has_peers || !matches!(gap, Gap::Away(..)));
     let peers = "Of what other members of the cluster send only changes are here, and not all: each has its own history.";
     let theirs = "The Alertmanagers notify. What is silenced here may not be there, where an alert may have other labels.";
     let others = [has_peers.then_some(peers), is_theirs.then_some(theirs)].into_iter().flatten();

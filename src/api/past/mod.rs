@@ -44,14 +44,18 @@ pub(super) fn unreadable(error: &HistoryError) -> Box<Answer> {
 /// Whoever misspells a receiver hears which there are.
 fn no_such_receiver(live: &Live, receiver: &str) -> Result<(), Box<Answer>> {
     let plan = live.delivery.as_ref().map(|delivery| delivery.plan().definition());
-    let names = plan.into_iter().flat_map(|plan| plan.receivers.iter().map(|receiver| &*receiver.name));
+    let names =
+        plan.into_iter().flat_map(|plan| plan.receivers.iter().map(|receiver| &*receiver.name));
     let names: Vec<&str> = names.collect();
     let there_are = match names[..] {
         _ if names.contains(&receiver) => return Ok(()),
         [] => "tocsin has no receivers, it forwards to Alertmanagers".to_owned(),
         _ => format!("there are {}", names.join(", ")),
     };
-    Err(refuse(StatusCode::BAD_REQUEST, &format!("There is no receiver {receiver:?}: {there_are}.")))
+    Err(refuse(
+        StatusCode::BAD_REQUEST,
+        &format!("There is no receiver {receiver:?}: {there_are}."),
+    ))
 }
 
 /// Whether other members of a cluster may notify in our place.

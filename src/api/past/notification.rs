@@ -14,12 +14,20 @@ use crate::daemon::Handle;
 use crate::history::Story;
 use crate::model::{Timestamp, hash_labels};
 
-pub(in crate::api) async fn notification(daemon: &Handle, path: &str, headers: &HeaderMap) -> Answer {
+pub(in crate::api) async fn notification(
+    daemon: &Handle,
+    path: &str,
+    headers: &HeaderMap,
+) -> Answer {
     let history = daemon.history().cloned();
     let id = path.rsplit('/').next().unwrap_or_default().to_owned();
     let made = matching(move || {
-        let unknown =
-            || refuse(StatusCode::NOT_FOUND, &format!("The history has nothing under the number {id}."));
+        let unknown = || {
+            refuse(
+                StatusCode::NOT_FOUND,
+                &format!("The history has nothing under the number {id}."),
+            )
+        };
         let number = id.parse().map_err(|_error| unknown())?;
         let story = history.ok_or_else(off)?.story(number).map_err(|error| unreadable(&error))?;
         Ok(show(&story.ok_or_else(unknown)?).to_string())
@@ -33,7 +41,8 @@ pub(in crate::api) async fn notification(daemon: &Handle, path: &str, headers: &
 fn show(story: &Story) -> Value {
     let alerts = story.firings.iter().map(|(labels, times)| {
         let to = times.resolved_at.map(|at| at.to_rfc3339_millis());
-        let [starts_at, from] = [times.starts_at, times.accepted_at].map(Timestamp::to_rfc3339_millis);
+        let [starts_at, from] =
+            [times.starts_at, times.accepted_at].map(Timestamp::to_rfc3339_millis);
         json!({ "labels": labels, "startsAt": starts_at, "from": from, "to": to })
     });
     let notifications = story.notifications.iter().map(|notification| {
@@ -42,7 +51,8 @@ fn show(story: &Story) -> Value {
         let places = |fires: bool| -> Vec<usize> {
             let is_in = |place: &usize| {
                 let (labels, times) = &story.firings[*place];
-                times.accepted_at <= notification.at && alerts.contains(&(hash_labels(labels), fires))
+                times.accepted_at <= notification.at
+                    && alerts.contains(&(hash_labels(labels), fires))
             };
             (0..story.firings.len()).filter(is_in).collect()
         };

@@ -56,9 +56,11 @@ impl Now {
             let receiver = &group.options.receiver;
             let muted_by = Muted::of(live, group).filter(|_| !found.is_covered);
             if group.has_integrations() {
-                let stands =
-                    |standing| if muted_by.is_none() { Some(standing) } else { while_muted(standing) };
-                let all = group.standings(found, member).filter_map(|(_, standing)| stands(standing));
+                let stands = |standing| {
+                    if muted_by.is_none() { Some(standing) } else { while_muted(standing) }
+                };
+                let all =
+                    group.standings(found, member).filter_map(|(_, standing)| stands(standing));
                 standings.extend(all.map(|standing| (Arc::clone(receiver), standing)));
             } else {
                 nobody.push(Arc::clone(receiver));
@@ -79,7 +81,10 @@ impl Now {
         Some(Self {
             alert: Arc::clone(&found.alert),
             hindrance,
-            is_shadow: live.delivery.as_ref().is_some_and(|delivery| delivery.plan().options().shadow),
+            is_shadow: live
+                .delivery
+                .as_ref()
+                .is_some_and(|delivery| delivery.plan().options().shadow),
             is_covered: found.is_covered,
             acknowledged_by,
             standings,
@@ -104,8 +109,12 @@ impl Now {
 
     /// The receivers that stand in such a way, each once.
     pub(super) fn receivers(&self, is_so: impl Fn(&Standing) -> bool) -> Vec<&str> {
-        let mut names: Vec<&str> =
-            self.standings.iter().filter(|(_, standing)| is_so(standing)).map(|(name, _)| &**name).collect();
+        let mut names: Vec<&str> = self
+            .standings
+            .iter()
+            .filter(|(_, standing)| is_so(standing))
+            .map(|(name, _)| &**name)
+            .collect();
         names.dedup();
         names
     }
@@ -134,7 +143,9 @@ impl Now {
         }
         next.sort();
         next.dedup();
-        next.into_iter().map(|(at, text)| json!({ "at": at.to_rfc3339_millis(), "text": text })).collect()
+        next.into_iter()
+            .map(|(at, text)| json!({ "at": at.to_rfc3339_millis(), "text": text }))
+            .collect()
     }
 }
 
@@ -158,7 +169,8 @@ impl Hindrance {
     }
 
     fn by_time(groups: &[(Arc<str>, Option<Muted>)]) -> Option<Self> {
-        let Muted { names, is_outside, until } = muted_in_all(groups.iter().map(|(_, by)| by.as_ref()))?;
+        let Muted { names, is_outside, until } =
+            muted_in_all(groups.iter().map(|(_, by)| by.as_ref()))?;
         let by = if *is_outside { "outside of" } else { "by" };
         let sentence = format!("the route is muted {by} {names}");
         Some(Self { state: MUTED, sentence, until: *until, silence: None })

@@ -16,8 +16,8 @@ use crate::engine::{
 };
 use crate::history::{Event, Firing, Past, Texts};
 use crate::model::{
-    Accepted, Alert, AlertStatus, Destination, ForwardOutcome, LabelSet, MatchType, Matcher, Matchers,
-    Outcome, Silence, SilenceMatcher, Suppression, Timestamp,
+    Accepted, Alert, AlertStatus, Destination, ForwardOutcome, LabelSet, MatchType, Matcher,
+    Matchers, Outcome, Silence, SilenceMatcher, Suppression, Timestamp,
 };
 
 mod lacking;
@@ -33,7 +33,8 @@ fn to(host: &str) -> Destination {
 }
 
 fn silence(author: &str, starts_at: Timestamp) -> Silence {
-    let matcher = SilenceMatcher { kind: MatchType::Regex, name: "alertname".into(), value: ".+".into() };
+    let matcher =
+        SilenceMatcher { kind: MatchType::Regex, name: "alertname".into(), value: ".+".into() };
     Silence {
         matcher_sets: vec![vec![matcher]].into(),
         starts_at,
@@ -61,8 +62,11 @@ impl Rig {
         let webhook = Integration { kind: "webhook".into(), index: 0, send_resolved: true };
         let receiver = Receiver { name: "team".into(), integrations: vec![webhook] };
         let route = RouteDefinition { receiver: Some("team".into()), ..RouteDefinition::default() };
-        let plan =
-            PlanDefinition { routes: vec![route], receivers: vec![receiver], ..PlanDefinition::default() };
+        let plan = PlanDefinition {
+            routes: vec![route],
+            receivers: vec![receiver],
+            ..PlanDefinition::default()
+        };
         self.handle(engine::Event::PlanApplied(Arc::new(Plan::new(plan).unwrap())));
         self
     }
@@ -91,8 +95,12 @@ impl Rig {
     }
 
     fn report(&mut self, host: &str, state: &Accepted, outcome: Outcome) {
-        let outcome =
-            ForwardOutcome { id: state.id, sequence: state.sequence, change: state.change, outcome };
+        let outcome = ForwardOutcome {
+            id: state.id,
+            sequence: state.sequence,
+            change: state.change,
+            outcome,
+        };
         self.handle(engine::Event::Outcomes {
             destination: to(host),
             outcomes: vec![outcome],
@@ -144,9 +152,16 @@ fn without_any_alertmanager_nobody_is_notified() {
 #[test]
 fn what_is_held_back_here_only_may_be_notified_by_an_alertmanager() {
     let mut rig = Rig::new(&["am"]).notifies();
-    rig.handle(engine::Event::SilenceSet { silence: Box::new(silence("bob", START)), new_id: "1".into() });
+    rig.handle(engine::Event::SilenceSet {
+        silence: Box::new(silence("bob", START)),
+        new_id: "1".into(),
+    });
     let state = rig.fire("a");
-    says(&rig.verdict("a", Past::default()), "silenced", "Nobody was notified: bob has silenced this alert");
+    says(
+        &rig.verdict("a", Past::default()),
+        "silenced",
+        "Nobody was notified: bob has silenced this alert",
+    );
     rig.report("am", &state, Outcome::Delivered);
     let verdict = rig.verdict("a", Past::default());
     says(&verdict, "forwarded", "am has acknowledged this alert");
@@ -224,7 +239,10 @@ async fn whoever_asks_by_other_labels_hears_which_there_are() {
     let refused = choose(&rig.engine.live(rig.now), None, &matchers, None, &[]).unwrap_err();
     let body = refused.into_body().collect().await.unwrap().to_bytes();
     let answer: Value = serde_json::from_slice(&body).unwrap();
-    assert!(answer["error"].as_str().unwrap().contains(r#"but {alertname="a"} fires."#), "{answer}");
+    assert!(
+        answer["error"].as_str().unwrap().contains(r#"but {alertname="a"} fires."#),
+        "{answer}"
+    );
 }
 
 #[test]
@@ -238,8 +256,12 @@ fn a_resolve_that_nobody_takes_is_said_first() {
         attempts: 1,
         ..Event::default()
     };
-    let firing =
-        Firing { starts_at: START, accepted_at: START, resolved_at: Some(START), ..Firing::default() };
+    let firing = Firing {
+        starts_at: START,
+        accepted_at: START,
+        resolved_at: Some(START),
+        ..Firing::default()
+    };
     let alert = Texts { labels: labels("a"), ..Texts::default() };
     let refused = Event { reason: "503 Service Unavailable".to_owned(), ..event("failed", false) };
     let events = vec![refused, event("notified", true)];
@@ -281,8 +303,11 @@ fn a_receiver_that_goes_on_failing_does_not_fill_the_page() {
     };
     let alert = Texts { labels: labels("a"), ..Texts::default() };
     let firing = Firing { starts_at: START, accepted_at: START, ..Firing::default() };
-    let past =
-        Past { alert: Some(alert), firings: vec![firing], events: (0..12).rev().map(failed).collect() };
+    let past = Past {
+        alert: Some(alert),
+        firings: vec![firing],
+        events: (0..12).rev().map(failed).collect(),
+    };
     let story = Story::new(&rig.engine.live(rig.now), past, &labels("a"), None, None).unwrap();
     let shown = story.shown_events();
     let failures = shown.iter().filter(|event| event["kind"] == "failed");
@@ -300,7 +325,8 @@ fn a_receiver_that_goes_on_failing_does_not_fill_the_page() {
 #[test]
 fn a_notification_without_an_answer_may_have_arrived() {
     let rig = Rig::new(&[]).notifies();
-    let event = Event { outcome: "failed".to_owned(), firing: true, unconfirmed: true, ..Event::default() };
+    let event =
+        Event { outcome: "failed".to_owned(), firing: true, unconfirmed: true, ..Event::default() };
     let alert = Some(Texts { labels: labels("a"), ..Texts::default() });
     let past = Past { alert, firings: vec![Firing::default()], events: vec![event] };
     says(&rig.verdict("a", past), "failed", "may have arrived or not");

@@ -32,7 +32,9 @@ impl<'a> Found<'a> {
                 ". The Alertmanagers have changed since: a new one hears of it when it is repeated",
             );
         }
-        if let Some(here) = Self::not_from_here(story).filter(|_| story.is_always || story.is_stranded()) {
+        if let Some(here) =
+            Self::not_from_here(story).filter(|_| story.is_always || story.is_stranded())
+        {
             text = format!("{text}. {}", from_here(&here.text));
         }
         Some(Self::new(Word::Forwarded, text, None))
@@ -47,26 +49,35 @@ impl<'a> Found<'a> {
             let have = if names.len() > 1 { "have" } else { "has" };
             let fallback = match some(&now.receivers(|standing| *standing == Standing::Forwarded)) {
                 receivers if receivers.is_empty() => String::new(),
-                receivers => format!(" If no Alertmanager does, {receivers} will be notified from here."),
+                receivers => {
+                    format!(" If no Alertmanager does, {receivers} will be notified from here.")
+                }
             };
             let names = some(&names);
-            let text =
-                format!("Nobody is notified yet: {names} {have} not acknowledged this alert.{fallback}");
+            let text = format!(
+                "Nobody is notified yet: {names} {have} not acknowledged this alert.{fallback}"
+            );
             return Some(Self::new(Word::Pending, text, None));
         }
         let event = at_alertmanagers(story, "rejected").next();
         let refused = event.map(|event| (&*event.to, &*event.reason));
-        let known = || story.now.as_ref()?.refused.as_ref().map(|(url, reason)| (&**url, &**reason));
+        let known =
+            || story.now.as_ref()?.refused.as_ref().map(|(url, reason)| (&**url, &**reason));
         if let Some((url, reason)) = refused.or_else(known) {
             let text = format!("Nobody was notified: {} refuses this alert: {reason}.", host(url));
             return Some(Self::new(Word::Failed, text, event));
         }
         if story.lacks_alertmanagers && now.is_some() {
-            let text = "Nobody is notified: no Alertmanager is discovered. The alert waits for one.";
+            let text =
+                "Nobody is notified: no Alertmanager is discovered. The alert waits for one.";
             return Some(Self::new(Word::Failed, text.to_owned(), None));
         }
-        let event = at_alertmanagers(story, "suppressed").find(|event| event.reason == "relabel")?;
-        let text = format!("Nobody was notified: the alert_relabel_configs for {} drop it.", host(&event.to));
+        let event =
+            at_alertmanagers(story, "suppressed").find(|event| event.reason == "relabel")?;
+        let text = format!(
+            "Nobody was notified: the alert_relabel_configs for {} drop it.",
+            host(&event.to)
+        );
         Some(Self::new(Word::Nobody, text, Some(event)))
     }
 }
@@ -74,7 +85,8 @@ impl<'a> Found<'a> {
 impl Story {
     /// The push URLs of those that have acknowledged that it fires, sorted.
     pub(super) fn taken_by(&self) -> Vec<&str> {
-        let mut urls: Vec<&str> = at_alertmanagers(self, "delivered").map(|event| &*event.to).collect();
+        let mut urls: Vec<&str> =
+            at_alertmanagers(self, "delivered").map(|event| &*event.to).collect();
         // In the engine a new Alertmanager takes over what the one before it has acknowledged.
         if !self.is_taken_by_one_gone() {
             urls.extend(self.now.iter().flat_map(|now| now.alertmanagers.iter().map(|url| &**url)));
@@ -85,7 +97,8 @@ impl Story {
     }
 
     fn is_taken_by_one_gone(&self) -> bool {
-        at_alertmanagers(self, "delivered").any(|event| !self.discovered.iter().any(|url| **url == *event.to))
+        at_alertmanagers(self, "delivered")
+            .any(|event| !self.discovered.iter().any(|url| **url == *event.to))
     }
 }
 
@@ -115,8 +128,10 @@ pub(super) fn add_statuses(
             (verdict["answer"], verdict["known"]) = (json!(word), json!(true));
             format!("Nobody was notified: {has}, where {by}.")
         }
-        None =>
-            format!("{has}, where now {by}. Who was notified before is known there: {}", page_of(&there.url)),
+        None => format!(
+            "{has}, where now {by}. Who was notified before is known there: {}",
+            page_of(&there.url)
+        ),
     });
 }
 
@@ -147,5 +162,8 @@ pub(super) fn at_alertmanagers<'a>(
     story: &'a Story,
     outcome: &'static str,
 ) -> impl Iterator<Item = &'a Event> {
-    story.events.iter().filter(move |event| event.is_forwarded && event.firing && event.outcome == outcome)
+    story
+        .events
+        .iter()
+        .filter(move |event| event.is_forwarded && event.firing && event.outcome == outcome)
 }

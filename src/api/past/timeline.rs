@@ -23,11 +23,14 @@ impl Story {
             };
             let is_like = |place: usize| {
                 let other = shown[place].0;
-                (&*other.outcome, other.firing, &other.reason) == ("failed", event.firing, &event.reason)
+                (&*other.outcome, other.firing, &other.reason)
+                    == ("failed", event.firing, &event.reason)
             };
             let mut newer = shown.iter().enumerate().rev().filter(is_of_it).map(|(place, _)| place);
             match (newer.next(), newer.next()) {
-                (Some(first), Some(last)) if event.outcome == "failed" && is_like(first) && is_like(last) => {
+                (Some(first), Some(last))
+                    if event.outcome == "failed" && is_like(first) && is_like(last) =>
+                {
                     shown[first].0 = event;
                     shown[last].1 += 1;
                 }
@@ -47,7 +50,8 @@ impl Story {
                         == (&event.outcome, event.firing, event.flushed_at)
             };
             let count = all.iter().filter(same).count();
-            let is_first = || all.iter().find(same).is_some_and(|(first, _)| std::ptr::eq(*first, *event));
+            let is_first =
+                || all.iter().find(same).is_some_and(|(first, _)| std::ptr::eq(*first, *event));
             let many = (!event.is_forwarded && count > EACH).then_some(count);
             if many.is_none() || is_first() {
                 let mut shown = shown(event, many);
@@ -61,8 +65,10 @@ impl Story {
         events.extend(self.changes());
         for silence in &self.acknowledgements {
             let text = format!("Acknowledged by {}", silence.created_by);
-            events
-                .push((silence.starts_at, entry(silence.starts_at, "acknowledged", &text, &silence.comment)));
+            events.push((
+                silence.starts_at,
+                entry(silence.starts_at, "acknowledged", &text, &silence.comment),
+            ));
         }
         events.sort_by_key(|(at, _)| std::cmp::Reverse(*at));
         events.into_iter().map(|(_, event)| event).collect()
@@ -76,14 +82,16 @@ impl Story {
             changes.extend(firing.resolved_at.map(|at| (at, end(firing, at))));
             if !firing.heard[0].is_zero() {
                 let at = firing.accepted_at;
-                changes.push((at, entry(at, "accepted", "Accepted by tocsin", &arrival(&self.texts))));
+                changes
+                    .push((at, entry(at, "accepted", "Accepted by tocsin", &arrival(&self.texts))));
             }
         }
         let pushed = match host(&self.texts.generator_url) {
             "" => String::new(),
             from => format!("Pushed by {from}"),
         };
-        changes.push((firing.starts_at, entry(firing.starts_at, "firing", "Started firing", &pushed)));
+        changes
+            .push((firing.starts_at, entry(firing.starts_at, "firing", "Started firing", &pushed)));
         changes
     }
 }
@@ -92,7 +100,12 @@ fn end(firing: &Firing, at: Timestamp) -> Value {
     if firing.timed_out {
         entry(at, "resolved", "Resolved", "Timed out: nobody has repeated it")
     } else if firing.heard[1].is_zero() {
-        entry(at, "resolved", "No longer firing here", "The history does not say when or how it ended")
+        entry(
+            at,
+            "resolved",
+            "No longer firing here",
+            "The history does not say when or how it ended",
+        )
     } else {
         entry(at, "resolved", "Resolved", "")
     }
@@ -108,10 +121,13 @@ fn shown(event: &Event, many: Option<usize>) -> Value {
         return forwarded(event);
     }
     let to = many.map_or_else(|| event.to.clone(), |count| format!("{count} receivers"));
-    let attempts = if event.attempts > 1 { format!(", {} attempts", event.attempts) } else { String::new() };
+    let attempts =
+        if event.attempts > 1 { format!(", {} attempts", event.attempts) } else { String::new() };
     let answer = format!("{}{attempts}", event.reason);
     let (kind, text, detail) = match event.outcome.as_str() {
-        "notified" if !event.firing => ("notified", format!("Notified {to} that it is resolved"), answer),
+        "notified" if !event.firing => {
+            ("notified", format!("Notified {to} that it is resolved"), answer)
+        }
         "notified" => ("notified", format!("Notified {to}"), answer),
         "resolved" => ("notified", format!("Notified {to} that it is resolved"), answer),
         "withheld" if !event.firing => {
@@ -120,7 +136,11 @@ fn shown(event: &Event, many: Option<usize>) -> Value {
         "withheld" => ("withheld", format!("Would have notified {to}"), answer),
         "failed" => {
             let what = if event.firing { "" } else { " that it is resolved" };
-            ("failed", format!("Could not notify {to}{what}"), format!("{}: {answer}", event.integration))
+            (
+                "failed",
+                format!("Could not notify {to}{what}"),
+                format!("{}: {answer}", event.integration),
+            )
         }
         "pending" => ("pending", format!("Notifying {to}"), answer),
         held => {
@@ -152,7 +172,9 @@ fn forwarded(event: &Event) -> Value {
             ("muted", format!("Not sent to {to}"), "Dropped by alert_relabel_configs".to_owned())
         }
         "unnoticed" => ("failed", format!("Not sent to {to}"), "Resolved before that".to_owned()),
-        outcome => ("failed", format!("Not sent{change} to {to}"), format!("{outcome} {}", event.reason)),
+        outcome => {
+            ("failed", format!("Not sent{change} to {to}"), format!("{outcome} {}", event.reason))
+        }
     };
     let mut shown = entry(event.at, kind, &text, detail.trim());
     add_rule(&mut shown, &event.rule);

@@ -11,7 +11,8 @@ const UNKNOWN: &str = "It is not known whether anybody was notified";
 impl Found<'_> {
     /// No more than what is known.
     pub(super) fn or_unknown(self, story: &Story) -> Self {
-        let is_no = !self.notified && !matches!(self.word, Word::Forwarded | Word::Withheld | Word::Unknown);
+        let is_no = !self.notified
+            && !matches!(self.word, Word::Forwarded | Word::Withheld | Word::Unknown);
         // Of what fires the engine knows who was notified; of the rest only the history does.
         let gaps = || story.gaps_meanwhile().filter(|_| story.now.is_none());
         if let Some(gap) = gaps().find(|gap| matches!(gap, Gap::Unwritten(..))) {
@@ -44,7 +45,9 @@ impl Found<'_> {
         let was_away = story.gaps_meanwhile().any(|gap| matches!(gap, Gap::Away(..)));
         match self.word {
             Word::Nobody => false,
-            Word::Silenced | Word::Inhibited | Word::Muted => was_away || (waits && self.event.is_none()),
+            Word::Silenced | Word::Inhibited | Word::Muted => {
+                was_away || (waits && self.event.is_none())
+            }
             Word::Resolved => true,
             _ => waits || story.now.is_none(),
         }
@@ -55,7 +58,9 @@ impl Story {
     /// The gaps of the history while it fired, and one that lasts until the time that is asked about.
     fn gaps_meanwhile(&self) -> impl Iterator<Item = &Gap> {
         let end = self.ended().unwrap_or(self.at);
-        self.gaps.iter().filter(move |gap| gap.touches(self.began(), end) || gap.touches(self.at, self.at))
+        self.gaps
+            .iter()
+            .filter(move |gap| gap.touches(self.began(), end) || gap.touches(self.at, self.at))
     }
 
     /// What the timeline may lack.

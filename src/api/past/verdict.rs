@@ -64,7 +64,9 @@ pub(super) fn verdict(story: &Story) -> Value {
             verdict["until"] = json!(event.until.map(|at| at.to_rfc3339_millis()));
         }
     }
-    if let Some(hindrance) = hindrance(story).filter(|hindrance| found.word == word_of(hindrance.state)) {
+    if let Some(hindrance) =
+        hindrance(story).filter(|hindrance| found.word == word_of(hindrance.state))
+    {
         verdict["until"] = json!(hindrance.until.map(|at| at.to_rfc3339_millis()));
         if let Some(silence) = &hindrance.silence {
             verdict["silence"] = json!(silence);
@@ -160,11 +162,13 @@ impl<'a> Found<'a> {
             _ => "were",
         };
         let firing = story.firings.first();
-        let delay =
-            first.zip(firing).map(|(event, firing)| format!(" after {}", fired_for(firing, event.at)));
+        let delay = first
+            .zip(firing)
+            .map(|(event, firing)| format!(" after {}", fired_for(firing, event.at)));
         // What was notified from here took an attempt.
-        let by =
-            first.filter(|event| event.attempts == 0).map_or("", |_| " by another member of the cluster");
+        let by = first
+            .filter(|event| event.attempts == 0)
+            .map_or("", |_| " by another member of the cluster");
         let (not_over, failing) = match failing(story) {
             Some((text, true)) => (Some(text), None),
             failing => (None, failing.map(|(text, _)| text)),
@@ -174,7 +178,8 @@ impl<'a> Found<'a> {
         let sentences = [
             not_over,
             Some(format!("{} {were} notified{by}{}.", some(&names), delay.unwrap_or_default())),
-            is_withheld.then(|| "This tocsin notifies nobody (--delivery.local=shadow).".to_owned()),
+            is_withheld
+                .then(|| "This tocsin notifies nobody (--delivery.local=shadow).".to_owned()),
             Self::forwarded(story).filter(|_| is_withheld).map(|there| there.text + "."),
             first.and(firing).and_then(late),
             is_fallback.then(|| "That came from tocsin, not from an Alertmanager.".to_owned()),
@@ -237,12 +242,20 @@ impl<'a> Found<'a> {
         let now = story.now.as_ref()?;
         let names = now.receivers(|standing| matches!(standing, Standing::Failed { .. }));
         if let Some(name) = names.first() {
-            return Some(Self::new(Word::Failed, format!("Nobody was notified: {name} is failing."), None));
+            return Some(Self::new(
+                Word::Failed,
+                format!("Nobody was notified: {name} is failing."),
+                None,
+            ));
         }
         let who = |stands_so: fn(&Standing) -> bool| {
-            Some(now.receivers(stands_so)).filter(|names| !names.is_empty()).map(|names| some(&names))
+            Some(now.receivers(stands_so))
+                .filter(|names| !names.is_empty())
+                .map(|names| some(&names))
         };
-        let text = if let Some(who) = who(|standing| matches!(standing, Standing::NotifiedBefore { .. })) {
+        let text = if let Some(who) =
+            who(|standing| matches!(standing, Standing::NotifiedBefore { .. }))
+        {
             format!(
                 "Nobody was notified that it fires again: {who} heard that it fired before, and never that it was resolved. \
                  Like a repeat, that is said after repeat_interval."
@@ -256,7 +269,9 @@ impl<'a> Found<'a> {
                 "Nobody is notified yet: as many requests are under way as the limit of open files allows. {who} will be \
                  notified when enough of them have ended."
             )
-        } else if let Some(who) = who(|standing| matches!(standing, Standing::Pending { next: None })) {
+        } else if let Some(who) =
+            who(|standing| matches!(standing, Standing::Pending { next: None }))
+        {
             format!(
                 "Nobody is notified yet: there are as many groups as --dispatch.max-aggregation-groups allows. {who} \
                  will be notified once one is gone."
@@ -272,7 +287,9 @@ impl<'a> Found<'a> {
 
     /// Nothing was recorded of an alert that does not fire any longer, or that is asked about as of another time.
     fn unrecorded(story: &'a Story) -> Self {
-        if !story.firings.is_empty() && story.now.as_ref().is_some_and(|now| now.remembered_until.is_some()) {
+        if !story.firings.is_empty()
+            && story.now.as_ref().is_some_and(|now| now.remembered_until.is_some())
+        {
             let text = format!(
                 "Nobody was notified from here: it timed out while tocsin was away, or shortly before, and before {}.",
                 story.awaited
@@ -287,11 +304,17 @@ impl<'a> Found<'a> {
             return Self::no_integrations(receiver);
         }
         let Some(at) = firing.resolved_at else {
-            let failing = failing_then(story).map(|failing| format!(" {failing}")).unwrap_or_default();
-            return Self::new(Word::Pending, format!("Nobody had been notified by then.{failing}"), None);
+            let failing =
+                failing_then(story).map(|failing| format!(" {failing}")).unwrap_or_default();
+            return Self::new(
+                Word::Pending,
+                format!("Nobody had been notified by then.{failing}"),
+                None,
+            );
         };
-        let heard_the_end =
-            |event: &&Event| !event.firing && matches!(event.outcome.as_str(), "notified" | "resolved");
+        let heard_the_end = |event: &&Event| {
+            !event.firing && matches!(event.outcome.as_str(), "notified" | "resolved")
+        };
         if let Some(event) = own(story).find(heard_the_end) {
             let (to, again) = (&event.to, if story.firings.len() > 1 { " again" } else { "" });
             if firing.accepted_at >= at && story.firings.len() == 1 {
@@ -307,12 +330,16 @@ impl<'a> Found<'a> {
             );
             return Self::new(Word::Resolved, text, Some(event));
         }
-        let (time, late) =
-            (fired_for(firing, at), late(firing).map_or_else(String::new, |late| format!(" {late}")));
+        let (time, late) = (
+            fired_for(firing, at),
+            late(firing).map_or_else(String::new, |late| format!(" {late}")),
+        );
         // The Alertmanagers may have heard of it from the rule engine itself.
         let by = if story.is_always { "" } else { " by way of this tocsin" };
-        let text =
-            format!("Nobody was notified{by}: it was resolved after {time}, before {}.{late}", story.awaited);
+        let text = format!(
+            "Nobody was notified{by}: it was resolved after {time}, before {}.{late}",
+            story.awaited
+        );
         Self::new(Word::Resolved, text, None)
     }
 

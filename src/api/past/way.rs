@@ -15,7 +15,9 @@ pub(super) fn arrival(texts: &Texts) -> String {
     if let Some(before) = labels {
         parts.extend(texts.labels.beside(before).filter_map(|(name, value, was)| match was {
             None => Some(format!("{name}={} added", quote(value))),
-            Some(was) => (was != value).then(|| format!("{name}={} was {}", quote(value), quote(was))),
+            Some(was) => {
+                (was != value).then(|| format!("{name}={} was {}", quote(value), quote(was)))
+            }
         }));
         let removed = before.beside(&texts.labels).filter(|(.., is)| is.is_none());
         parts.extend(removed.map(|(name, value, _)| format!("{name}={} removed", quote(value))));
@@ -37,7 +39,9 @@ pub(super) fn path(live: &Live, rules: &Rules, labels: &LabelSet) -> Vec<String>
 
 /// The routes beside its path that such an alert does not take, and the inhibition rules of which it is no target, with why.
 pub(super) fn unmatched(live: &Live, rules: &Rules, labels: &LabelSet) -> Vec<Value> {
-    let Some(plan) = live.delivery.as_ref().map(|delivery| delivery.plan()) else { return Vec::new() };
+    let Some(plan) = live.delivery.as_ref().map(|delivery| delivery.plan()) else {
+        return Vec::new();
+    };
     let shown = |kind: &str, rule: &Rule, why: String| {
         let mut shown = json!({ "kind": kind, "why": why });
         add_rule(&mut shown, rule);
@@ -46,17 +50,24 @@ pub(super) fn unmatched(live: &Live, rules: &Rules, labels: &LabelSet) -> Vec<Va
     let taken: Vec<usize> =
         plan.routes.matching(labels).into_iter().flat_map(|place| rules.ancestors(place)).collect();
     let is_beside = |place: usize| {
-        !taken.contains(&place) && rules.ancestors(place).nth(1).is_some_and(|parent| taken.contains(&parent))
+        !taken.contains(&place)
+            && rules.ancestors(place).nth(1).is_some_and(|parent| taken.contains(&parent))
     };
-    let routes =
-        plan.routes.iter().enumerate().filter(|(place, _)| is_beside(*place)).map(|(place, route)| {
+    let routes = plan.routes.iter().enumerate().filter(|(place, _)| is_beside(*place)).map(
+        |(place, route)| {
             let why = mismatch(route.matchers.as_slice(), labels);
-            let why = why
-                .unwrap_or_else(|| "it matches, but so does a route before it without continue".to_owned());
+            let why = why.unwrap_or_else(|| {
+                "it matches, but so does a route before it without continue".to_owned()
+            });
             shown("route", rules.route(Some(place)), why)
-        });
+        },
+    );
     let inhibitions = plan.inhibit_rules.iter().enumerate().filter_map(|(place, rule)| {
-        Some(shown("inhibition", &rules.inhibit_rule(place), mismatch(&rule.target_matchers, labels)?))
+        Some(shown(
+            "inhibition",
+            &rules.inhibit_rule(place),
+            mismatch(&rule.target_matchers, labels)?,
+        ))
     });
     routes.chain(inhibitions).collect()
 }

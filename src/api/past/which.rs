@@ -15,9 +15,14 @@ use crate::engine::{Live, LiveAlert};
 use crate::history::{Dropped, History};
 use crate::model::{Fingerprint, LabelSet, Matchers, Timestamp, format_label_set};
 
-pub(super) fn unknown(alert: &str, history: Option<&History>, at: Option<Timestamp>) -> Box<Answer> {
+pub(super) fn unknown(
+    alert: &str,
+    history: Option<&History>,
+    at: Option<Timestamp>,
+) -> Box<Answer> {
     let Some(history) = history else {
-        let why = format!("No alert {alert} fires, and no history is kept (--history.enabled=false).");
+        let why =
+            format!("No alert {alert} fires, and no history is kept (--history.enabled=false).");
         return refuse(StatusCode::NOT_FOUND, &why);
     };
     let (gaps, then) = (history.gaps().unwrap_or_default(), at.unwrap_or_else(clock::now));
@@ -39,8 +44,10 @@ fn last_dropped(
     let known = history.and_then(|history| history.dropped(matchers, since).ok().flatten());
     // The history hears of it a moment later, if there is any.
     known.or_else(|| {
-        let last =
-            drops.iter().filter(|dropped| dropped.is_for(matchers)).max_by_key(|dropped| &dropped.at)?;
+        let last = drops
+            .iter()
+            .filter(|dropped| dropped.is_for(matchers))
+            .max_by_key(|dropped| &dropped.at)?;
         let at = Timestamp::parse(&last.at).ok().filter(|at| *at >= since)?;
         Some(Dropped { labels: last.labels.clone(), by: last.by.clone(), at, times: last.count })
     })
@@ -64,7 +71,9 @@ pub(super) fn dropped_too(
     matchers: &Matchers,
     drops: &[RelabelDrop],
 ) -> Result<Option<String>, Box<Answer>> {
-    let Some(dropped) = last_dropped(history, matchers, drops, story.began()) else { return Ok(None) };
+    let Some(dropped) = last_dropped(history, matchers, drops, story.began()) else {
+        return Ok(None);
+    };
     match story.ended().filter(|end| (*end..=story.at).contains(&dropped.at)) {
         Some(end) => Err(never_came_in(&format!(
             "{} One that came in before fired until {}: ask about that time.",

@@ -45,7 +45,11 @@ impl Expire {
                     labels: alert.labels,
                     annotations: alert.annotations,
                     // One that was pushed with an end only begins with it.
-                    starts_at: Some(if alert.starts_at.at > now.at { now } else { alert.starts_at }),
+                    starts_at: Some(if alert.starts_at.at > now.at {
+                        now
+                    } else {
+                        alert.starts_at
+                    }),
                     ends_at: Some(now),
                     generator_url: alert.generator_url,
                 })

@@ -70,7 +70,14 @@ fn shown(mut alerts: Vec<GettableAlert>, amtool: &Amtool) -> anyhow::Result<Stri
             ]);
         }
     } else {
-        table = Table::new(&["Labels", "Annotations", "Starts At", "Ends At", "Generator URL", "State"]);
+        table = Table::new(&[
+            "Labels",
+            "Annotations",
+            "Starts At",
+            "Ends At",
+            "Generator URL",
+            "State",
+        ]);
         for alert in alerts {
             table.row([
                 joined(&alert.labels),
@@ -87,6 +94,7 @@ fn shown(mut alerts: Vec<GettableAlert>, amtool: &Amtool) -> anyhow::Result<Stri
 
 /// The pairs by name, with quotes and blanks between them; nothing is escaped.
 fn joined(labels: &ApiLabelSet) -> String {
-    let pairs: Vec<String> = labels.iter().map(|(name, value)| format!("{name}=\"{value}\"")).collect();
+    let pairs: Vec<String> =
+        labels.iter().map(|(name, value)| format!("{name}=\"{value}\"")).collect();
     pairs.join(" ")
 }

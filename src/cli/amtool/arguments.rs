@@ -26,7 +26,11 @@ const fn leaf(name: &'static str) -> Node {
 }
 
 const COMMANDS: &[Node] = &[
-    Node { name: "alert", usual: Some("query"), below: &[leaf("query"), leaf("add"), leaf("expire")] },
+    Node {
+        name: "alert",
+        usual: Some("query"),
+        below: &[leaf("query"), leaf("add"), leaf("expire")],
+    },
     Node {
         name: "silence",
         usual: Some("query"),
@@ -78,7 +82,8 @@ pub(in crate::cli) fn normalise(
 
 /// Whether a command line, made whole, is a command that amtool has as well.
 pub(in crate::cli) fn is_command(arguments: &[OsString]) -> bool {
-    let is_ours = |word: &OsString| word == "template" || COMMANDS.iter().any(|node| word == node.name);
+    let is_ours =
+        |word: &OsString| word == "template" || COMMANDS.iter().any(|node| word == node.name);
     arguments.get(1).is_some_and(is_ours)
 }
 
@@ -116,7 +121,11 @@ fn command_first(arguments: &[OsString]) -> Option<(Vec<&'static str>, Vec<OsStr
 }
 
 /// The flags of `command` that `defaults` know and `given` does not have.
-fn absent(defaults: &BTreeMap<String, String>, command: &Command, given: &[OsString]) -> Vec<OsString> {
+fn absent(
+    defaults: &BTreeMap<String, String>,
+    command: &Command,
+    given: &[OsString],
+) -> Vec<OsString> {
     let given: Vec<&str> =
         given.iter().filter_map(|word| word.to_str()).take_while(|word| *word != "--").collect();
     let known = command.get_arguments().filter_map(|argument| {
@@ -142,7 +151,8 @@ fn absent(defaults: &BTreeMap<String, String>, command: &Command, given: &[OsStr
 }
 
 fn files() -> Vec<PathBuf> {
-    let home = std::env::var_os("HOME").map(|home| PathBuf::from(home).join(".config/amtool/config.yml"));
+    let home =
+        std::env::var_os("HOME").map(|home| PathBuf::from(home).join(".config/amtool/config.yml"));
     home.into_iter().chain([PathBuf::from("/etc/amtool/config.yml")]).collect()
 }
 
@@ -212,7 +222,10 @@ mod tests {
             std::fs::write(&path, text).unwrap();
             path
         };
-        let mine = file("mine", "alertmanager.url: http://mine\ncomment_required: \"false\"\nauthor: me\n");
+        let mine = file(
+            "mine",
+            "alertmanager.url: http://mine\ncomment_required: \"false\"\nauthor: me\n",
+        );
         let all = file("all", "alertmanager.url: http://all\noutput: extended\nunknown: x\n");
         let defaults = from_files(&[mine, PathBuf::from("/nowhere"), all]).unwrap();
         let program = CommandLine::command();
@@ -220,7 +233,10 @@ mod tests {
         let given = ["-ojson", "foo"].map(OsString::from);
         let mut absent = absent(&defaults, command, &given);
         absent.sort();
-        assert_eq!(absent, ["--alertmanager.url=http://mine", "--author=me", "--require-comment=false"]);
+        assert_eq!(
+            absent,
+            ["--alertmanager.url=http://mine", "--author=me", "--require-comment=false"]
+        );
         assert!(from_files(&[file("bad", "- a\n")]).is_err());
     }
 }

@@ -15,7 +15,11 @@ pub(in crate::cli) fn imply_alert_name(arguments: &mut [String], mode: MatcherMo
 }
 
 /// Texts of the form `name=value` as pairs; `what` they are.
-pub(in crate::cli) fn pairs(texts: &[String], what: &str, mode: MatcherMode) -> anyhow::Result<ApiLabelSet> {
+pub(in crate::cli) fn pairs(
+    texts: &[String],
+    what: &str,
+    mode: MatcherMode,
+) -> anyhow::Result<ApiLabelSet> {
     let mut pairs = ApiLabelSet::new();
     for text in texts {
         let matcher = mode.parse_one(text)?.value;

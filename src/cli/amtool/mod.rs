@@ -104,8 +104,10 @@ impl Amtool {
             println!("using Alertmanager at {text}");
         }
         let endpoint = Endpoint::parse(&text).context("--alertmanager.url")?;
-        let options =
-            ClientOptions { unix_socket: endpoint.unix_socket().map(Into::into), ..ClientOptions::default() };
+        let options = ClientOptions {
+            unix_socket: endpoint.unix_socket().map(Into::into),
+            ..ClientOptions::default()
+        };
         let http = HttpClient::new(&config, options)?;
         Ok(ApiV2::new(client::HttpClient(http), endpoint, Instant::now() + self.timeout))
     }

@@ -67,7 +67,8 @@ fn draw_nodes(
         .collect();
     let last = nodes.len().saturating_sub(1);
     for (number, (route, text_of_node)) in nodes.iter().enumerate() {
-        let (branch, below) = if number == last { ("└── ", "    ") } else { ("├── ", "│   ") };
+        let (branch, below) =
+            if number == last { ("└── ", "    ") } else { ("├── ", "│   ") };
         drawing.extend([indent, branch, text_of_node, "\n"]);
         draw_nodes(routes, &route.children, &format!("{indent}{below}"), text, drawing);
     }

@@ -49,8 +49,10 @@ route:
     - {matchers: [team=b]}
 receivers: [{name: ops}, {name: a}]
 ";
-        let file = AlertmanagerFile::parse(Path::new("am.yml"), text, MatcherMode::default()).unwrap();
-        let routes = RouteTree::new(&PlanDefinition::from_config(&file, Options::default()).routes).unwrap();
+        let file =
+            AlertmanagerFile::parse(Path::new("am.yml"), text, MatcherMode::default()).unwrap();
+        let routes =
+            RouteTree::new(&PlanDefinition::from_config(&file, Options::default()).routes).unwrap();
         assert_eq!(
             drawn(&routes),
             ".\n\

@@ -60,7 +60,8 @@ fn read(texts: &[String], mode: MatcherMode) -> anyhow::Result<LabelSet> {
     let mut labels = Vec::with_capacity(texts.len());
     for text in texts {
         let matcher = mode.parse_one(text);
-        let matcher = matcher.map_err(|error| anyhow::anyhow!("Failed to parse labels: {error}"))?.value;
+        let matcher =
+            matcher.map_err(|error| anyhow::anyhow!("Failed to parse labels: {error}"))?.value;
         if matcher.kind() != MatchType::Equal {
             bail!("Labels must be specified as key=value pairs");
         }

@@ -22,9 +22,11 @@ pub(super) fn write(directory: &Path, stand_ins: SocketAddr) -> anyhow::Result<(
         let path = directory.join(name);
         let parent = path.parent().unwrap_or(directory);
         std::fs::create_dir_all(parent).with_context(|| parent.display().to_string())?;
-        let mut file = std::fs::File::create_new(&path).with_context(|| path.display().to_string())?;
+        let mut file =
+            std::fs::File::create_new(&path).with_context(|| path.display().to_string())?;
         let text = text.replace(&STAND_INS.to_string(), &stand_ins.to_string());
-        std::io::Write::write_all(&mut file, text.as_bytes()).with_context(|| path.display().to_string())?;
+        std::io::Write::write_all(&mut file, text.as_bytes())
+            .with_context(|| path.display().to_string())?;
     }
     Ok(())
 }

@@ -57,7 +57,9 @@ impl Demo {
             say(&how_to_start(&directory));
             return Ok(ExitCode::SUCCESS);
         }
-        until_signalled(async |stop| if self.stand_ins { play_others(stop).await } else { play(stop).await })
+        until_signalled(
+            async |stop| if self.stand_ins { play_others(stop).await } else { play(stop).await },
+        )
     }
 }
 
@@ -103,7 +105,9 @@ async fn play(stop: CancellationToken) -> anyhow::Result<ExitCode> {
 
 fn options(directory: &Path) -> Options {
     Options {
-        config_files: ["prometheus.yml", "alertmanager.yml"].map(|name| directory.join(name)).into(),
+        config_files: ["prometheus.yml", "alertmanager.yml"]
+            .map(|name| directory.join(name))
+            .into(),
         storage_path: directory.join("data"),
         // The Alertmanager that we play notifies nobody.
         local: LocalDelivery::Always,
@@ -170,7 +174,8 @@ async fn rules(tocsin: SocketAddr) -> anyhow::Result<ExitCode> {
 async fn answers(tocsin: SocketAddr) -> anyhow::Result<()> {
     let client = HttpClient::new(&HttpClientConfig::default(), ClientOptions::default())?;
     let url = Endpoint::parse(&format!("http://{tocsin}"))?.url("/");
-    let answer = client.send(Request::new(Method::GET, url.clone(), Duration::from_secs(10))).await?;
+    let answer =
+        client.send(Request::new(Method::GET, url.clone(), Duration::from_secs(10))).await?;
     anyhow::ensure!(answer.status.is_success(), "{url} answered {}", answer.status_text());
     Ok(())
 }

@@ -93,7 +93,9 @@ impl StandIns {
             (&Method::GET, "/api/v2/silences") => (StatusCode::OK, "[]".to_owned()),
             (&Method::POST, "/api/v2/alerts") => self.take(ALERTMANAGER, request.into_body()).await,
             (&Method::POST, path) => match name_and_action(path) {
-                Some((name, "")) if name != ALERTMANAGER => self.take(name, request.into_body()).await,
+                Some((name, "")) if name != ALERTMANAGER => {
+                    self.take(name, request.into_body()).await
+                }
                 Some((name, action @ ("fail" | "work"))) => {
                     (StatusCode::OK, self.set(name, action == "fail"))
                 }
@@ -189,7 +191,8 @@ impl Arrival {
             (false, false) => "resolved",
         };
         let alert = self.labels["alertname"].as_str().unwrap_or("?");
-        let line = format!("{}  {name:<12}  {state:<8}  {alert:<22}  {}", &time[11..19], self.summary);
+        let line =
+            format!("{}  {name:<12}  {state:<8}  {alert:<22}  {}", &time[11..19], self.summary);
         printable(&line).into_owned()
     }
 }

@@ -83,7 +83,8 @@ impl Export {
     fn run(&self) -> anyhow::Result<ExitCode> {
         let unwritten = || format!("{} was not written", self.file.display());
         let mut copied = history::Copied::create(&self.file).with_context(unwritten)?;
-        self.running.stream("/api/v1/history/copy", |piece| copied.take(piece).with_context(unwritten))?;
+        self.running
+            .stream("/api/v1/history/copy", |piece| copied.take(piece).with_context(unwritten))?;
         copied.finish().with_context(unwritten)?;
         // The copy is made, whatever comes of this.
         let now = [("since", jiff::Timestamp::now().to_string()), ("limit", "0".to_owned())];
@@ -119,7 +120,12 @@ impl History {
         Ok(ExitCode::SUCCESS)
     }
 
-    fn ask(&self, query: &[(&'static str, String)], since: Duration, limit: usize) -> anyhow::Result<Value> {
+    fn ask(
+        &self,
+        query: &[(&'static str, String)],
+        since: Duration,
+        limit: usize,
+    ) -> anyhow::Result<Value> {
         let mut query = query.to_vec();
         let end = self.until.unwrap_or_else(jiff::Timestamp::now);
         query.extend(back(end, since).map(|since| ("since", since.to_string())));
@@ -133,7 +139,11 @@ impl History {
     }
 
     /// Shows every event that is new or has changed: a notification that failed may still arrive.
-    fn follow<'a>(&self, query: &[(&'static str, String)], known: impl Iterator<Item = &'a Value>) -> ! {
+    fn follow<'a>(
+        &self,
+        query: &[(&'static str, String)],
+        known: impl Iterator<Item = &'a Value>,
+    ) -> ! {
         let mut is_away = false;
         let mut shown: HashSet<String> = known.map(Value::to_string).collect();
         loop {
@@ -206,7 +216,8 @@ fn say_notes(answer: &Value) {
 }
 
 fn page(answer: &Value, only_failed: bool) -> String {
-    let mut table = Table::new(&["ID", &format!("Time ({})", zone()), "To", "Alerts", "Why", "Result"]);
+    let mut table =
+        Table::new(&["ID", &format!("Time ({})", zone()), "To", "Alerts", "Why", "Result"]);
     for event in events(answer) {
         table.row(row(event));
     }
@@ -238,13 +249,20 @@ mod tests {
     #[test]
     fn only_what_is_listed_is_counted() {
         assert!(page(&json!({ "counts": { "notified": 2 } }), true).ends_with("\nnothing.\n"));
-        assert!(page(&json!({ "counts": { "notified": 2, "failed": 1 } }), true).ends_with("\n1 failed.\n"));
+        assert!(
+            page(&json!({ "counts": { "notified": 2, "failed": 1 } }), true)
+                .ends_with("\n1 failed.\n")
+        );
     }
 
     #[test]
     fn an_event_is_one_line() {
-        let event = json!({ "alertname": "Disk\nFull", "outcome": "failed", "reason": "500: no\nmore\n" });
+        let event =
+            json!({ "alertname": "Disk\nFull", "outcome": "failed", "reason": "500: no\nmore\n" });
         let row = row(&event);
-        assert_eq!((&*row[3], &*row[5]), (r"Disk\u000aFull ×null", r"FAILED: 500: no\u000amore\u000a"));
+        assert_eq!(
+            (&*row[3], &*row[5]),
+            (r"Disk\u000aFull ×null", r"FAILED: 500: no\u000amore\u000a")
+        );
     }
 }

@@ -37,7 +37,10 @@ impl Show {
             bail!("{} answered {status}: {}", self.running.shown(), text(&answer["error"]));
         }
         let story = Story::read(&answer).context("the answer is none that this tocsin knows")?;
-        print!("{}", if self.as_test { printable(&story.as_test()).into_owned() } else { story.page() });
+        print!(
+            "{}",
+            if self.as_test { printable(&story.as_test()).into_owned() } else { story.page() }
+        );
         Ok(ExitCode::SUCCESS)
     }
 }
@@ -60,7 +63,8 @@ impl<'a> Story<'a> {
             .map(|notification| Some((time(&notification["at"])?, notification)))
             .collect();
         let alerts = list(&answer["alerts"]).map(|alert| {
-            let labels = alert["labels"].as_object()?.iter().map(|(name, value)| (name, text(value)));
+            let labels =
+                alert["labels"].as_object()?.iter().map(|(name, value)| (name, text(value)));
             let from = time(&alert["from"])?;
             let fired_for = from.since(time(&alert["startsAt"]).unwrap_or(from));
             Some((labels.collect(), from, time(&alert["to"]), fired_for))
@@ -78,8 +82,11 @@ impl<'a> Story<'a> {
     fn page(&self) -> String {
         let [at, receiver, integration, why, reason] =
             ["at", "receiver", "integration", "why", "reason"].map(|name| text(&self.asked[name]));
-        let what =
-            if is_sent(self.asked) { format!("/{integration}  {why}") } else { "  not notified".to_owned() };
+        let what = if is_sent(self.asked) {
+            format!("/{integration}  {why}")
+        } else {
+            "  not notified".to_owned()
+        };
         let mut lines = vec![format!("{}  {receiver}{what}: {reason}", local(at))];
         for state in ["firing", "resolved"] {
             for labels in self.alerts_of(self.asked, state) {
@@ -91,7 +98,8 @@ impl<'a> Story<'a> {
 
     /// The alerts that are `firing` or `resolved` in a notification.
     fn alerts_of(&self, notification: &Value, state: &str) -> Vec<LabelSet> {
-        let places = list(&notification[state]).filter_map(|place| usize::try_from(place.as_u64()?).ok());
+        let places =
+            list(&notification[state]).filter_map(|place| usize::try_from(place.as_u64()?).ok());
         places.filter_map(|place| Some(self.alerts.get(place)?.0.clone())).collect()
     }
 
@@ -100,9 +108,14 @@ impl<'a> Story<'a> {
         let at = self.notifications.last().map_or(Timestamp::ZERO, |(at, _)| *at);
         let first = self.alerts.first().map_or(at, |(_, from, ..)| *from);
         let since = |at: Timestamp| format_duration(at.since(first));
-        let until =
-            |end: Timestamp| if end <= at { format!(", until: {}", since(end)) } else { String::new() };
-        let name = self.alerts.first().and_then(|(labels, ..)| labels.get("alertname")).unwrap_or_default();
+        let until = |end: Timestamp| {
+            if end <= at { format!(", until: {}", since(end)) } else { String::new() }
+        };
+        let name = self
+            .alerts
+            .first()
+            .and_then(|(labels, ..)| labels.get("alertname"))
+            .unwrap_or_default();
         let not = if is_sent(self.asked) { "" } else { " not" };
         let name = quote(format!("{} is{not} notified of {name}", text(&self.asked["receiver"])));
         let mut lines = vec!["tests:".to_owned(), format!("  - name: {name}")];
@@ -110,7 +123,8 @@ impl<'a> Story<'a> {
         lines.push("    alerts:".to_owned());
         for (labels, from, to, fired_for) in &self.alerts {
             let (from, end) = (since(*from), to.map(until).unwrap_or_default());
-            let late = (*fired_for >= LATE).then(|| format!(", fired_for: {}", format_duration(*fired_for)));
+            let late = (*fired_for >= LATE)
+                .then(|| format!(", fired_for: {}", format_duration(*fired_for)));
             let late = late.unwrap_or_default();
             lines.push(format!("      - {{labels: {}, from: {from}{end}{late}}}", written(labels)));
         }
@@ -120,12 +134,16 @@ impl<'a> Story<'a> {
         for (matchers, from, to) in &self.silences {
             let matchers: Vec<String> = matchers.iter().map(quote).collect();
             let (from, end) = (since(*from), until(*to));
-            lines.push(format!("      - {{matchers: [{}], from: {from}{end}}}", matchers.join(", ")));
+            lines.push(format!(
+                "      - {{matchers: [{}], from: {from}{end}}}",
+                matchers.join(", ")
+            ));
         }
         lines.push("    expected_notifications:".to_owned());
         let before = lines.len();
         for (at, other) in self.notifications.iter().filter(|(_, other)| is_sent(other)) {
-            let [firing, resolved] = ["firing", "resolved"].map(|state| self.alerts_of(other, state));
+            let [firing, resolved] =
+                ["firing", "resolved"].map(|state| self.alerts_of(other, state));
             let line = line(at.since(first), text(&other["receiver"]), &firing, &resolved);
             let line = format!("      - {line}");
             // The integrations of a receiver are notified of the same.

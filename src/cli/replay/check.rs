@@ -30,13 +30,16 @@ impl Check {
         let mut left: BTreeMap<Sent, Vec<Timestamp>> = BTreeMap::new();
         let known = replay_journal(storage, recorded.since, usize::MAX, |engine| {
             for (began, report) in engine.take_reports() {
-                if let Some(sent) = Sent::of(&report).filter(|sent| sent.at >= cut(recorded.since)) {
+                if let Some(sent) = Sent::of(&report).filter(|sent| sent.at >= cut(recorded.since))
+                {
                     left.entry(Sent { at: cut(sent.at), ..sent }).or_default().insert(0, began);
                 }
             }
             true
         })?;
-        for notification in recorded.notifications.iter().filter(|notification| notification.attempts > 0) {
+        for notification in
+            recorded.notifications.iter().filter(|notification| notification.attempts > 0)
+        {
             let to = format!("{}/{}", notification.receiver, notification.integration);
             let sent = Sent::new(notification.at, to, notification.alerts.clone());
             check.recorded.push(sent.clone());

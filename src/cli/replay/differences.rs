@@ -54,7 +54,8 @@ pub(super) struct Difference<'a> {
 impl<'a> Difference<'a> {
     /// A notification that was recorded and does not follow from what was, or the other way round.
     pub(super) fn unlike(sent: &Sent, is_recorded: bool, labels: &'a LabelSet) -> Self {
-        let (kind, only) = if is_recorded { (Kind::Lost, "recorded") } else { (Kind::Found, "replayed") };
+        let (kind, only) =
+            if is_recorded { (Kind::Lost, "recorded") } else { (Kind::Found, "replayed") };
         let text = format!("only {only}: {}, alerts: {}", sent.to, sent.alerts.len());
         let (rule, was) = (Rule::default(), Rule::default());
         Self { kind, at: sent.at, labels, text, why: String::new(), rule, was }
@@ -85,8 +86,12 @@ pub(super) fn differences<'a>(
         }
         difference.at = times.accepted_at;
         let place = |rule: &Rule| (rule.file.clone(), rule.line);
-        let cause =
-            (difference.kind, place(&difference.rule), place(&difference.was), difference.why.clone());
+        let cause = (
+            difference.kind,
+            place(&difference.rule),
+            place(&difference.was),
+            difference.why.clone(),
+        );
         causes.entry(cause).or_default().push(difference);
     }
     let mut causes: Vec<_> = causes.into_values().collect();
@@ -129,8 +134,11 @@ fn difference<'a>(
             Some(Difference { text: format!("{was} → {is}"), ..same })
         }
         (Some(was), Some(is)) => {
-            let (kind, by) =
-                if is > was { (Kind::Later, is.since(was)) } else { (Kind::Earlier, was.since(is)) };
+            let (kind, by) = if is > was {
+                (Kind::Later, is.since(was))
+            } else {
+                (Kind::Earlier, was.since(is))
+            };
             if by <= SAME {
                 return None;
             }
@@ -143,7 +151,11 @@ fn difference<'a>(
 }
 
 /// Why somebody is notified at another time, and the rule if there is one.
-fn why_then(labels: &LabelSet, [before, after]: [&Side; 2], [old, new]: [&Fate; 2]) -> (String, Rule) {
+fn why_then(
+    labels: &LabelSet,
+    [before, after]: [&Side; 2],
+    [old, new]: [&Fate; 2],
+) -> (String, Rule) {
     if let Some((held, rule)) = &new.held
         && old.held.as_ref().is_none_or(|(was, _)| was != held)
     {
@@ -157,9 +169,9 @@ fn why_then(labels: &LabelSet, [before, after]: [&Side; 2], [old, new]: [&Fate; 
             ("group_interval", was.group_interval, is.group_interval),
         ];
         let other = intervals.into_iter().filter(|(_, was, is)| was != is);
-        changed.extend(
-            other.map(|(name, was, is)| format!("{name} {} → {}", format_duration(was), format_duration(is))),
-        );
+        changed.extend(other.map(|(name, was, is)| {
+            format!("{name} {} → {}", format_duration(was), format_duration(is))
+        }));
     }
     if changed.is_empty() {
         changed.push("its group is due at another time".to_owned());
@@ -173,7 +185,10 @@ impl Side {
         let receivers: BTreeSet<&str> = fate.notified.keys().map(|to| receiver(to)).collect();
         let places = self.plan.routes.matching(labels);
         let led = |place: &&usize| {
-            self.plan.routes.get(**place).is_some_and(|route| receivers.contains(&*route.options.receiver))
+            self.plan
+                .routes
+                .get(**place)
+                .is_some_and(|route| receivers.contains(&*route.options.receiver))
         };
         let place = *places.iter().find(led).or_else(|| places.first())?;
         Some((place, self.plan.routes.get(place)?))

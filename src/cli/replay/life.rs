@@ -42,15 +42,19 @@ impl Sent {
 
     /// That whose first request leaves, if the report says so.
     pub(super) fn of(report: &Report) -> Option<Self> {
-        let Report::Notify { request, answer: NotifyAnswer::Awaited | NotifyAnswer::Withheld } = report
+        let Report::Notify { request, answer: NotifyAnswer::Awaited | NotifyAnswer::Withheld } =
+            report
         else {
             return None;
         };
         let (id, at) = (&request.integration, request.flushed_at);
-        let alerts =
-            request.alerts.iter().map(|alert| (hash_labels(&alert.labels), !alert.is_resolved_at(at)));
-        (request.attempts == 1)
-            .then(|| Self::new(at, format!("{}/{}[{}]", id.receiver, id.kind, id.index), alerts.collect()))
+        let alerts = request
+            .alerts
+            .iter()
+            .map(|alert| (hash_labels(&alert.labels), !alert.is_resolved_at(at)));
+        (request.attempts == 1).then(|| {
+            Self::new(at, format!("{}/{}[{}]", id.receiver, id.kind, id.index), alerts.collect())
+        })
     }
 }
 
@@ -81,7 +85,8 @@ pub(super) struct Finder<'a> {
 
 impl<'a> Finder<'a> {
     pub(super) fn new(recorded: &'a Recorded) -> Self {
-        let first = recorded.firings.partition_point(|(_, times)| times.accepted_at < recorded.since);
+        let first =
+            recorded.firings.partition_point(|(_, times)| times.accepted_at < recorded.since);
         let mut by_alert: HashMap<u64, Vec<usize>> = HashMap::new();
         for (place, (labels, _)) in recorded.firings.iter().enumerate() {
             by_alert.entry(hash_labels(labels)).or_default().push(place);
@@ -123,7 +128,12 @@ impl Life {
     }
 
     /// As this plan would have it, until `end`. What comes after the recorded time is not counted.
-    pub(super) fn replayed(finder: &Finder<'_>, plan: &Arc<Plan>, rules: &Rules, end: Timestamp) -> Self {
+    pub(super) fn replayed(
+        finder: &Finder<'_>,
+        plan: &Arc<Plan>,
+        rules: &Rules,
+        end: Timestamp,
+    ) -> Self {
         let recorded = finder.recorded;
         let (mut life, start) = (Self::new(recorded), recorded.since - BEFORE);
         let mut day = Day::new(plan, start);
@@ -202,7 +212,8 @@ impl<'a> Step<'a> {
 
 /// In the order in which they happened. What was so before `start` begins then.
 fn steps(recorded: &Recorded, start: Timestamp) -> Vec<(Timestamp, Step<'_>)> {
-    let mut steps = Vec::with_capacity(recorded.firings.len() * 2 + recorded.silence_versions.len());
+    let mut steps =
+        Vec::with_capacity(recorded.firings.len() * 2 + recorded.silence_versions.len());
     let versions = recorded.silence_versions.iter();
     steps.extend(versions.map(|(at, silence)| ((*at).max(start), Step::Silence(silence))));
     for (labels, times) in &recorded.firings {

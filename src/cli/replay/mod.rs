@@ -70,7 +70,8 @@ impl Replay {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
         let source = self.copy.as_ref().unwrap_or(&self.storage_path);
         let unreadable = || format!("no history in {}", source.display());
-        let recording = Recording::open(self.copy.as_deref(), &self.storage_path).with_context(unreadable)?;
+        let recording =
+            Recording::open(self.copy.as_deref(), &self.storage_path).with_context(unreadable)?;
         let recorded = recording.last(self.since, BEFORE).with_context(unreadable)?;
         let found = match &self.new {
             Some(new) => compare(&recorded, &self.old(&recording, new)?, new)?,
@@ -91,10 +92,9 @@ impl Replay {
     fn old(&self, recording: &Recording, new: &Path) -> anyhow::Result<PathBuf> {
         let (old, md5) = match &self.old {
             Some(file) => (file.clone(), None),
-            None => recording
-                .configuration()?
-                .map(|(file, md5)| (file, Some(md5)))
-                .context("the history names no alertmanager.yml: give the one of now with --old.file")?,
+            None => recording.configuration()?.map(|(file, md5)| (file, Some(md5))).context(
+                "the history names no alertmanager.yml: give the one of now with --old.file",
+            )?,
         };
         if matches!((new.canonicalize(), old.canonicalize()), (Ok(new), Ok(old)) if new == old) {
             bail!(
@@ -111,7 +111,10 @@ impl Replay {
 fn is_as_loaded(file: &Path, md5: &str) -> anyhow::Result<()> {
     let text = std::fs::read(file).with_context(|| file.display().to_string())?;
     if format!("{:x}", md5::compute(text)) != md5 {
-        bail!("{} has changed since tocsin loaded it: give the file of now with --old.file", file.display());
+        bail!(
+            "{} has changed since tocsin loaded it: give the file of now with --old.file",
+            file.display()
+        );
     }
     Ok(())
 }
@@ -121,7 +124,8 @@ fn compare<'a>(recorded: &'a Recorded, old: &Path, new: &Path) -> anyhow::Result
     let finder = Finder::new(recorded);
     let files = [load(old)?, load(new)?];
     // Whoever waits at the end is notified: that it would be later is no reason to call an alert lost.
-    let end = recorded.until + files.iter().map(|(_, plan)| slowest(plan)).max().unwrap_or_default();
+    let end =
+        recorded.until + files.iter().map(|(_, plan)| slowest(plan)).max().unwrap_or_default();
     let sides = files.map(|(file, plan)| {
         let rules = Rules::new(&file);
         let life = Life::replayed(&finder, &plan, &rules, end);
@@ -134,15 +138,16 @@ fn compare<'a>(recorded: &'a Recorded, old: &Path, new: &Path) -> anyhow::Result
 /// What the replay brings otherwise than it was.
 fn check<'a>(recorded: &'a Recorded, storage: &Path) -> anyhow::Result<Comparison<'a>> {
     static UNKNOWN: LazyLock<LabelSet> = LazyLock::new(LabelSet::default);
-    let found =
-        Check::of(recorded, storage).with_context(|| format!("no journal in {}", storage.display()))?;
+    let found = Check::of(recorded, storage)
+        .with_context(|| format!("no journal in {}", storage.display()))?;
     let finder = Finder::new(recorded);
     let lives = [&found.recorded, &found.replayed].map(|sent| Life::of(&finder, sent));
     let unlike = found.unlike.iter().map(|(sent, is_recorded)| {
         let labels = sent.alerts.iter().find_map(|(alert, _)| finder.labels(*alert));
         Difference::unlike(sent, *is_recorded, labels.unwrap_or(&UNKNOWN))
     });
-    let (lost, new): (Vec<_>, Vec<_>) = unlike.partition(|difference| difference.kind == Kind::Lost);
+    let (lost, new): (Vec<_>, Vec<_>) =
+        unlike.partition(|difference| difference.kind == Kind::Lost);
     let causes = [lost, new].into_iter().filter(|of_one| !of_one.is_empty()).collect();
     Ok(comparison(recorded, &finder, lives, causes, Some((found.same, found.unknown))))
 }

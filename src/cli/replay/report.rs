@@ -40,10 +40,11 @@ impl Comparison<'_> {
         let heading = format!("{length}, alerts: {}, silences: {}", self.alerts, self.silences());
         let names = if self.checked.is_some() { ["RECORDED", "REPLAYED"] } else { ["NOW", "NEW"] };
         // Peers and Alertmanagers have notified too, which a replay by another file leaves to us.
-        let nobody = if self.checked.is_some() { "not notified from here" } else { "notified nobody" };
+        let nobody =
+            if self.checked.is_some() { "not notified from here" } else { "notified nobody" };
         let counts = self.counts().chain([(nobody, self.nobody)]);
-        let counts =
-            counts.map(|(to, [one, other])| vec![format!("  {to}"), one.to_string(), other.to_string()]);
+        let counts = counts
+            .map(|(to, [one, other])| vec![format!("  {to}"), one.to_string(), other.to_string()]);
         let counts = lay_out(&[&heading, names[0], names[1]], counts.collect());
         let differ: usize = self.causes.iter().map(Vec::len).sum();
         let result = match (differ, self.checked) {
@@ -58,7 +59,8 @@ impl Comparison<'_> {
                 format!("{same} notifications are as recorded, {differ} are not.{unknown}")
             }
         };
-        let table = if differ == 0 { String::new() } else { format!("{}\n", lay_out(&[], self.rows(all))) };
+        let table =
+            if differ == 0 { String::new() } else { format!("{}\n", lay_out(&[], self.rows(all))) };
         let taken = if self.checked.is_some() { "" } else { "Deliveries are taken to succeed.\n" };
         format!("{counts}\n{table}{result}\n{taken}")
     }
@@ -69,7 +71,8 @@ impl Comparison<'_> {
         for of_one in &self.causes {
             let shown = if all { of_one.len() } else { 1 };
             for difference in &of_one[..shown] {
-                let was = place(&difference.was).filter(|was| Some(was) != place(&difference.rule).as_ref());
+                let was = place(&difference.was)
+                    .filter(|was| Some(was) != place(&difference.rule).as_ref());
                 let was = was.map(|was| format!("(was {was})"));
                 let places: Vec<String> = place(&difference.rule).into_iter().chain(was).collect();
                 rows.push(vec![
@@ -89,9 +92,11 @@ impl Comparison<'_> {
     }
 
     pub(super) fn json(&self) -> Value {
-        let notifications = self.counts().map(|(to, [now, new])| json!({ "to": to, "now": now, "new": new }));
+        let notifications =
+            self.counts().map(|(to, [now, new])| json!({ "to": to, "now": now, "new": new }));
         let differences = self.causes.iter().flatten().map(|difference| {
-            let rule = |rule: &Rule| json!({ "rule": rule.text, "file": rule.file, "line": rule.line });
+            let rule =
+                |rule: &Rule| json!({ "rule": rule.text, "file": rule.file, "line": rule.line });
             let labels: &LabelSet = difference.labels;
             json!({
                 "kind": difference.kind.as_str(),
@@ -119,7 +124,8 @@ impl Comparison<'_> {
     fn counts(&self) -> impl Iterator<Item = (&str, [usize; 2])> {
         let all: BTreeSet<&Arc<str>> = self.notifications.iter().flat_map(BTreeMap::keys).collect();
         all.into_iter().map(move |to| {
-            let of_one = |counts: &BTreeMap<Arc<str>, usize>| counts.get(to).copied().unwrap_or_default();
+            let of_one =
+                |counts: &BTreeMap<Arc<str>, usize>| counts.get(to).copied().unwrap_or_default();
             (&**to, self.notifications.each_ref().map(of_one))
         })
     }
@@ -128,7 +134,12 @@ impl Comparison<'_> {
     fn silences(&self) -> usize {
         let (since, until) = (self.recorded.since, self.recorded.until);
         let held = |silence: &&Silence| silence.starts_at <= until && silence.ends_at >= since;
-        self.recorded.silences.iter().filter(held).filter(|silence| !silence.is_acknowledgement()).count()
+        self.recorded
+            .silences
+            .iter()
+            .filter(held)
+            .filter(|silence| !silence.is_acknowledgement())
+            .count()
     }
 }
 
@@ -153,7 +164,10 @@ pub(super) fn markdown(headings: &[&str], rows: Vec<Vec<String>>) -> String {
         cell => format!("`{}`", cell.replace('`', "'").replace('|', "\\|")),
     };
     let head = [headings.iter().map(ToString::to_string).collect(), vec!["---".to_owned(); width]];
-    head.into_iter().chain(rows.iter().map(|row| row.iter().map(code).collect())).map(line).collect()
+    head.into_iter()
+        .chain(rows.iter().map(|row| row.iter().map(code).collect()))
+        .map(line)
+        .collect()
 }
 
 fn place(rule: &Rule) -> Option<String> {

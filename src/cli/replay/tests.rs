@@ -67,7 +67,8 @@ fn compared(recorded: &Recorded, old: &str, new: &str) -> (String, bool) {
         path
     };
     let found = compare(recorded, &file("old.yml", old), &file("new.yml", new)).unwrap();
-    let text = found.text(false, report::plain).replace(&format!("{}/", directory.path().display()), "");
+    let text =
+        found.text(false, report::plain).replace(&format!("{}/", directory.path().display()), "");
     let cells = |line: &str| {
         let cells = line.split("  ").map(str::trim).filter(|cell| !cell.is_empty());
         cells.collect::<Vec<_>>().join(" | ")
@@ -90,7 +91,8 @@ fn each_reason_is_named_once_with_its_line() {
         // At the end it still waits for its group.
         fired(&[("alertname", "Slow"), ("instance", "2")], 24 * 60, None),
     ]);
-    let matcher = SilenceMatcher { kind: MatchType::Equal, name: "alertname".into(), value: "Quiet".into() };
+    let matcher =
+        SilenceMatcher { kind: MatchType::Equal, name: "alertname".into(), value: "Quiet".into() };
     day.silences.push(Silence {
         id: "1".into(),
         matcher_sets: vec![vec![matcher]].into(),
@@ -135,7 +137,8 @@ fn the_same_is_only_said_if_repeats_are_the_same_too() {
 
 #[test]
 fn an_alert_that_began_earlier_can_be_lost() {
-    let day = Recorded { since: at(60), ..recorded(vec![fired(&[("alertname", "Gone")], 10, None)]) };
+    let day =
+        Recorded { since: at(60), ..recorded(vec![fired(&[("alertname", "Gone")], 10, None)]) };
     let (text, has_lost) = compared(&day, OLD, NEW);
     assert!(has_lost && text.contains("1 of 1 alerts would be notified otherwise."), "{text}");
 }

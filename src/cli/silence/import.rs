@@ -63,14 +63,17 @@ impl Import {
         match &self.file {
             Some(path) if !path.exists() => bail!("path '{}' does not exist", path.display()),
             Some(path) => {
-                text = std::fs::read(path).with_context(|| format!("cannot read {}", path.display()))?;
+                text = std::fs::read(path)
+                    .with_context(|| format!("cannot read {}", path.display()))?;
             }
             None => {
                 std::io::stdin().read_to_end(&mut text).context("cannot read standard input")?;
             }
         }
-        let mut silences: Vec<PostableSilence> = serde_json::from_slice(&text)
-            .map_err(|error| anyhow::anyhow!("couldn't unmarshal input data, is it JSON?: {error}"))?;
+        let mut silences: Vec<PostableSilence> =
+            serde_json::from_slice(&text).map_err(|error| {
+                anyhow::anyhow!("couldn't unmarshal input data, is it JSON?: {error}")
+            })?;
         if self.force {
             silences.iter_mut().for_each(|silence| silence.id = None);
         }

@@ -24,7 +24,8 @@ pub(super) fn shown(mut silences: Vec<GettableSilence>, amtool: &Amtool) -> anyh
             ]);
         }
     } else {
-        let headings = ["ID", "Matchers", "Starts At", "Ends At", "Updated At", "Created By", "Comment"];
+        let headings =
+            ["ID", "Matchers", "Starts At", "Ends At", "Updated At", "Created By", "Comment"];
         table = Table::new(&headings);
         for silence in silences {
             let matchers = format!("{{{}}}", texts(&silence.matchers).join(","));

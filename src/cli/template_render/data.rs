@@ -12,8 +12,10 @@ use crate::template::{Alert, Data, Kv, Text, Time, Zone};
 /// Reads a file.
 pub(super) fn read(file: &Path, local: &Zone) -> anyhow::Result<Data> {
     let bytes = std::fs::read(file).with_context(|| format!("cannot read {}", file.display()))?;
-    let value: Value = serde_json::from_slice(&bytes).with_context(|| file.display().to_string())?;
-    data(&Node { path: String::new(), value: &value }, local).with_context(|| file.display().to_string())
+    let value: Value =
+        serde_json::from_slice(&bytes).with_context(|| file.display().to_string())?;
+    data(&Node { path: String::new(), value: &value }, local)
+        .with_context(|| file.display().to_string())
 }
 
 fn data(node: &Node<'_>, local: &Zone) -> anyhow::Result<Data> {
@@ -25,7 +27,10 @@ fn data(node: &Node<'_>, local: &Zone) -> anyhow::Result<Data> {
     Ok(Data {
         receiver: fields.text("receiver")?,
         status: fields.text("status")?,
-        alerts: alerts.iter().map(|node| alert(node, local).map(Into::into)).collect::<Result<_, _>>()?,
+        alerts: alerts
+            .iter()
+            .map(|node| alert(node, local).map(Into::into))
+            .collect::<Result<_, _>>()?,
         notification_reason: fields.text("notification_reason")?,
         group_labels: fields.kv("groupLabels")?,
         common_labels: fields.kv("commonLabels")?,
@@ -108,7 +113,8 @@ impl<'v> Fields<'v> {
     /// A field that is there and not `null`.
     fn get(&self, name: &str) -> Option<Node<'v>> {
         let map = self.map?;
-        let same = || map.iter().find(|(key, _)| key.eq_ignore_ascii_case(name)).map(|(_, value)| value);
+        let same =
+            || map.iter().find(|(key, _)| key.eq_ignore_ascii_case(name)).map(|(_, value)| value);
         let value = map.get(name).or_else(same)?;
         (!value.is_null()).then(|| self.below(name, value))
     }
@@ -147,7 +153,8 @@ pub(super) fn sample(now: &Time) -> Data {
         let own = own.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
         own.chain(common(prefix)).collect()
     };
-    let ago = |minutes: i64| Time::new(now.unix() - minutes * 60, now.nanosecond(), now.zone().clone());
+    let ago =
+        |minutes: i64| Time::new(now.unix() - minutes * 60, now.nanosecond(), now.zone().clone());
     let alert = |status: &str, labels: &[_], annotations: &[_], minutes, fingerprint: &str| Alert {
         status: status.into(),
         labels: with_common("label", labels),
@@ -176,9 +183,12 @@ pub(super) fn sample(now: &Time) -> Data {
         status: "alertstatus".into(),
         alerts: [firing, resolved].map(Into::into).into_iter().collect(),
         notification_reason: Text::new(),
-        group_labels: [("grouplabelkey1", "grouplabelvalue1"), ("grouplabelkey2", "grouplabelvalue2")]
-            .into_iter()
-            .collect(),
+        group_labels: [
+            ("grouplabelkey1", "grouplabelvalue1"),
+            ("grouplabelkey2", "grouplabelvalue2"),
+        ]
+        .into_iter()
+        .collect(),
         common_labels: common("label").into_iter().collect(),
         common_annotations: common("annotation").into_iter().collect(),
         route_labels: Kv::default(),

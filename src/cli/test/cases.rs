@@ -79,7 +79,9 @@ impl Case {
         let start = fields.value_of("start_timestamp").and_then(|value| {
             let text = value.scalar().map(|scalar| scalar.text.as_str()).unwrap_or_default();
             let start = ApiTime::parse_rfc3339(text).map(|time| time.at);
-            start.map_err(|_error| value.fault("expected a time such as 2026-12-17T03:00:00+01:00")).ok()
+            start
+                .map_err(|_error| value.fault("expected a time such as 2026-12-17T03:00:00+01:00"))
+                .ok()
         });
         let is_expected = fields.value_of("expected_notifications").is_some();
         let notifications = fields.blocks("expected_notifications", Expected::decode);
@@ -93,9 +95,9 @@ impl Case {
         };
         let says = |alert: &TestAlert| alert.receivers.is_some() || alert.is_inhibited.is_some();
         if !is_expected && !case.alerts.iter().any(says) {
-            fields
-                .value()
-                .fault("the test expects nothing: expected_notifications, or something of an alert");
+            fields.value().fault(
+                "the test expects nothing: expected_notifications, or something of an alert",
+            );
         }
         case
     }
@@ -163,7 +165,9 @@ impl Expected {
             resolved: alerts(fields.get_or_default("resolved")),
         };
         if expected.firing.is_empty() && expected.resolved.is_empty() {
-            fields.value().fault("a notification has alerts: say which are firing, and which resolved");
+            fields
+                .value()
+                .fault("a notification has alerts: say which are firing, and which resolved");
         }
         expected
     }

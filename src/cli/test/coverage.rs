@@ -31,7 +31,8 @@ impl Coverage {
     pub(super) fn meet(&mut self, case: &Case, life: &Life) {
         let Some(view) = life.day.engine.delivery().view() else { return };
         let now = life.day.now.since(case.start);
-        let fires = |alert: &&TestAlert| alert.from <= now && alert.until.is_none_or(|until| until > now);
+        let fires =
+            |alert: &&TestAlert| alert.from <= now && alert.until.is_none_or(|until| until > now);
         for alert in case.alerts.iter().filter(fires) {
             self.routes.extend(self.plan.routes.matching(&alert.labels));
             self.inhibit_rules.extend(
@@ -43,8 +44,10 @@ impl Coverage {
 
     /// Those that no test has met.
     pub(super) fn missing(&self) -> Vec<Rule> {
-        let routes = (0..self.plan.routes.iter().len()).filter(|place| !self.routes.contains(place));
-        let rules = (0..self.plan.inhibit_rules.len()).filter(|place| !self.inhibit_rules.contains(place));
+        let routes =
+            (0..self.plan.routes.iter().len()).filter(|place| !self.routes.contains(place));
+        let rules =
+            (0..self.plan.inhibit_rules.len()).filter(|place| !self.inhibit_rules.contains(place));
         let routes = routes.map(|place| self.rules.route(Some(place)).clone());
         routes.chain(rules.map(|place| self.rules.inhibit_rule(place))).collect()
     }

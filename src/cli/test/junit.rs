@@ -19,8 +19,12 @@ fn suite(Suite { file, cases }: &Suite) -> String {
     let file = escaped(file);
     let shown = cases.iter().map(|(name, faults)| {
         let faults = escaped(&faults.join("\n"));
-        let failure = if faults.is_empty() { faults } else { format!("<failure>{faults}</failure>") };
-        format!("    <testcase name=\"{}\" classname=\"{file}\">{failure}</testcase>\n", escaped(name))
+        let failure =
+            if faults.is_empty() { faults } else { format!("<failure>{faults}</failure>") };
+        format!(
+            "    <testcase name=\"{}\" classname=\"{file}\">{failure}</testcase>\n",
+            escaped(name)
+        )
     });
     let (tests, shown) = (cases.len(), shown.collect::<String>());
     let failures = cases.iter().filter(|(_, faults)| !faults.is_empty()).count();

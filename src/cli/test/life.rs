@@ -79,11 +79,12 @@ impl Life {
             })
         };
         let groups = live.groups.iter().filter(is_awaited);
-        let muted: Vec<_> = groups.filter(|group| delivery.muted(&group.options, now).is_some()).collect();
+        let muted: Vec<_> =
+            groups.filter(|group| delivery.muted(&group.options, now).is_some()).collect();
         let weeks = std::iter::successors(Some(now), |at| Some(*at + AHEAD));
-        let end = weeks
-            .take_while(|at| at.since(self.start) < latest)
-            .find_map(|at| muted.iter().filter_map(|group| delivery.muted(&group.options, at)?.1).min());
+        let end = weeks.take_while(|at| at.since(self.start) < latest).find_map(|at| {
+            muted.iter().filter_map(|group| delivery.muted(&group.options, at)?.1).min()
+        });
         end.map(|end| end.since(self.start)).filter(|end| *end < latest)
     }
 
@@ -106,7 +107,8 @@ impl Life {
     fn shown(&self, request: &NotifyRequest) -> Sent {
         let (resolved, firing): (Vec<&Arc<Alert>>, Vec<_>) =
             request.alerts.iter().partition(|alert| alert.is_resolved_at(request.flushed_at));
-        let labels = |alerts: Vec<&Arc<Alert>>| alerts.iter().map(|alert| alert.labels.clone()).collect();
+        let labels =
+            |alerts: Vec<&Arc<Alert>>| alerts.iter().map(|alert| alert.labels.clone()).collect();
         Sent {
             group: Arc::clone(&request.group.key),
             at: request.flushed_at.since(self.start),
@@ -129,12 +131,15 @@ fn steps(case: &Case, lived: Duration, end: Duration) -> Vec<(Duration, Step<'_>
     let mut steps: Vec<_> = silences.filter(|(at, _)| *at <= end).collect();
     let each_minute = |from: Duration, until: Duration| {
         let from = from + Duration::from_mins(lived.saturating_sub(from).as_secs() / 60);
-        std::iter::successors(Some(from), |at| Some(*at + REPEAT)).take_while(move |at| *at <= until.min(end))
+        std::iter::successors(Some(from), |at| Some(*at + REPEAT))
+            .take_while(move |at| *at <= until.min(end))
     };
     for alert in &case.alerts {
         let until = alert.until.unwrap_or(Duration::MAX);
         steps.extend(
-            each_minute(alert.from, until).filter(|at| *at < until).map(|at| (at, Step::Fires(alert))),
+            each_minute(alert.from, until)
+                .filter(|at| *at < until)
+                .map(|at| (at, Step::Fires(alert))),
         );
         if until <= end {
             let resolved = each_minute(until, until + REPEATED);

@@ -60,7 +60,8 @@ impl Test {
             suites.push(self.run_file(path, &mut coverage)?);
         }
         if let Some(path) = &self.junit {
-            std::fs::write(path, junit::xml(&suites)).with_context(|| path.display().to_string())?;
+            std::fs::write(path, junit::xml(&suites))
+                .with_context(|| path.display().to_string())?;
         }
         let all: Vec<_> = suites.iter().flat_map(|suite| &suite.cases).collect();
         let passed = all.iter().filter(|(_, faults)| faults.is_empty()).count();
@@ -80,7 +81,11 @@ impl Test {
         Ok(if passed == all.len() && is_enough { ExitCode::SUCCESS } else { ExitCode::FAILURE })
     }
 
-    fn run_file(&self, path: &Path, known: &mut BTreeMap<PathBuf, Coverage>) -> anyhow::Result<Suite> {
+    fn run_file(
+        &self,
+        path: &Path,
+        known: &mut BTreeMap<PathBuf, Coverage>,
+    ) -> anyhow::Result<Suite> {
         let text = std::fs::read_to_string(path).with_context(|| path.display().to_string())?;
         let file = TestFile::parse(path, &text)?;
         let Some(config) = self.config.as_ref().or(file.config.as_ref()) else {
@@ -93,7 +98,11 @@ impl Test {
         let mut suite = Suite { file: path.display().to_string(), cases: Vec::new() };
         for case in file.tests.iter().filter(|case| case.name.contains(&self.run)) {
             let faults = check(case, coverage);
-            println!("{} {}", if faults.is_empty() { "PASS" } else { "FAIL" }, printable(&case.name));
+            println!(
+                "{} {}",
+                if faults.is_empty() { "PASS" } else { "FAIL" },
+                printable(&case.name)
+            );
             for fault in &faults {
                 println!("  {}", printable(fault));
             }
@@ -108,9 +117,15 @@ fn show_coverage(config: &Path, coverage: &Coverage) -> usize {
     let (all, missing) = (coverage.all(), coverage.missing());
     let met = all - missing.len();
     let share = met * 100 / all;
-    println!("{}: the tests meet {met} of {all} routes and inhibition rules ({share}%)", config.display());
+    println!(
+        "{}: the tests meet {met} of {all} routes and inhibition rules ({share}%)",
+        config.display()
+    );
     for rule in missing {
-        println!("{}", printable(&format!("  {}:{}: no test meets {}", rule.file, rule.line, rule.text)));
+        println!(
+            "{}",
+            printable(&format!("  {}:{}: no test meets {}", rule.file, rule.line, rule.text))
+        );
     }
     share
 }
@@ -206,13 +221,19 @@ fn are_meant(expected: &[LabelSet], sent: &[LabelSet]) -> bool {
 }
 
 /// A notification as the file writes it.
-pub(super) fn line(at: Duration, receiver: &str, firing: &[LabelSet], resolved: &[LabelSet]) -> String {
+pub(super) fn line(
+    at: Duration,
+    receiver: &str,
+    firing: &[LabelSet],
+    resolved: &[LabelSet],
+) -> String {
     let alerts = |word: &str, alerts: &[LabelSet]| {
         let alerts: Vec<String> = alerts.iter().map(written).collect();
         (!alerts.is_empty()).then(|| format!("{word}: [{}]", alerts.join(", ")))
     };
     let parts = [format!("at: {}", format_duration(at)), format!("receiver: {receiver}")];
-    let parts = parts.into_iter().chain(alerts("firing", firing)).chain(alerts("resolved", resolved));
+    let parts =
+        parts.into_iter().chain(alerts("firing", firing)).chain(alerts("resolved", resolved));
     format!("{{{}}}", parts.collect::<Vec<_>>().join(", "))
 }
 

@@ -29,7 +29,8 @@ fn coverage() -> Coverage {
 }
 
 fn coverage_of(config: &str) -> Coverage {
-    let config = AlertmanagerFile::parse(Path::new("a.yml"), config, MatcherMode::default()).unwrap();
+    let config =
+        AlertmanagerFile::parse(Path::new("a.yml"), config, MatcherMode::default()).unwrap();
     let plan = Plan::new(PlanDefinition::from_config(&config, Options::default())).unwrap();
     Coverage::new(Arc::new(plan), Rules::new(&config))
 }
@@ -40,7 +41,8 @@ fn faults(test: &str) -> Vec<String> {
 }
 
 fn faults_with(test: &str, coverage: &mut Coverage) -> Vec<String> {
-    let file = TestFile::parse(Path::new("t"), &format!("tests:\n  - {}", test.trim_start())).unwrap();
+    let file =
+        TestFile::parse(Path::new("t"), &format!("tests:\n  - {}", test.trim_start())).unwrap();
     let faults = check(&file.tests[0], coverage);
     faults.into_iter().map(|fault| fault.split_once(": ").unwrap().1.to_owned()).collect()
 }
@@ -158,7 +160,8 @@ fn what_no_test_has_met_is_named() {
 
 #[test]
 fn results_are_written_for_ci() {
-    let cases = vec![("good".to_owned(), Vec::new()), ("a < b".to_owned(), vec!["\"x\" & y".to_owned()])];
+    let cases =
+        vec![("good".to_owned(), Vec::new()), ("a < b".to_owned(), vec!["\"x\" & y".to_owned()])];
     let expected = r#"<?xml version="1.0" encoding="UTF-8"?>
 <testsuites>
   <testsuite name="t.yml" tests="2" failures="1" errors="0">
@@ -184,7 +187,9 @@ fn tests_that_could_not_fail_are_refused() {
         ),
         ("{silences: [{matchers: []}], expected_notifications: []}", "matcher set 0 is empty"),
     ] {
-        let error = TestFile::parse(Path::new("t"), &format!("tests:\n  - {test}")).unwrap_err().to_string();
+        let error = TestFile::parse(Path::new("t"), &format!("tests:\n  - {test}"))
+            .unwrap_err()
+            .to_string();
         assert!(error.contains(fault), "{error}");
     }
 }

@@ -70,7 +70,8 @@ impl StdoutOutputConfig {
 
 impl EventRecorderConfig {
     pub(super) fn decode_supported(fields: &mut Fields<'_>) -> Option<Self> {
-        if let Some(outputs) = fields.value_of("kafka_outputs").filter(|outputs| !outputs.is_null()) {
+        if let Some(outputs) = fields.value_of("kafka_outputs").filter(|outputs| !outputs.is_null())
+        {
             outputs.notice(
                 "ignored, because tocsin has no Kafka client. Use webhook_outputs or file_outputs with a program that forwards the events.",
             );

@@ -81,7 +81,9 @@ impl AlertmanagerFile {
     pub fn to_yaml(&self) -> String {
         let mut text = crate::config::yaml::to_yaml(self);
         for receiver in &self.receivers {
-            let lines = receiver.extensions().map(|line| format!("# receiver {:?}: {line}\n", receiver.name));
+            let lines = receiver
+                .extensions()
+                .map(|line| format!("# receiver {:?}: {line}\n", receiver.name));
             text.extend(lines);
         }
         text
@@ -90,7 +92,9 @@ impl AlertmanagerFile {
     /// Whether a route leads to the receiver of this name. Others are checked, but need not be built.
     #[must_use]
     pub fn is_routed(&self, receiver: &str) -> bool {
-        self.route.walk().any(|route| route.receiver.as_ref().is_some_and(|used| used.value == receiver))
+        self.route
+            .walk()
+            .any(|route| route.receiver.as_ref().is_some_and(|used| used.value == receiver))
     }
 
     pub(in crate::config) fn decode(fields: &mut Fields<'_>, mode: MatcherMode) -> Option<Self> {
@@ -102,13 +106,17 @@ impl AlertmanagerFile {
         };
         let global = global??;
         let receivers = ReceiverConfig::decode_all(fields, &global);
-        let mute_time_intervals =
-            time_interval::decode_all(fields, "mute_time_intervals", "missing name in mute time interval");
+        let mute_time_intervals = time_interval::decode_all(
+            fields,
+            "mute_time_intervals",
+            "missing name in mute time interval",
+        );
         let time_intervals =
             time_interval::decode_all(fields, "time_intervals", "missing name in time interval");
         check_unique(fields, &mute_time_intervals, &time_intervals);
 
-        let receiver_names: HashSet<&str> = receivers.iter().map(|receiver| receiver.name.as_str()).collect();
+        let receiver_names: HashSet<&str> =
+            receivers.iter().map(|receiver| receiver.name.as_str()).collect();
         let intervals = mute_time_intervals.iter().chain(&time_intervals);
         let interval_names: HashSet<&str> = intervals.map(|interval| &*interval.name).collect();
         let names = Names {
@@ -161,11 +169,16 @@ fn decode_templates(fields: &mut Fields<'_>) -> Vec<PathBuf> {
 }
 
 /// Both lists share one space of names.
-fn check_unique(fields: &mut Fields<'_>, mutes: &[NamedTimeInterval], intervals: &[NamedTimeInterval]) {
+fn check_unique(
+    fields: &mut Fields<'_>,
+    mutes: &[NamedTimeInterval],
+    intervals: &[NamedTimeInterval],
+) {
     let mut seen: HashSet<&str> = HashSet::new();
-    for (key, list, what) in
-        [("mute_time_intervals", mutes, "mute time interval"), ("time_intervals", intervals, "time interval")]
-    {
+    for (key, list, what) in [
+        ("mute_time_intervals", mutes, "mute time interval"),
+        ("time_intervals", intervals, "time interval"),
+    ] {
         for (item, interval) in fields.items(key).iter().zip(list) {
             if !seen.insert(&interval.name) {
                 item.fault(format!("{what} {:?} is not unique", interval.name));

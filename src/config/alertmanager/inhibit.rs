@@ -42,10 +42,16 @@ impl InhibitRuleConfig {
     }
 
     fn decode_fields(fields: &mut Fields<'_>, mode: MatcherMode) -> Self {
-        let source =
-            WrittenMatchers::decode(fields, ["source_match", "source_match_re", "source_matchers"], mode);
-        let target =
-            WrittenMatchers::decode(fields, ["target_match", "target_match_re", "target_matchers"], mode);
+        let source = WrittenMatchers::decode(
+            fields,
+            ["source_match", "source_match_re", "source_matchers"],
+            mode,
+        );
+        let target = WrittenMatchers::decode(
+            fields,
+            ["target_match", "target_match_re", "target_matchers"],
+            mode,
+        );
         for item in fields.items("equal") {
             let name = String::decode(&item).unwrap_or_default();
             if !mode.is_label_name(&name) {

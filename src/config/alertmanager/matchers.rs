@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 
 use crate::config::yaml::{Decode, Fields, Value};
-use crate::model::{MatchType, Matcher, MatcherMode, MatcherNotice, Matchers, Regex, is_legacy_label_name};
+use crate::model::{
+    MatchType, Matcher, MatcherMode, MatcherNotice, Matchers, Regex, is_legacy_label_name,
+};
 
 /// Matchers from up to three keys, sorted together, with what each key says (for printing the file again).
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -27,7 +29,8 @@ impl WrittenMatchers {
     ) -> Self {
         let mut matchers = Self::default();
         let mut all = Vec::new();
-        for (name, value) in fields.value_of(equal).map(|value| value.entries()).unwrap_or_default() {
+        for (name, value) in fields.value_of(equal).map(|value| value.entries()).unwrap_or_default()
+        {
             check_name(name, &value);
             let text = if value.is_null() { String::null() } else { String::decode(&value) };
             let matcher = text.as_ref().map(|text| Matcher::new(MatchType::Equal, name, text));
@@ -36,15 +39,20 @@ impl WrittenMatchers {
                 all.push(matcher);
             }
         }
-        for (name, value) in fields.value_of(regex).map(|value| value.entries()).unwrap_or_default() {
+        for (name, value) in fields.value_of(regex).map(|value| value.entries()).unwrap_or_default()
+        {
             check_name(name, &value);
             if let Some((text, matcher)) = decode_regex(name, &value) {
                 matchers.regex.insert(name.to_owned(), text);
                 all.push(matcher);
             }
         }
-        let mut listed: Vec<Matcher> =
-            fields.items(list).iter().filter_map(|item| decode_list(item, mode)).flatten().collect();
+        let mut listed: Vec<Matcher> = fields
+            .items(list)
+            .iter()
+            .filter_map(|item| decode_list(item, mode))
+            .flatten()
+            .collect();
         listed.sort();
         matchers.list = listed.iter().map(ToString::to_string).collect();
         all.extend(listed);

@@ -74,7 +74,8 @@ impl ReceiverConfig {
         let mut labels: BTreeMap<String, String> = fields.get_or_default("labels");
         let label = labels.insert("name".to_owned(), name.clone());
         if let Some(label) = label.filter(|label| *label != name) {
-            let message = format!("receiver label \"name\" must match receiver name {name:?}, got {label:?}");
+            let message =
+                format!("receiver label \"name\" must match receiver name {name:?}, got {label:?}");
             fields.fault_at(&["labels"], &message);
         }
         let integrations = KINDS.iter().flat_map(|kind| {
@@ -96,8 +97,9 @@ impl IntegrationConfig {
         item.fields(|fields| {
             let local = if kind.has_http { fields.value_of("http_config") } else { None };
             let local = local.filter(|value| !value.is_null());
-            let http =
-                local.as_ref().and_then(|value| value.joining_paths(true).fields(HttpClientConfig::decode));
+            let http = local
+                .as_ref()
+                .and_then(|value| value.joining_paths(true).fields(HttpClientConfig::decode));
             let send_resolved = fields.get_or("send_resolved", kind.send_resolved);
             let http = http.unwrap_or_else(|| global.http_config.clone());
             let mut context = Context { global, has_local_http: local.is_some(), http };
@@ -122,7 +124,8 @@ impl Serialize for ReceiverConfig {
         fields.serialize_field("labels", &self.labels)?;
         for name in PRINT_ORDER {
             let Some(kind) = KINDS.iter().find(|kind| kind.name == name) else { continue };
-            let list: Vec<_> = self.integrations.iter().filter(|config| config.kind == name).collect();
+            let list: Vec<_> =
+                self.integrations.iter().filter(|config| config.kind == name).collect();
             fields.serialize_field(kind.key, &list)?;
         }
         fields.end()

@@ -65,7 +65,10 @@ impl<T: Serialize> Serialize for Located<T> {
     }
 }
 
-fn serialize_group_by<S: Serializer>(group_by: &Option<GroupBy>, serializer: S) -> Result<S::Ok, S::Error> {
+fn serialize_group_by<S: Serializer>(
+    group_by: &Option<GroupBy>,
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
     let labels = group_by.as_ref().map(|by| match by {
         GroupBy::All => vec!["..."],
         GroupBy::Labels(labels) => labels.iter().map(SmolStr::as_str).collect(),
@@ -88,7 +91,11 @@ pub(super) struct Names<'n> {
 
 impl RouteConfig {
     /// Reads the root route and checks what must not be in it.
-    pub(super) fn decode_root(value: &Value<'_>, names: &Names<'_>, mode: MatcherMode) -> Option<Self> {
+    pub(super) fn decode_root(
+        value: &Value<'_>,
+        names: &Names<'_>,
+        mode: MatcherMode,
+    ) -> Option<Self> {
         value.fields(|fields| {
             let root = Self::decode(fields, names, mode);
             if root.receiver.is_none() {
@@ -153,7 +160,11 @@ impl RouteConfig {
     }
 }
 
-fn interval_names(fields: &mut Fields<'_>, key: &'static str, names: &Names<'_>) -> Vec<Located<String>> {
+fn interval_names(
+    fields: &mut Fields<'_>,
+    key: &'static str,
+    names: &Names<'_>,
+) -> Vec<Located<String>> {
     let used = fields.items(key).into_iter().filter_map(|item| {
         let name = String::decode(&item)?;
         if !(names.time_intervals)(&name) {

@@ -30,7 +30,11 @@ fn files_that_people_have_are_read_and_printed() {
         let printed = file.to_yaml();
         insta::assert_snapshot!(name, printed);
         let again = read(&printed);
-        assert_eq!(again.to_yaml().split("# receiver").next(), printed.split("# receiver").next(), "{name}");
+        assert_eq!(
+            again.to_yaml().split("# receiver").next(),
+            printed.split("# receiver").next(),
+            "{name}"
+        );
     }
 }
 
@@ -53,7 +57,9 @@ const ONE_RECEIVER: &str = "receivers: [{name: a}]\n";
 
 /// The integrations of the receiver `a`, the only one.
 fn integrations(global: &str, receiver: &str) -> Vec<IntegrationConfig> {
-    let text = format!("global: {{{global}}}\nroute: {{receiver: a}}\nreceivers: [{{name: a, {receiver}}}]");
+    let text = format!(
+        "global: {{{global}}}\nroute: {{receiver: a}}\nreceivers: [{{name: a, {receiver}}}]"
+    );
     read(&text).receivers.remove(0).integrations
 }
 
@@ -62,7 +68,10 @@ fn kafka_outputs_load_with_a_warning() {
     let kafka = "event_recorder: {kafka_outputs: [{brokers: ['kafka:9092'], topic: alerts}]}";
     let file = read(&format!("{kafka}\nroute: {{receiver: a}}\n{ONE_RECEIVER}"));
     let notices: Vec<_> = file.notices.iter().map(ToString::to_string).collect();
-    assert!(matches!(&notices[..], [notice] if notice.contains("kafka_outputs: ignored")), "{notices:?}");
+    assert!(
+        matches!(&notices[..], [notice] if notice.contains("kafka_outputs: ignored")),
+        "{notices:?}"
+    );
 }
 
 #[test]
@@ -124,18 +133,22 @@ fn what_is_more_local_counts() {
         let integrations = integrations(global, receiver);
         crate::config::yaml::to_yaml(&integrations[0].settings)
     };
-    let key = |yaml: &str, key: &str| yaml.lines().any(|line| line.starts_with(&format!("{key}: ")));
+    let key =
+        |yaml: &str, key: &str| yaml.lines().any(|line| line.starts_with(&format!("{key}: ")));
     let own = inherited("opsgenie_api_key: x", "opsgenie_configs: [{api_key_file: f}]");
     assert!(key(&own, "api_key_file") && !key(&own, "api_key"), "{own}");
-    let own =
-        inherited("rocketchat_token_file: f, rocketchat_token_id: i", "rocketchat_configs: [{token: x}]");
+    let own = inherited(
+        "rocketchat_token_file: f, rocketchat_token_id: i",
+        "rocketchat_configs: [{token: x}]",
+    );
     assert!(key(&own, "token") && !key(&own, "token_file"), "{own}");
     let own = inherited("slack_app_token: x", "slack_configs: [{api_url_file: f}]");
     assert!(key(&own, "api_url_file") && !key(&own, "app_token"), "{own}");
     let inherits = inherited("slack_app_token: x", "slack_configs: [{channel: c}]");
     assert!(key(&inherits, "app_token"), "{inherits}");
     let authorized = "slack_configs: [{http_config: {authorization: {credentials: y}}}]";
-    let workaround = inherited("slack_api_url: 'https://slack.com/api/chat.postMessage'", authorized);
+    let workaround =
+        inherited("slack_api_url: 'https://slack.com/api/chat.postMessage'", authorized);
     assert!(!key(&workaround, "app_token"), "{workaround}");
 }
 
@@ -162,8 +175,9 @@ fn keys_of_ours_are_known_from_alertmanagers() {
     let receiver = format!(
         "{{name: a, webhook_configs: [{{url: 'http://x/'}}, {webhook}], hipchat_configs: [{{room_id: 1}}]}}"
     );
-    let text =
-        format!("global: {{hipchat_auth_token: hunter2}}\nroute: {{receiver: a}}\nreceivers: [{receiver}]");
+    let text = format!(
+        "global: {{hipchat_auth_token: hunter2}}\nroute: {{receiver: a}}\nreceivers: [{receiver}]"
+    );
     let file = read(&text);
     let [plain, ours, hipchat] = &file.receivers[0].integrations[..] else { panic!("{file:?}") };
     let Integration::Webhook(webhook) = &plain.settings else { panic!("{plain:?}") };
@@ -188,8 +202,10 @@ fn keys_of_ours_are_known_from_alertmanagers() {
 #[test]
 fn a_location_may_be_empty_or_local() {
     let location = |name: &str| {
-        let interval = format!("time_intervals: [{{name: t, time_intervals: [{{location: {name}}}]}}]");
-        read(&format!("route: {{receiver: a}}\n{ONE_RECEIVER}{interval}")).time_intervals[0].intervals[0]
+        let interval =
+            format!("time_intervals: [{{name: t, time_intervals: [{{location: {name}}}]}}]");
+        read(&format!("route: {{receiver: a}}\n{ONE_RECEIVER}{interval}")).time_intervals[0]
+            .intervals[0]
             .clone()
     };
     assert_eq!(location("''").location.as_deref(), Some("UTC"));
@@ -203,8 +219,11 @@ fn the_expressions_of_a_text_from_outside_are_bounded() {
         let routes = vec![format!("{{{matchers}}}"); 100].join(", ");
         format!("route: {{receiver: a, routes: [{routes}]}}\nreceivers: [{{name: a}}]\n")
     };
-    let read = |text: &str| AlertmanagerFile::from_outside(Path::new("a.yml"), text, MatcherMode::default());
-    let usual = file(r#"matchers: ['cluster=~"eu.*"', 'team=~"a|b"'], match_re: {host: 'db-[0-9]+'}"#);
+    let read = |text: &str| {
+        AlertmanagerFile::from_outside(Path::new("a.yml"), text, MatcherMode::default())
+    };
+    let usual =
+        file(r#"matchers: ['cluster=~"eu.*"', 'team=~"a|b"'], match_re: {host: 'db-[0-9]+'}"#);
     assert!(read(&usual).is_ok());
     for expensive in [r#"matchers: ['a=~"\\pL{20}"']"#, r"match_re: {a: '\pL{20}'}"] {
         let error = read(&file(expensive)).unwrap_err().to_string();

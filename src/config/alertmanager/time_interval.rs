@@ -6,7 +6,8 @@ use serde::{Serialize, Serializer};
 use crate::config::yaml::{Always, Decode, Fields, Value};
 use crate::model::{NamedTimeInterval, Range, TimeInterval, TimeRange};
 
-const WEEKDAYS: [&str; 7] = ["sunday", "monday", "tuesday", "wednesday", "thursday", "friday", "saturday"];
+const WEEKDAYS: [&str; 7] =
+    ["sunday", "monday", "tuesday", "wednesday", "thursday", "friday", "saturday"];
 
 const MONTHS: [&str; 12] = [
     "january",
@@ -87,8 +88,9 @@ fn place(names: &[&str], text: &str) -> Option<i32> {
 }
 
 fn weekdays(text: &str) -> Result<Range, String> {
-    let range =
-        range(text, |day| place(&WEEKDAYS, day).ok_or_else(|| format!("{day} is not a valid weekday")))?;
+    let range = range(text, |day| {
+        place(&WEEKDAYS, day).ok_or_else(|| format!("{day} is not a valid weekday"))
+    })?;
     if range.begin > range.end {
         return Err("start day cannot be before end day".to_owned());
     }
@@ -121,9 +123,15 @@ fn months(text: &str) -> Result<Range, String> {
     if range.begin > range.end {
         let name = |month: i32| {
             let place = usize::try_from(month - 1).ok();
-            place.and_then(|place| MONTHS.get(place)).map_or_else(|| month.to_string(), ToString::to_string)
+            place
+                .and_then(|place| MONTHS.get(place))
+                .map_or_else(|| month.to_string(), ToString::to_string)
         };
-        return Err(format!("end month {} is before start month {}", name(range.end), name(range.begin)));
+        return Err(format!(
+            "end month {} is before start month {}",
+            name(range.end),
+            name(range.begin)
+        ));
     }
     Ok(range)
 }
@@ -214,7 +222,8 @@ struct Times {
 impl<'i> Interval<'i> {
     fn new(interval: &'i TimeInterval) -> Self {
         let time = |minute: u16| format!("{:02}:{:02}", minute / 60, minute % 60);
-        let times = |range: &TimeRange| Times { start_time: time(range.start), end_time: time(range.end) };
+        let times =
+            |range: &TimeRange| Times { start_time: time(range.start), end_time: time(range.end) };
         let weekday = |day: i32| {
             let name = usize::try_from(day).ok().and_then(|day| WEEKDAYS.get(day));
             (*name.unwrap_or(&"")).to_owned()

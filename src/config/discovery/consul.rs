@@ -65,9 +65,11 @@ impl ConsulSdConfig {
                 position: fields.position(),
             }));
         }
-        let is_basic = matches!(http_client.authentication, None | Some(Authentication::BasicAuth(_)));
+        let is_basic =
+            matches!(http_client.authentication, None | Some(Authentication::BasicAuth(_)));
         if !token.is_empty() && !is_basic {
-            let message = "at most one of consul SD token, authorization, or oauth2 can be configured";
+            let message =
+                "at most one of consul SD token, authorization, or oauth2 can be configured";
             fields.fault_at(&["token"], message);
         }
         Some(Self {
@@ -102,8 +104,9 @@ fn url(fields: &mut Fields<'_>) -> Option<Url> {
     let server = if server.contains("://") { server } else { format!("{scheme}://{server}") };
     let prefix = prefix.trim_matches('/');
     let url = Url::parse(&format!("{}/{prefix}", server.trim_end_matches('/')));
-    let url =
-        url.ok().filter(|url| matches!(url.parsed().scheme(), "http" | "https") && url.parsed().has_host());
+    let url = url
+        .ok()
+        .filter(|url| matches!(url.parsed().scheme(), "http" | "https") && url.parsed().has_host());
     if url.is_none() {
         fields.fault_at_key("server", "must be host:port of an HTTP server");
     }

@@ -85,7 +85,10 @@ impl KubernetesSdConfig {
         let access = KubernetesAccess::decode(fields);
         let (mut namespaces, own_namespace) = fields
             .block("namespaces", |fields| {
-                (fields.get_or_default::<Vec<String>>("names"), fields.get_or_default("own_namespace"))
+                (
+                    fields.get_or_default::<Vec<String>>("names"),
+                    fields.get_or_default("own_namespace"),
+                )
             })
             .unwrap_or_default();
         namespaces.sort();
@@ -95,7 +98,8 @@ impl KubernetesSdConfig {
             fields.fault_at(&["api_server", "kubeconfig_file"], message);
         }
         let selectors = role.map(|role| KubernetesSelector::decode_all(fields, role));
-        let attach_metadata = fields.block("attach_metadata", AttachMetadata::decode).unwrap_or_default();
+        let attach_metadata =
+            fields.block("attach_metadata", AttachMetadata::decode).unwrap_or_default();
         Some(Self {
             role: role?,
             access: access?,
@@ -127,14 +131,14 @@ impl KubernetesAccess {
                 None
             }
             (None, Some(_)) if is_custom => {
-                let message = "cannot use a custom HTTP client configuration together with 'kubeconfig_file'";
+                let message =
+                    "cannot use a custom HTTP client configuration together with 'kubeconfig_file'";
                 fields.fault_at(&["kubeconfig_file"], message);
                 None
             }
             (None, Some(path)) => Some(Self::Kubeconfig(path)),
             (None, None) if is_custom => {
-                let message =
-                    "to use custom HTTP client configuration please provide the 'api_server' URL explicitly";
+                let message = "to use custom HTTP client configuration please provide the 'api_server' URL explicitly";
                 fields.value().fault(message);
                 None
             }
@@ -170,7 +174,9 @@ impl KubernetesSelector {
     fn decode_all(fields: &mut Fields<'_>, role: KubernetesRole) -> Vec<Self> {
         let mut selectors: Vec<Self> = Vec::new();
         for item in fields.items("selectors") {
-            let Some(selector) = item.fields(|fields| Self::decode(fields, role)).flatten() else { continue };
+            let Some(selector) = item.fields(|fields| Self::decode(fields, role)).flatten() else {
+                continue;
+            };
             if selectors.iter().any(|other| other.role == selector.role) {
                 item.fault(format!("duplicated selector role: {}", selector.role.name()));
             }
@@ -186,7 +192,8 @@ impl KubernetesSelector {
         let allowed = of.selectable();
         if role.is_none_or(|role| !allowed.contains(&role)) {
             let allowed: Vec<_> = allowed.iter().map(|role| role.name()).collect();
-            let message = format!("{} role supports only {} selectors", of.name(), allowed.join(", "));
+            let message =
+                format!("{} role supports only {} selectors", of.name(), allowed.join(", "));
             fields.fault_at_key("role", &message);
         }
         if let Err(message) = selector::check_labels(&label) {
@@ -229,7 +236,14 @@ impl KubernetesRole {
 impl Decode for KubernetesRole {
     fn decode(value: &Value<'_>) -> Option<Self> {
         let text = String::decode(value)?;
-        let all = [Self::Node, Self::Pod, Self::Service, Self::Endpoints, Self::EndpointSlice, Self::Ingress];
+        let all = [
+            Self::Node,
+            Self::Pod,
+            Self::Service,
+            Self::Endpoints,
+            Self::EndpointSlice,
+            Self::Ingress,
+        ];
         let role = all.into_iter().find(|role| role.name() == text);
         if role.is_none() {
             value.fault_with_help(

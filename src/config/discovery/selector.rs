@@ -2,7 +2,8 @@
 
 /// Checks a list of requirements for labels: `app=alertmanager, tier in (a, b), !canary`.
 pub(super) fn check_labels(selector: &str) -> Result<(), String> {
-    let bad = |part: &str| format!("unable to parse requirement {:?} of the label selector", part.trim());
+    let bad =
+        |part: &str| format!("unable to parse requirement {:?} of the label selector", part.trim());
     let mut rest = selector.trim();
     while !rest.is_empty() {
         // A comma between parentheses separates values.
@@ -36,8 +37,10 @@ fn is_requirement(text: &str) -> bool {
     }
     for word in ["notin", "in"] {
         if let Some(values) = rest.strip_prefix(word) {
-            let values = values.trim().strip_prefix('(').and_then(|values| values.strip_suffix(')'));
-            return values.is_some_and(|values| values.split(',').all(|value| is_value(value.trim())));
+            let values =
+                values.trim().strip_prefix('(').and_then(|values| values.strip_suffix(')'));
+            return values
+                .is_some_and(|values| values.split(',').all(|value| is_value(value.trim())));
         }
     }
     if let Some(number) = rest.strip_prefix(['>', '<']) {
@@ -49,7 +52,8 @@ fn is_requirement(text: &str) -> bool {
 
 /// A name of at most 63 characters, behind a domain and a slash or alone.
 fn is_key(key: &str) -> bool {
-    let (domain, name) = key.split_once('/').map_or((None, key), |(domain, name)| (Some(domain), name));
+    let (domain, name) =
+        key.split_once('/').map_or((None, key), |(domain, name)| (Some(domain), name));
     !name.is_empty()
         && is_value(name)
         && domain.is_none_or(|domain| !domain.is_empty() && domain.len() <= 253)

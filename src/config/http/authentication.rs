@@ -59,8 +59,7 @@ impl Authentication {
         );
         let bearer_keys = ["bearer_token", "bearer_token_file"];
         if bearer.is_some() && (basic_auth.is_some() || oauth2.is_some()) {
-            let message =
-                "at most one of basic_auth, oauth2, bearer_token & bearer_token_file must be configured";
+            let message = "at most one of basic_auth, oauth2, bearer_token & bearer_token_file must be configured";
             fields.fault_at(&bearer_keys, message);
         } else if bearer.is_some() && authorization.is_some() {
             fields.fault_at(

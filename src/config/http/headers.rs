@@ -82,14 +82,17 @@ impl<'a> Values<'a> {
 impl HttpHeader {
     /// Reads the mapping `http_headers`.
     pub(super) fn decode_all(fields: &mut Fields<'_>) -> Vec<Self> {
-        let entries = fields.value_of("http_headers").map(|value| value.entries()).unwrap_or_default();
-        let headers =
-            entries.into_iter().filter_map(|(name, value)| Some((name, Self::decode(name, &value)?)));
+        let entries =
+            fields.value_of("http_headers").map(|value| value.entries()).unwrap_or_default();
+        let headers = entries
+            .into_iter()
+            .filter_map(|(name, value)| Some((name, Self::decode(name, &value)?)));
         headers.collect::<BTreeMap<_, _>>().into_values().collect()
     }
 
     fn decode(name: &str, value: &Value<'_>) -> Option<Self> {
-        if let Some(reserved) = RESERVED.iter().find(|reserved| reserved.eq_ignore_ascii_case(name)) {
+        if let Some(reserved) = RESERVED.iter().find(|reserved| reserved.eq_ignore_ascii_case(name))
+        {
             value.key_fault(format!("setting header {reserved:?} is not allowed"));
         } else if http::HeaderName::from_bytes(name.as_bytes()).is_err() {
             value.key_fault(format!("{name:?} is not a valid header name"));

@@ -167,7 +167,11 @@ impl Grant {
 impl JwtBearer {
     fn decode(fields: &mut Fields<'_>) -> Self {
         let help = "use client_certificate_key or client_certificate_key_file";
-        fields.refuse(&["client_certificate_key_ref"], "cannot use secret ref without manager", help);
+        fields.refuse(
+            &["client_certificate_key_ref"],
+            "cannot use secret ref without manager",
+            help,
+        );
         let key: Secret = fields.get_or_default("client_certificate_key");
         // Prometheus does not join this one path to the directory of the file.
         let file = fields.text("client_certificate_key_file").map(PathBuf::from);

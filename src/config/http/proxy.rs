@@ -55,7 +55,8 @@ impl Proxy {
         let proxy_url: Option<Url> = fields.get_if_set("proxy_url");
         let no_proxy: String = fields.get_or_default("no_proxy");
         let from_environment: bool = fields.get_or_default("proxy_from_environment");
-        let connect_header: BTreeMap<String, Vec<Secret>> = fields.get_or_default("proxy_connect_header");
+        let connect_header: BTreeMap<String, Vec<Secret>> =
+            fields.get_or_default("proxy_connect_header");
         if !connect_header.is_empty() && !from_environment && !is_set {
             fields.fault_at(
                 &["proxy_connect_header"],
@@ -72,7 +73,10 @@ impl Proxy {
                 "if proxy_from_environment is configured, no_proxy must not be configured",
             );
         } else if !written {
-            fields.fault_at(&["no_proxy"], "if no_proxy is configured, proxy_url must also be configured");
+            fields.fault_at(
+                &["no_proxy"],
+                "if no_proxy is configured, proxy_url must also be configured",
+            );
         }
         let address = match proxy_url {
             _ if from_environment => ProxyAddress::Environment,

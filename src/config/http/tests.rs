@@ -20,7 +20,10 @@ fn errors_of_bad_blocks() {
 #[test]
 fn an_empty_block_is_a_client_without_secrets() {
     assert_eq!(decode("").unwrap(), HttpClientConfig::default());
-    assert_eq!(decode("basic_auth:\ntls_config:\nhttp_headers:\n").unwrap(), HttpClientConfig::default());
+    assert_eq!(
+        decode("basic_auth:\ntls_config:\nhttp_headers:\n").unwrap(),
+        HttpClientConfig::default()
+    );
 }
 
 #[test]
@@ -82,7 +85,10 @@ fn oauth2_of_both_grants() {
           tls_config: {ca_file: ca.pem}
           proxy_from_environment: true
     ";
-    insta::assert_debug_snapshot!("oauth2_client_credentials", decode(text).unwrap().authentication);
+    insta::assert_debug_snapshot!(
+        "oauth2_client_credentials",
+        decode(text).unwrap().authentication
+    );
     let text = "
         oauth2:
           client_id: id

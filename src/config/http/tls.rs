@@ -127,7 +127,10 @@ impl TlsConfig {
                            are specified";
             fields.fault_at(&["max_version"], message);
         } else if most < TlsVersion::Tls12 {
-            fields.fault_at(&["max_version"], "TLS 1.0 and 1.1 are not supported: use TLS12 or TLS13");
+            fields.fault_at(
+                &["max_version"],
+                "TLS 1.0 and 1.1 are not supported: use TLS12 or TLS13",
+            );
         }
     }
 }

@@ -41,7 +41,8 @@ impl Decode for Secret {
         if scalar.is_none() {
             value.secret_fault("must be a text, not a list or mapping");
         }
-        if scalar.is_some_and(|scalar| scalar.text.starts_with("${") && scalar.text.ends_with('}')) {
+        if scalar.is_some_and(|scalar| scalar.text.starts_with("${") && scalar.text.ends_with('}'))
+        {
             value.notice("looks like a variable: none is replaced here, nor by Alertmanager");
         }
         scalar.map(|scalar| Self::new(&scalar.text))
@@ -131,7 +132,9 @@ impl Decode for PathBuf {
     fn decode(value: &Value<'_>) -> Option<Self> {
         let text = String::decode(value)?;
         Some(
-            value.directory().map_or_else(|| Self::from(&text), |directory| join_directory(directory, &text)),
+            value
+                .directory()
+                .map_or_else(|| Self::from(&text), |directory| join_directory(directory, &text)),
         )
     }
 
@@ -211,18 +214,21 @@ impl Decode for serde_json::Value {
         Some(match &value.node.kind {
             NodeKind::Scalar(scalar) => {
                 let integer = scalar.as_integer().and_then(serde_json::Number::from_i128);
-                let number = integer.or_else(|| scalar.as_float().and_then(serde_json::Number::from_f64));
+                let number =
+                    integer.or_else(|| scalar.as_float().and_then(serde_json::Number::from_f64));
                 match scalar.as_bool() {
                     _ if scalar.is_null() => Self::Null,
                     Some(boolean) => Self::Bool(boolean),
                     None => number.map_or_else(|| Self::String(scalar.text.clone()), Self::Number),
                 }
             }
-            NodeKind::Sequence(_) => Self::Array(value.items().iter().filter_map(Self::decode).collect()),
+            NodeKind::Sequence(_) => {
+                Self::Array(value.items().iter().filter_map(Self::decode).collect())
+            }
             NodeKind::Mapping(_) => {
                 let entries = value.entries().into_iter();
-                let decoded =
-                    entries.filter_map(|(key, value)| Some((key.to_owned(), Self::decode(&value)?)));
+                let decoded = entries
+                    .filter_map(|(key, value)| Some((key.to_owned(), Self::decode(&value)?)));
                 Self::Object(decoded.collect())
             }
         })

@@ -47,7 +47,9 @@ fn push_value(text: &mut String, value: &Shown, indent: usize, beside: bool) {
         Shown::Plain(plain, _) => text.extend([" ", plain]),
         Shown::Text(value) if is_block(value) => push_block(text, value, indent),
         Shown::Text(value) => text.extend([" ", &inline(value)]),
-        Shown::Always(value) | Shown::Source { value, .. } => push_value(text, value, indent, beside),
+        Shown::Always(value) | Shown::Source { value, .. } => {
+            push_value(text, value, indent, beside)
+        }
     }
 }
 
@@ -78,7 +80,8 @@ fn push_block(text: &mut String, value: &str, indent: usize) {
 
 /// A text on one line: Go's quoted texts are YAML's too.
 fn inline(text: &str) -> String {
-    let is_harmless = |character: char| character.is_alphanumeric() || "_-./:@$+= ".contains(character);
+    let is_harmless =
+        |character: char| character.is_alphanumeric() || "_-./:@$+= ".contains(character);
     let scalar = Scalar { text: text.to_owned(), plain: true };
     let plain = text.starts_with(|first: char| first.is_alphabetic() || "/_$".contains(first))
         && text.chars().all(is_harmless)

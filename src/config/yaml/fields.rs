@@ -126,7 +126,8 @@ impl<'a> Fields<'a> {
     #[must_use]
     pub fn present(&self, keys: &[&'static str]) -> Vec<Value<'a>> {
         let entries = self.entries.iter().filter(|(name, value)| {
-            let zero = value.is_null() || value.scalar().is_some_and(|scalar| scalar.text.is_empty());
+            let zero =
+                value.is_null() || value.scalar().is_some_and(|scalar| scalar.text.is_empty());
             keys.contains(name) && !zero
         });
         entries.map(|(_, value)| value.clone()).collect()
@@ -187,9 +188,14 @@ impl<'a> Fields<'a> {
             if !is_known && !value.is_full_of_faults() {
                 let message = format!("field {name} not found");
                 match nearest(name, self.asked.iter().copied()) {
-                    Some(near) => value.key_fault_with_help(message, format!("did you mean {near}?")),
+                    Some(near) => {
+                        value.key_fault_with_help(message, format!("did you mean {near}?"))
+                    }
                     None if self.asked.len() <= 12 => {
-                        value.key_fault_with_help(message, format!("known are {}", self.asked.join(", ")));
+                        value.key_fault_with_help(
+                            message,
+                            format!("known are {}", self.asked.join(", ")),
+                        );
                     }
                     None => value.key_fault(message),
                 }

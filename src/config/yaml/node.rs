@@ -73,8 +73,9 @@ impl Node {
 }
 
 fn measure<'a>(children: impl Iterator<Item = &'a Arc<Node>>) -> (u64, u32) {
-    let (size, depth) = children
-        .fold((0_u64, 0), |(size, depth), child| (size.saturating_add(child.size), child.depth.max(depth)));
+    let (size, depth) = children.fold((0_u64, 0), |(size, depth), child| {
+        (size.saturating_add(child.size), child.depth.max(depth))
+    });
     (size.saturating_add(NODE_BYTES), depth.saturating_add(1))
 }
 
@@ -111,7 +112,8 @@ pub(super) fn events(text: &str) -> impl Iterator<Item = Result<(Event<'_>, Span
 
 pub(super) fn scan_error(error: &ScanError) -> SyntaxError {
     let mark = error.marker();
-    Place { line: number(mark.line()), column: number(mark.col() + 1), width: 1 }.error(error.info())
+    Place { line: number(mark.line()), column: number(mark.col() + 1), width: 1 }
+        .error(error.info())
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -161,7 +163,11 @@ enum OpenKind {
 
 impl Builder {
     /// Takes one event; gives the root when the first document has ended.
-    pub(super) fn event(&mut self, event: Event<'_>, span: Span) -> Result<Option<Arc<Node>>, SyntaxError> {
+    pub(super) fn event(
+        &mut self,
+        event: Event<'_>,
+        span: Span,
+    ) -> Result<Option<Arc<Node>>, SyntaxError> {
         let place = Place::of(span);
         self.nodes += 1;
         if self.nodes > MOST_NODES {
@@ -176,8 +182,8 @@ impl Builder {
             }
             Event::Alias(anchor) => {
                 let node = self.anchors.get(&anchor).cloned();
-                let node =
-                    node.ok_or_else(|| place.error("the anchor's value contains itself".to_owned()))?;
+                let node = node
+                    .ok_or_else(|| place.error("the anchor's value contains itself".to_owned()))?;
                 self.expanded = self.expanded.saturating_add(node.size);
                 if self.expanded > MOST_EXPANDED {
                     let most = MOST_EXPANDED >> 20;
@@ -223,7 +229,12 @@ impl Builder {
 
 /// The scalar under its tag: `!!str` and unknown tags make a text of it, core tags leave it open, `!!binary` is
 /// decoded.
-fn scalar(text: &str, style: ScalarStyle, tag: Option<&Tag>, place: Place) -> Result<Scalar, SyntaxError> {
+fn scalar(
+    text: &str,
+    style: ScalarStyle,
+    tag: Option<&Tag>,
+    place: Place,
+) -> Result<Scalar, SyntaxError> {
     let plain = match tag {
         None => style == ScalarStyle::Plain,
         Some(tag) if tag.parts() == ("!", "") => false,
@@ -238,8 +249,8 @@ fn scalar(text: &str, style: ScalarStyle, tag: Option<&Tag>, place: Place) -> Re
     let packed: String = text.split_ascii_whitespace().collect();
     let bytes = base64::engine::general_purpose::STANDARD.decode(packed).ok();
     let text = bytes.and_then(|bytes| String::from_utf8(bytes).ok());
-    let text =
-        text.ok_or_else(|| place.error("!!binary value is not the base64 form of a text".to_owned()))?;
+    let text = text
+        .ok_or_else(|| place.error("!!binary value is not the base64 form of a text".to_owned()))?;
     Ok(Scalar { text, plain: false })
 }
 
@@ -252,7 +263,9 @@ mod tests {
     /// The tree as flow YAML, texts quoted where they were not plain, each scalar with its place.
     fn show(node: &Node) -> String {
         match &node.kind {
-            NodeKind::Scalar(Scalar { text, plain: true }) => format!("{text}@{}:{}", node.line, node.column),
+            NodeKind::Scalar(Scalar { text, plain: true }) => {
+                format!("{text}@{}:{}", node.line, node.column)
+            }
             NodeKind::Scalar(Scalar { text, plain: false }) => {
                 format!("{text:?}@{}:{}", node.line, node.column)
             }
@@ -260,7 +273,8 @@ mod tests {
                 format!("[{}]", items.iter().map(|item| show(item)).collect::<Vec<_>>().join(", "))
             }
             NodeKind::Mapping(pairs) => {
-                let pairs = pairs.iter().map(|(key, value)| format!("{}: {}", show(key), show(value)));
+                let pairs =
+                    pairs.iter().map(|(key, value)| format!("{}: {}", show(key), show(value)));
                 format!("{{{}}}", pairs.collect::<Vec<_>>().join(", "))
             }
         }
@@ -311,7 +325,11 @@ mod tests {
         }
         assert!(parse(&bomb).unwrap_err().message.contains("aliases stand for"));
         let text = "x".repeat(5_000);
-        let long = format!("a: &a {text}\nb: &b [{}]\nc: [{}]\n", "*a,".repeat(1_000), "*b,".repeat(1_000));
+        let long = format!(
+            "a: &a {text}\nb: &b [{}]\nc: [{}]\n",
+            "*a,".repeat(1_000),
+            "*b,".repeat(1_000)
+        );
         assert!(parse(&long).unwrap_err().message.contains("aliases stand for"));
         let mut full = Builder { nodes: MOST_NODES, ..Builder::default() };
         let (event, span) = events("a").next().unwrap().unwrap();

@@ -24,10 +24,11 @@ impl Scalar {
             return None;
         }
         match self.text.as_str() {
-            "y" | "Y" | "yes" | "Yes" | "YES" | "true" | "True" | "TRUE" | "on" | "On" | "ON" => Some(true),
-            "n" | "N" | "no" | "No" | "NO" | "false" | "False" | "FALSE" | "off" | "Off" | "OFF" => {
-                Some(false)
+            "y" | "Y" | "yes" | "Yes" | "YES" | "true" | "True" | "TRUE" | "on" | "On" | "ON" => {
+                Some(true)
             }
+            "n" | "N" | "no" | "No" | "NO" | "false" | "False" | "FALSE" | "off" | "Off"
+            | "OFF" => Some(false),
             _ => None,
         }
     }
@@ -52,7 +53,9 @@ impl Scalar {
             [b'0', b'x' | b'X', ..] => radix(&magnitude[2..], 16),
             [b'0', b'o' | b'O', ..] => radix(&magnitude[2..], 8),
             [b'0', b'b' | b'B', ..] => radix(&magnitude[2..], 2),
-            [b'0', _, ..] if magnitude.bytes().all(|digit| digit.is_ascii_digit()) => radix(magnitude, 8),
+            [b'0', _, ..] if magnitude.bytes().all(|digit| digit.is_ascii_digit()) => {
+                radix(magnitude, 8)
+            }
             _ => radix(magnitude, 10).or_else(|| whole(magnitude)),
         }?;
         Some(if negative { -parsed } else { parsed })
@@ -81,7 +84,10 @@ impl Scalar {
 
 fn radix(digits: &str, base: u32) -> Option<i128> {
     let unsigned = digits.bytes().all(|digit| digit.is_ascii_alphanumeric());
-    unsigned.then(|| i128::from_str_radix(digits, base).ok()).flatten().filter(|number| *number <= MOST)
+    unsigned
+        .then(|| i128::from_str_radix(digits, base).ok())
+        .flatten()
+        .filter(|number| *number <= MOST)
 }
 
 /// Integers are read through 64 bits, signed or not.
@@ -149,6 +155,8 @@ mod tests {
         assert_eq!(plain("-.inf").as_float(), Some(f64::NEG_INFINITY));
         assert_eq!(plain("infinity").as_float(), None);
         assert!(plain("").is_null() && plain("~").is_null() && plain("NULL").is_null());
-        assert!(!plain("nULL").is_null() && !Scalar { text: String::new(), plain: false }.is_null());
+        assert!(
+            !plain("nULL").is_null() && !Scalar { text: String::new(), plain: false }.is_null()
+        );
     }
 }

@@ -121,15 +121,23 @@ fn every_fault_has_its_place() {
 
 #[test]
 fn quoted_scalars_are_no_booleans_or_numbers() {
-    assert_eq!(faults("flag: 'true'"), ["f.yml:1:7: flag: must be true or false, not the text \"true\""]);
+    assert_eq!(
+        faults("flag: 'true'"),
+        ["f.yml:1:7: flag: must be true or false, not the text \"true\""]
+    );
     assert_eq!(faults("count: '5'").len(), 1);
 }
 
 #[test]
 fn a_secret_at_fault_does_not_show() {
-    for text in ["secret: [hunter2]", "secret: {a: hunter2}", "{secret: hunter2, txt: 1}", "secrt: hunter2"] {
+    for text in
+        ["secret: [hunter2]", "secret: {a: hunter2}", "{secret: hunter2, txt: 1}", "secrt: hunter2"]
+    {
         let error = decode(text).unwrap_err();
-        assert!(!format!("{error} {error:?} {}", error.render(false)).contains("hunter2"), "{text}");
+        assert!(
+            !format!("{error} {error:?} {}", error.render(false)).contains("hunter2"),
+            "{text}"
+        );
     }
     let broken = decode("secret: \"hunter2\n").unwrap_err();
     assert!(!format!("{broken} {}", broken.render(false)).contains("hunter2"));

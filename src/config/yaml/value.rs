@@ -330,7 +330,12 @@ impl<'a> Value<'a> {
                 items.iter().rev().flat_map(|item| value(item).merged(false)).collect()
             }
             _ => {
-                self.record(source, "<< needs a mapping or a list of mappings".to_owned(), None, false);
+                self.record(
+                    source,
+                    "<< needs a mapping or a list of mappings".to_owned(),
+                    None,
+                    false,
+                );
                 Vec::new()
             }
         }
@@ -341,7 +346,14 @@ impl<'a> Value<'a> {
     }
 
     fn record(&self, node: &Node, message: String, help: Option<String>, secret: bool) {
-        self.context.fault(self.place(node), node.width, self.path.to_string(), message, help, secret);
+        self.context.fault(
+            self.place(node),
+            node.width,
+            self.path.to_string(),
+            message,
+            help,
+            secret,
+        );
     }
 }
 

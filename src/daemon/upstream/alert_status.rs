@@ -25,12 +25,20 @@ pub struct StatusThere {
 impl Upstream {
     /// Asks the Alertmanagers with these push URLs concurrently. Leaves out those that do not have the alert or do not
     /// respond in time.
-    pub(in crate::daemon) async fn statuses(&self, urls: &[Arc<str>], labels: &LabelSet) -> Vec<StatusThere> {
-        let (active, deadline) = (self.engine.active().borrow().clone(), Instant::now() + STATUS_TIMEOUT);
-        let requests: JoinSet<_> = (active.iter().filter(|destination| urls.contains(&destination.url)))
-            .filter_map(|destination| Some(status(self.client(destination)?, labels.clone(), deadline)))
-            .collect();
-        let mut statuses: Vec<StatusThere> = requests.join_all().await.into_iter().flatten().collect();
+    pub(in crate::daemon) async fn statuses(
+        &self,
+        urls: &[Arc<str>],
+        labels: &LabelSet,
+    ) -> Vec<StatusThere> {
+        let (active, deadline) =
+            (self.engine.active().borrow().clone(), Instant::now() + STATUS_TIMEOUT);
+        let requests: JoinSet<_> = (active
+            .iter()
+            .filter(|destination| urls.contains(&destination.url)))
+        .filter_map(|destination| Some(status(self.client(destination)?, labels.clone(), deadline)))
+        .collect();
+        let mut statuses: Vec<StatusThere> =
+            requests.join_all().await.into_iter().flatten().collect();
         statuses.sort_by(|left, right| left.url.cmp(&right.url));
         statuses
     }

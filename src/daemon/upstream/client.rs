@@ -29,7 +29,12 @@ pub(super) struct Clients(HashMap<[u8; 16], (HttpClient, Duration)>);
 impl Clients {
     pub(super) fn get(&self, destination: &Destination, own_id: &Arc<str>) -> Option<Client> {
         let (http, timeout) = self.0.get(&destination.set)?.clone();
-        Some(Client { url: Arc::clone(&destination.url), http, timeout, own_id: Arc::clone(own_id) })
+        Some(Client {
+            url: Arc::clone(&destination.url),
+            http,
+            timeout,
+            own_id: Arc::clone(own_id),
+        })
     }
 }
 
@@ -37,10 +42,14 @@ impl Clients {
 pub(super) fn subscribe(coordinator: &mut Coordinator) -> watch::Receiver<Arc<Clients>> {
     let (publish, clients) = watch::channel(Arc::default());
     coordinator.subscribe(move |config: &Arc<Config>| {
-        let entries = config.prometheus.iter().flat_map(|prometheus| &prometheus.alerting.alertmanagers);
+        let entries =
+            config.prometheus.iter().flat_map(|prometheus| &prometheus.alerting.alertmanagers);
         let built = entries.map(|entry| {
             let options = ClientOptions { sigv4: entry.sigv4.clone(), ..ClientOptions::default() };
-            Ok((*entry.hash().as_bytes(), (HttpClient::new(&entry.http_client, options)?, entry.timeout)))
+            Ok((
+                *entry.hash().as_bytes(),
+                (HttpClient::new(&entry.http_client, options)?, entry.timeout),
+            ))
         });
         let built = Arc::new(Clients(built.collect::<Result<_, NetError>>()?));
         let publish = publish.clone();
@@ -81,7 +90,10 @@ pub(super) enum CreateError {
 impl Client {
     pub(super) async fn silences(&self) -> Result<Listing, String> {
         let (silences, tocsin) = self.get(self.endpoint(&["silences"])?).await?;
-        Ok(Listing { silences, notifies: tocsin.is_none_or(|tocsin| tocsin.notifies(&self.own_id)) })
+        Ok(Listing {
+            silences,
+            notifies: tocsin.is_none_or(|tocsin| tocsin.notifies(&self.own_id)),
+        })
     }
 
     pub(super) async fn silence(&self, id: &str) -> Result<GettableSilence, String> {
@@ -101,7 +113,8 @@ impl Client {
     pub(super) async fn alert(&self, labels: &LabelSet) -> Result<Option<GettableAlert>, String> {
         let mut url = self.endpoint(&["alerts"])?;
         for (name, value) in labels {
-            let filter = SilenceMatcher { kind: MatchType::Equal, name: name.into(), value: value.into() };
+            let filter =
+                SilenceMatcher { kind: MatchType::Equal, name: name.into(), value: value.into() };
             url.query_pairs_mut().append_pair("filter", &filter.to_string());
         }
         let (alerts, _) = self.get::<Vec<GettableAlert>>(url).await?;
@@ -112,14 +125,21 @@ impl Client {
     }
 
     /// Creates a copy of a silence. The Alertmanager chooses its ID.
-    pub(super) async fn create_silence(&self, silence: &GettableSilence) -> Result<(), CreateError> {
+    pub(super) async fn create_silence(
+        &self,
+        silence: &GettableSilence,
+    ) -> Result<(), CreateError> {
         let url = self.endpoint(&["silences"]).map_err(CreateError::Rejected)?;
-        let body = serde_json::to_vec(&PostableSilence { id: None, ..PostableSilence::from(silence) });
+        let body =
+            serde_json::to_vec(&PostableSilence { id: None, ..PostableSilence::from(silence) });
         let mut request = Request::new(Method::POST, url, self.timeout);
         request.headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
         request.body = body.map_err(|error| CreateError::Rejected(error.to_string()))?.into();
-        let response =
-            self.http.send(request).await.map_err(|error| CreateError::Unknown(error.to_string()))?;
+        let response = self
+            .http
+            .send(request)
+            .await
+            .map_err(|error| CreateError::Unknown(error.to_string()))?;
         let body: serde_json::Value = serde_json::from_slice(&response.body).unwrap_or_default();
         if body["silenceID"].is_string() {
             return Ok(());

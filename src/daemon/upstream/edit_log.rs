@@ -49,7 +49,8 @@ impl EditLog {
     pub(in crate::daemon) async fn restore(&self, silences: Arc<SilenceTable>, now: Timestamp) {
         let path = self.path.clone();
         let read = tokio::task::spawn_blocking(move || {
-            let bytes = ask_disk(DISK_TIMEOUT, move || fs::read(path))?.ok_or(ErrorKind::TimedOut)??;
+            let bytes =
+                ask_disk(DISK_TIMEOUT, move || fs::read(path))?.ok_or(ErrorKind::TimedOut)??;
             io::Result::Ok(serde_json::from_slice(&bytes)?)
         });
         let edits = read.await.unwrap_or_else(|error| Err(error.into())).unwrap_or_else(|err| {
@@ -64,7 +65,12 @@ impl EditLog {
     }
 
     /// Notes that a user expired `old`, created `new`, or replaced the one with the other.
-    pub(in crate::daemon) fn record(&self, old: Option<&Silence>, new: Option<&Silence>, now: Timestamp) {
+    pub(in crate::daemon) fn record(
+        &self,
+        old: Option<&Silence>,
+        new: Option<&Silence>,
+        now: Timestamp,
+    ) {
         if let Some(edit) = Edit::new(old, new, now) {
             self.lock().push(edit);
             self.is_dirty.store(true, Ordering::Release);
@@ -80,7 +86,8 @@ impl EditLog {
     /// Writes the file if it is out of date. After a failure the edits stay in memory until the next write.
     pub(in crate::daemon) async fn save(&self) {
         let save = async {
-            let permit = Arc::clone(&self.writing).acquire_owned().await.map_err(io::Error::other)?;
+            let permit =
+                Arc::clone(&self.writing).acquire_owned().await.map_err(io::Error::other)?;
             if !self.is_dirty.swap(false, Ordering::AcqRel) {
                 return Ok(());
             }
@@ -129,7 +136,8 @@ mod tests {
     #[test]
     fn every_stored_field_is_read_and_written_again() {
         let stored: serde_json::Value = serde_json::from_str(STORED).unwrap();
-        let written = serde_json::to_value(serde_json::from_str::<Vec<Edit>>(STORED).unwrap()).unwrap();
+        let written =
+            serde_json::to_value(serde_json::from_str::<Vec<Edit>>(STORED).unwrap()).unwrap();
         assert_eq!(written[0].get("old"), Some(&serde_json::Value::Null));
         for (name, value) in stored[0]["new"].as_object().unwrap() {
             assert_eq!(&written[0]["new"][name], value, "{name}");

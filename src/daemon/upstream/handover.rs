@@ -26,7 +26,8 @@ impl Upstream {
             Ok(())
         };
         let result = tokio::time::timeout(HANDOVER_TIMEOUT, handover).await;
-        if let Err(err) = result.unwrap_or_else(|_elapsed| Err(format!("timeout after {HANDOVER_TIMEOUT:?}")))
+        if let Err(err) =
+            result.unwrap_or_else(|_elapsed| Err(format!("timeout after {HANDOVER_TIMEOUT:?}")))
         {
             self.warn(
                 &client,
@@ -39,9 +40,16 @@ impl Upstream {
 
     /// Sends the requests that a listing calls for. Returns true if the listing should be repeated shortly.
     pub(super) async fn hand_over(&self, client: &Client, listing: &Listing) -> bool {
-        let Some(view) = self.engine.delivery().await.filter(|_| listing.notifies) else { return false };
+        let Some(view) = self.engine.delivery().await.filter(|_| listing.notifies) else {
+            return false;
+        };
         let now = clock::now();
-        let plan = self.edits.lock().plan(&client.url, &listing.silences, |id| is_live(&view, id, now), now);
+        let plan = self.edits.lock().plan(
+            &client.url,
+            &listing.silences,
+            |id| is_live(&view, id, now),
+            now,
+        );
         for silence in &plan.create {
             if !self.create(client, silence).await {
                 // The silence that it replaces stays until the replacement is certain.
@@ -101,7 +109,8 @@ impl Upstream {
     /// Expires tocsin's silences whose copies have taken over, so that expiring a copy unmutes its alerts in tocsin too.
     pub(super) async fn finish_handovers(&self, active: &[Destination]) {
         let Some(view) = self.engine.delivery().await else { return };
-        let (urls, now): (Vec<&str>, _) = (active.iter().map(|to| &*to.url).collect(), clock::now());
+        let (urls, now): (Vec<&str>, _) =
+            (active.iter().map(|to| &*to.url).collect(), clock::now());
         let handed_over = self.edits.lock().handed_over(&urls, |id| is_live(&view, id, now));
         for id in handed_over {
             tracing::info!(

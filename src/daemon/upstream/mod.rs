@@ -50,7 +50,8 @@ impl Upstream {
         id: Arc<str>,
         coordinator: &mut Coordinator,
     ) -> Self {
-        let (clients, edits) = (client::subscribe(coordinator), EditLog::new(&options.storage_path));
+        let (clients, edits) =
+            (client::subscribe(coordinator), EditLog::new(&options.storage_path));
         Self { engine, clients, id, edits, poll_errors: Mutex::default() }
     }
 
@@ -65,7 +66,8 @@ impl Upstream {
 
     /// One line for `/-/ready?verbose` per Alertmanager whose silences cannot be read.
     pub(super) fn warnings(&self) -> Vec<String> {
-        let describe = |(url, error)| format!("cannot be read from {url} ({error}); the last copy applies");
+        let describe =
+            |(url, error)| format!("cannot be read from {url} ({error}); the last copy applies");
         self.poll_errors().iter().map(describe).collect()
     }
 }

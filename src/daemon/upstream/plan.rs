@@ -27,7 +27,9 @@ const ARRIVAL_TIME: Duration = Duration::from_secs(2);
 
 /// The ID of a silence that is to be handed over. Its UUID version, 8, tells peers that it is no Alertmanager's.
 pub(in crate::daemon) fn new_silence_id() -> SmolStr {
-    SmolStr::new(uuid::Builder::from_custom_bytes(Uuid::new_v4().into_bytes()).into_uuid().to_string())
+    SmolStr::new(
+        uuid::Builder::from_custom_bytes(Uuid::new_v4().into_bytes()).into_uuid().to_string(),
+    )
 }
 
 pub(super) fn is_handover_id(id: &str) -> bool {
@@ -38,7 +40,13 @@ pub(super) fn is_handover_id(id: &str) -> bool {
 /// a change made upstream in the meantime wins over it, whether it arrives by polling or by gossip.
 pub(in crate::daemon) fn superseded(old: &Silence, now: Timestamp) -> Silence {
     let updated_at = old.updated_at + Duration::from_millis(1);
-    Silence { starts_at: old.starts_at.min(now), ends_at: now, updated_at, wire: None, ..old.clone() }
+    Silence {
+        starts_at: old.starts_at.min(now),
+        ends_at: now,
+        updated_at,
+        wire: None,
+        ..old.clone()
+    }
 }
 
 /// A user expired `old`, created `new`, or replaced the one with the other. This is a stored format.
@@ -50,10 +58,14 @@ pub(super) struct Edit {
 
 impl Edit {
     /// Leaves out expired silences, and acknowledgements, which an Alertmanager would treat as silences.
-    pub(super) fn new(old: Option<&Silence>, new: Option<&Silence>, now: Timestamp) -> Option<Self> {
+    pub(super) fn new(
+        old: Option<&Silence>,
+        new: Option<&Silence>,
+        now: Timestamp,
+    ) -> Option<Self> {
         let [old, new] = [old, new].map(|silence| {
-            let silence =
-                silence.filter(|it| !it.is_acknowledgement() && it.state_at(now) != SilenceState::Expired);
+            let silence = silence
+                .filter(|it| !it.is_acknowledgement() && it.state_at(now) != SilenceState::Expired);
             silence.map(|silence| GettableSilence::new(silence, now))
         });
         (old.is_some() || new.is_some()).then_some(Self { old, new })
@@ -107,7 +119,8 @@ pub(super) struct Handover {
 impl Handover {
     /// Any of these edits may have been in flight when tocsin stopped.
     pub(super) fn restore(edits: Vec<Edit>) -> Self {
-        let attempted = edits.iter().filter_map(|edit| Some(edit.new.as_ref()?.id.clone())).collect();
+        let attempted =
+            edits.iter().filter_map(|edit| Some(edit.new.as_ref()?.id.clone())).collect();
         Self { edits, attempted, ..Self::default() }
     }
 
@@ -182,7 +195,8 @@ impl Handover {
         }
         // A silence stays until its replacement is there.
         if !plan.is_waiting {
-            let obsolete = listed.iter().filter(|theirs| !is_expired(theirs) && self.is_obsolete(theirs));
+            let obsolete =
+                listed.iter().filter(|theirs| !is_expired(theirs) && self.is_obsolete(theirs));
             plan.expire.extend(obsolete.map(|theirs| theirs.id.clone()));
         }
         plan
@@ -192,14 +206,24 @@ impl Handover {
     /// each has a copy that applies in tocsin too.
     pub(super) fn handed_over(&self, urls: &[&str], is_live: impl Fn(&str) -> bool) -> Vec<String> {
         let is_done = |at: &BTreeMap<String, Progress>| {
-            let has_copy = |url: &&str| matches!(at.get(*url), Some(Progress::Copied(id)) if is_live(id));
+            let has_copy =
+                |url: &&str| matches!(at.get(*url), Some(Progress::Copied(id)) if is_live(id));
             at.values().any(|progress| *progress == Progress::Expired)
                 || (!urls.is_empty() && urls.iter().all(has_copy))
         };
-        self.progress.iter().filter(|(id, at)| is_live(id) && is_done(at)).map(|(id, _)| id.clone()).collect()
+        self.progress
+            .iter()
+            .filter(|(id, at)| is_live(id) && is_done(at))
+            .map(|(id, _)| id.clone())
+            .collect()
     }
 
-    fn find_copy(&self, edit: &Edit, new: &GettableSilence, listed: &[GettableSilence]) -> Option<Progress> {
+    fn find_copy(
+        &self,
+        edit: &Edit,
+        new: &GettableSilence,
+        listed: &[GettableSilence],
+    ) -> Option<Progress> {
         let makes_it_redundant = |theirs: &GettableSilence| {
             edit.was_extended(theirs)
                 && !is_expired(theirs)
@@ -213,8 +237,10 @@ impl Handover {
                 || self.is_changed_copy(theirs, new)
                 || makes_it_redundant(theirs)
         };
-        let best =
-            listed.iter().filter(is_copy).min_by_key(|&it| (is_expired(it), it.id == new.id, &it.id))?;
+        let best = listed
+            .iter()
+            .filter(is_copy)
+            .min_by_key(|&it| (is_expired(it), it.id == new.id, &it.id))?;
         Some(match best {
             _ if is_expired(best) => Progress::Expired,
             _ if best.id == new.id => Progress::Gossiped,
@@ -250,24 +276,28 @@ impl Handover {
 }
 
 /// The IDs of all unexpired copies of `ours` but the lowest.
-fn duplicates(ours: &GettableSilence, listed: &[GettableSilence]) -> impl Iterator<Item = String> + use<> {
-    let copies = listed
-        .iter()
-        .filter(|theirs| theirs.id != ours.id && !is_expired(theirs) && is_exact_copy(theirs, ours));
+fn duplicates(
+    ours: &GettableSilence,
+    listed: &[GettableSilence],
+) -> impl Iterator<Item = String> + use<> {
+    let copies = listed.iter().filter(|theirs| {
+        theirs.id != ours.id && !is_expired(theirs) && is_exact_copy(theirs, ours)
+    });
     copies.map(|copy| copy.id.clone()).collect::<BTreeSet<_>>().into_iter().skip(1)
 }
 
 /// Whether `theirs` is what an Alertmanager makes of `ours`. It moves a start in the past to the time of the request.
 fn is_exact_copy(theirs: &GettableSilence, ours: &GettableSilence) -> bool {
-    let starts =
-        ours.starts_at.at.unix_seconds()..=ours.starts_at.at.max(theirs.updated_at.at).unix_seconds();
+    let starts = ours.starts_at.at.unix_seconds()
+        ..=ours.starts_at.at.max(theirs.updated_at.at).unix_seconds();
     end(theirs) == end(ours)
         && starts.contains(&theirs.starts_at.at.unix_seconds())
         && has_same_content(theirs, ours)
 }
 
 fn has_same_content(left: &GettableSilence, right: &GettableSilence) -> bool {
-    (&left.created_by, &left.comment) == (&right.created_by, &right.comment) && has_same_matchers(left, right)
+    (&left.created_by, &left.comment) == (&right.created_by, &right.comment)
+        && has_same_matchers(left, right)
 }
 
 fn has_same_matchers(left: &GettableSilence, right: &GettableSilence) -> bool {

@@ -32,7 +32,8 @@ impl Upstream {
         loop {
             let active = discovered.borrow_and_update().clone();
             pollers.retain(|destination, _| active.contains(destination));
-            self.poll_errors().retain(|url, _| active.iter().any(|destination| destination.url == *url));
+            self.poll_errors()
+                .retain(|url, _| active.iter().any(|destination| destination.url == *url));
             for destination in &active {
                 pollers.entry(destination.clone()).or_insert_with(|| {
                     let poller = Poller {
@@ -43,7 +44,10 @@ impl Upstream {
                         versions: HashMap::new(),
                         missing: HashSet::new(),
                     };
-                    (AbortOnDropHandle::new(tokio::spawn(poller.run(report.clone()))), Lost::default())
+                    (
+                        AbortOnDropHandle::new(tokio::spawn(poller.run(report.clone()))),
+                        Lost::default(),
+                    )
                 });
             }
             let (destination, lost) = tokio::select! {
@@ -147,7 +151,8 @@ impl Poller {
     /// The unexpired local copies that the last listing lacks. A shadow has silences of its own, so it finds none.
     async fn find_missing(&self) -> HashSet<SmolStr> {
         let view = self.upstream.engine.delivery().await;
-        let view = view.filter(|view| view.has_settled && view.plan().options().fallback_after.is_some());
+        let view =
+            view.filter(|view| view.has_settled && view.plan().options().fallback_after.is_some());
         let now = clock::now();
         let is_missing = |silence: &Silence| {
             silence.state_at(now) != SilenceState::Expired
@@ -156,6 +161,9 @@ impl Poller {
                 && !self.versions.contains_key(&silence.id)
         };
         let local = view.iter().flat_map(|view| view.silences().iter());
-        local.filter(|(silence, _)| is_missing(silence)).map(|(silence, _)| silence.id.clone()).collect()
+        local
+            .filter(|(silence, _)| is_missing(silence))
+            .map(|(silence, _)| silence.id.clone())
+            .collect()
     }
 }

@@ -2,7 +2,9 @@ use std::fmt;
 use std::sync::Arc;
 
 use hickory_resolver::Resolver;
-use hickory_resolver::config::{ResolveHosts, ResolverConfig, ResolverOpts, ServerOrderingStrategy};
+use hickory_resolver::config::{
+    ResolveHosts, ResolverConfig, ResolverOpts, ServerOrderingStrategy,
+};
 use hickory_resolver::net::runtime::TokioRuntimeProvider;
 use hickory_resolver::net::{DnsError, NetError, NoRecords};
 use hickory_resolver::proto::op::ResponseCode;
@@ -40,7 +42,11 @@ impl fmt::Debug for DnsDiscovery {
 impl DnsDiscovery {
     /// Asks the servers of `/etc/resolv.conf`, which is read again for each refresh.
     pub(in crate::discovery) fn new(config: &DnsSdConfig, metrics: Metrics) -> Self {
-        Self::with_servers(config, metrics, Arc::new(hickory_resolver::system_conf::read_system_conf))
+        Self::with_servers(
+            config,
+            metrics,
+            Arc::new(hickory_resolver::system_conf::read_system_conf),
+        )
     }
 
     pub(in crate::discovery) fn with_servers(
@@ -52,7 +58,8 @@ impl DnsDiscovery {
     }
 
     pub(in crate::discovery) async fn run(self, refresh: RefreshMetrics, updates: Updates) {
-        poll(self.config.refresh_interval, refresh, updates, || async { Ok(self.refresh().await) }).await;
+        poll(self.config.refresh_interval, refresh, updates, || async { Ok(self.refresh().await) })
+            .await;
     }
 
     /// Looks all names up at once. A name that cannot be looked up is left out, so that it keeps its targets.
@@ -86,7 +93,8 @@ impl DnsDiscovery {
 
     /// The records of the first candidate that exists; none if every server says that none exists.
     async fn lookup(&self, name: &str) -> Result<Vec<Record>, String> {
-        let (servers, mut options) = (self.read_config)().map_err(|error| format!("resolv.conf: {error}"))?;
+        let (servers, mut options) =
+            (self.read_config)().map_err(|error| format!("resolv.conf: {error}"))?;
         options.cache_size = 0;
         options.use_hosts_file = ResolveHosts::Never;
         options.server_ordering_strategy = ServerOrderingStrategy::UserProvidedOrder;
@@ -98,13 +106,13 @@ impl DnsDiscovery {
         for candidate in candidates {
             match resolver.lookup(candidate.clone(), record_type(self.config.record_type)).await {
                 Ok(found) => return Ok(found.answers().to_vec()),
-                Err(NetError::Dns(DnsError::NoRecordsFound(NoRecords { response_code, .. }))) => {
-                    match response_code {
-                        ResponseCode::NoError => return Ok(Vec::new()),
-                        ResponseCode::NXDomain => {}
-                        code => failed = Some(format!("{candidate}: {code}")),
-                    }
-                }
+                Err(NetError::Dns(DnsError::NoRecordsFound(NoRecords {
+                    response_code, ..
+                }))) => match response_code {
+                    ResponseCode::NoError => return Ok(Vec::new()),
+                    ResponseCode::NXDomain => {}
+                    code => failed = Some(format!("{candidate}: {code}")),
+                },
                 Err(error) => failed = Some(format!("{candidate}: {error}")),
             }
         }
@@ -128,7 +136,8 @@ fn record_type(kind: DnsRecordType) -> RecordType {
 
 /// The names to try in turn (resolv.conf(5)): a name with enough dots first as it is, any other last.
 fn candidates(name: &str, search: &[Name], ndots: usize) -> Result<Vec<Name>, String> {
-    let bad = |error: hickory_resolver::proto::ProtoError| format!("{name:?} is not a DNS name: {error}");
+    let bad =
+        |error: hickory_resolver::proto::ProtoError| format!("{name:?} is not a DNS name: {error}");
     let mut given = Name::from_utf8(name).map_err(bad)?;
     if given.is_fqdn() {
         return Ok(vec![given]);

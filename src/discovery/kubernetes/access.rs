@@ -5,8 +5,8 @@ use url::Url;
 
 use super::kubeconfig;
 use crate::config::{
-    Authentication, Authorization, HttpClientConfig, KubernetesAccess, KubernetesSdConfig, Position, Proxy,
-    ProxyAddress, Source, TlsConfig,
+    Authentication, Authorization, HttpClientConfig, KubernetesAccess, KubernetesSdConfig,
+    Position, Proxy, ProxyAddress, Source, TlsConfig,
 };
 use crate::net::{ClientOptions, HttpClient, NetError};
 
@@ -50,7 +50,8 @@ impl Access {
                 (api_server.parsed().clone(), (**http_client).clone())
             }
         };
-        let options = ClientOptions { user_agent: user_agent.to_owned(), ..ClientOptions::default() };
+        let options =
+            ClientOptions { user_agent: user_agent.to_owned(), ..ClientOptions::default() };
         Ok(Self { server, client: HttpClient::new(&http_client, options)? })
     }
 }
@@ -73,7 +74,10 @@ pub(super) fn namespaces(
     Ok(if namespaces.is_empty() { vec![None] } else { namespaces })
 }
 
-fn in_cluster(account: &ServiceAccount, position: &Position) -> Result<(Url, HttpClientConfig), NetError> {
+fn in_cluster(
+    account: &ServiceAccount,
+    position: &Position,
+) -> Result<(Url, HttpClientConfig), NetError> {
     let setup = |message: String| NetError::Setup { position: position.clone(), message };
     let server = account.server.as_ref().ok_or_else(|| {
         setup(
@@ -82,11 +86,12 @@ fn in_cluster(account: &ServiceAccount, position: &Position) -> Result<(Url, Htt
                 .to_owned(),
         )
     })?;
-    let server =
-        Url::parse(&format!("https://{server}")).map_err(|error| setup(format!("{server}: {error}")))?;
+    let server = Url::parse(&format!("https://{server}"))
+        .map_err(|error| setup(format!("{server}: {error}")))?;
     let token = account.directory.join("token");
     // It is read again for each request; without it there will be none.
-    std::fs::File::open(&token).map_err(|source| unreadable("the pod's token", &token, source, position))?;
+    std::fs::File::open(&token)
+        .map_err(|source| unreadable("the pod's token", &token, source, position))?;
     let http_client = HttpClientConfig {
         authentication: Some(bearer(Source::File(token), position)),
         tls_config: TlsConfig {
@@ -101,13 +106,25 @@ fn in_cluster(account: &ServiceAccount, position: &Position) -> Result<(Url, Htt
     Ok((server, http_client))
 }
 
-fn unreadable(what: &'static str, path: &Path, source: std::io::Error, position: &Position) -> NetError {
+fn unreadable(
+    what: &'static str,
+    path: &Path,
+    source: std::io::Error,
+    position: &Position,
+) -> NetError {
     NetError::File { position: position.clone(), what, path: path.to_owned(), source }
 }
 
-pub(super) fn bearer(credentials: Source<crate::config::Secret>, position: &Position) -> Authentication {
+pub(super) fn bearer(
+    credentials: Source<crate::config::Secret>,
+    position: &Position,
+) -> Authentication {
     let position = position.clone();
-    Authentication::Authorization(Authorization { scheme: "Bearer".to_owned(), credentials, position })
+    Authentication::Authorization(Authorization {
+        scheme: "Bearer".to_owned(),
+        credentials,
+        position,
+    })
 }
 
 /// What every client of Kubernetes takes without being asked to.

@@ -111,15 +111,19 @@ impl Cluster {
         let mut keys = std::mem::take(&mut self.changed);
         let others = std::mem::take(&mut self.others);
         if !others.is_empty() {
-            let touched =
-                self.groups.iter().filter(|(_, made)| made.read.iter().any(|mark| others.contains(mark)));
+            let touched = self
+                .groups
+                .iter()
+                .filter(|(_, made)| made.read.iter().any(|mark| others.contains(mark)));
             keys.extend(touched.map(|(key, _)| key.clone()));
         }
         let mut updates = Vec::new();
         for key in keys {
             let object = self.objects.get(&self.kind).and_then(|known| known.as_ref()?.get(&key));
             let Some(object) = object else {
-                updates.extend(self.groups.remove(&key).map(|made| TargetGroup::gone(made.group.source)));
+                updates.extend(
+                    self.groups.remove(&key).map(|made| TargetGroup::gone(made.group.source)),
+                );
                 continue;
             };
             let group = self.group(&key, object);
@@ -140,7 +144,9 @@ impl Cluster {
         }
         let (prefix, targets) = match &object.body {
             Body::Pod(pod) => ("pod", pod::targets(self, metadata, pod, &mut labels)),
-            Body::Endpoints(found) => ("endpoints", endpoints::targets(self, metadata, found, &mut labels)),
+            Body::Endpoints(found) => {
+                ("endpoints", endpoints::targets(self, metadata, found, &mut labels))
+            }
             Body::EndpointSlice(slice) => {
                 ("endpointslice", endpoints::slice_targets(self, metadata, slice, &mut labels))
             }
@@ -188,7 +194,9 @@ impl Cluster {
 
 fn is_same(old: &Object, new: &Object) -> bool {
     let (old, new) = (&old.metadata, &new.metadata);
-    !new.resource_version.is_empty() && old.uid == new.uid && old.resource_version == new.resource_version
+    !new.resource_version.is_empty()
+        && old.uid == new.uid
+        && old.resource_version == new.resource_version
 }
 
 fn mark(kind: Kind, key: &str) -> Mark {

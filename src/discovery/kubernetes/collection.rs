@@ -73,7 +73,11 @@ pub(super) struct Collection {
 impl Collection {
     /// All that the role needs to know of a namespace, or of all of them. The first one becomes targets, the others
     /// labels.
-    pub(super) fn all(config: &KubernetesSdConfig, server: &Url, namespace: Option<&str>) -> Vec<Self> {
+    pub(super) fn all(
+        config: &KubernetesSdConfig,
+        server: &Url,
+        namespace: Option<&str>,
+    ) -> Vec<Self> {
         let main = Kind::of_role(config.role);
         let attach = config.attach_metadata;
         let has_pods = matches!(main, Kind::Pod | Kind::Endpoints | Kind::EndpointSlice);
@@ -86,7 +90,8 @@ impl Collection {
             Kind::Endpoints | Kind::EndpointSlice | Kind::Ingress => false,
         };
         let others =
-            [Kind::Service, Kind::Pod, Kind::Node, Kind::Namespace, Kind::ReplicaSet, Kind::Job].into_iter();
+            [Kind::Service, Kind::Pod, Kind::Node, Kind::Namespace, Kind::ReplicaSet, Kind::Job]
+                .into_iter();
         let kinds = std::iter::once(main).chain(others.filter(|kind| is_needed(*kind)));
         kinds.map(|kind| Self { kind, url: url(config, server, namespace, kind) }).collect()
     }
@@ -104,7 +109,8 @@ fn url(config: &KubernetesSdConfig, server: &Url, namespace: Option<&str>, kind:
     let mut url = server.clone();
     if let Ok(mut path) = url.path_segments_mut() {
         path.pop_if_empty().extend(group.split('/'));
-        if let Some(namespace) = namespace.filter(|_| !matches!(kind, Kind::Node | Kind::Namespace)) {
+        if let Some(namespace) = namespace.filter(|_| !matches!(kind, Kind::Node | Kind::Namespace))
+        {
             path.extend(["namespaces", namespace]);
         }
         path.push(name);

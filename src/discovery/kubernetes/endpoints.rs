@@ -2,7 +2,9 @@
 
 use super::cluster::Cluster;
 use super::labels::Labels;
-use super::object::{Address, Endpoint, EndpointSlice, Endpoints, Metadata, Pod, Port, Reference, Service};
+use super::object::{
+    Address, Endpoint, EndpointSlice, Endpoints, Metadata, Pod, Port, Reference, Service,
+};
 use super::{pod, service};
 
 /// The label of a slice that names its service.
@@ -22,7 +24,9 @@ pub(super) fn targets(
     let mut found = Found::default();
     for subset in &endpoints.subsets {
         for port in &subset.ports {
-            for (addresses, ready) in [(&subset.addresses, true), (&subset.not_ready_addresses, false)] {
+            for (addresses, ready) in
+                [(&subset.addresses, true), (&subset.not_ready_addresses, false)]
+            {
                 for address in addresses {
                     let target = address_labels(address, port, ready);
                     found.add(
@@ -45,9 +49,18 @@ fn address_labels(address: &Address, port: &Port, ready: bool) -> Labels {
     target.meta("endpoint_port_protocol", port.protocol.as_deref().unwrap_or_default());
     target.meta("endpoint_ready", ready.to_string());
     target.meta_if("endpoint_node_name", address.node_name.as_deref());
-    target.meta_if("endpoint_hostname", Some(address.hostname.as_str()).filter(|name| !name.is_empty()));
-    target.meta_if("endpoint_address_target_kind", address.target_ref.as_ref().map(|to| to.kind.as_str()));
-    target.meta_if("endpoint_address_target_name", address.target_ref.as_ref().map(|to| to.name.as_str()));
+    target.meta_if(
+        "endpoint_hostname",
+        Some(address.hostname.as_str()).filter(|name| !name.is_empty()),
+    );
+    target.meta_if(
+        "endpoint_address_target_kind",
+        address.target_ref.as_ref().map(|to| to.kind.as_str()),
+    );
+    target.meta_if(
+        "endpoint_address_target_name",
+        address.target_ref.as_ref().map(|to| to.name.as_str()),
+    );
     target
 }
 
@@ -61,7 +74,9 @@ pub(super) fn slice_targets(
     group.meta("endpointslice_address_type", slice.address_type.as_str());
     group.object("endpointslice", metadata);
     let name = metadata.labels.get(SERVICE_NAME);
-    if let Some((object, service)) = name.and_then(|name| cluster.find_service(&metadata.namespace, name)) {
+    if let Some((object, service)) =
+        name.and_then(|name| cluster.find_service(&metadata.namespace, name))
+    {
         service::add(group, &object.metadata, service);
         if is_second_family(service, slice) {
             return Vec::new();
@@ -81,13 +96,15 @@ pub(super) fn slice_targets(
 }
 
 fn is_second_family(service: &Service, slice: &EndpointSlice) -> bool {
-    let is_dual = ["PreferDualStack", "RequireDualStack"].contains(&service.spec.ip_family_policy.as_str());
+    let is_dual =
+        ["PreferDualStack", "RequireDualStack"].contains(&service.spec.ip_family_policy.as_str());
     is_dual && service.spec.ip_families.first().is_some_and(|first| *first != slice.address_type)
 }
 
 fn endpoint_labels(address: &str, endpoint: &Endpoint, port: &Port) -> Labels {
     let mut target = Labels::of_target(address, port.port);
-    let mut add = |name: &str, value: Option<String>| target.meta_if(&format!("endpointslice_{name}"), value);
+    let mut add =
+        |name: &str, value: Option<String>| target.meta_if(&format!("endpointslice_{name}"), value);
     add("port_name", port.name.clone());
     add("port_protocol", port.protocol.clone());
     add("port", port.port.map(|port| port.to_string()));
@@ -137,7 +154,9 @@ impl<'a> Found<'a> {
         if let Some(node) = node.filter(|_| cluster.attach.node) {
             cluster.add_node(node, &mut target);
         }
-        let pod = to.filter(|to| to.kind == "Pod").and_then(|to| cluster.find_pod(&to.namespace, &to.name));
+        let pod = to
+            .filter(|to| to.kind == "Pod")
+            .and_then(|to| cluster.find_pod(&to.namespace, &to.name));
         if let Some((object, pod)) = pod {
             target.extend(&pod::labels(cluster, &object.metadata, pod));
             for (container, is_init) in pod::containers(pod) {
@@ -165,8 +184,11 @@ impl<'a> Found<'a> {
                 continue;
             }
             for (container, is_init) in pod::containers(pod) {
-                for port in container.ports.iter().filter(|port| !ports.contains(&port.container_port)) {
-                    let mut target = Labels::of_target(&pod.status.pod_ip, Some(port.container_port));
+                for port in
+                    container.ports.iter().filter(|port| !ports.contains(&port.container_port))
+                {
+                    let mut target =
+                        Labels::of_target(&pod.status.pod_ip, Some(port.container_port));
                     pod::add_container(&mut target, container, is_init, Some(port));
                     target.extend(&pod::labels(cluster, metadata, pod));
                     self.targets.push(target);

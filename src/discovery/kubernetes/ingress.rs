@@ -8,8 +8,12 @@ pub(super) fn targets(metadata: &Metadata, ingress: &Ingress, group: &mut Labels
     let mut targets = Vec::new();
     for rule in &ingress.spec.rules {
         let mut hosts = ingress.spec.tls.iter().flat_map(|tls| &tls.hosts);
-        let scheme = if hosts.any(|pattern| covers(pattern, &rule.host)) { "https" } else { "http" };
-        let paths = rule.http.as_ref().map(|http| http.paths.iter().map(|path| path.path.as_str()).collect());
+        let scheme =
+            if hosts.any(|pattern| covers(pattern, &rule.host)) { "https" } else { "http" };
+        let paths = rule
+            .http
+            .as_ref()
+            .map(|http| http.paths.iter().map(|path| path.path.as_str()).collect());
         for path in paths.unwrap_or_else(|| vec!["/"]) {
             let mut target = Labels::of_target(&rule.host, None);
             target.meta("ingress_scheme", scheme);

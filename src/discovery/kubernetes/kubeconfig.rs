@@ -9,8 +9,8 @@ use url::Url;
 use super::access::{bearer, environment};
 use crate::config::yaml::{self, Decode, Fields};
 use crate::config::{
-    Authentication, BasicAuth, ClientCertificate, HttpClientConfig, Position, ProxyAddress, Secret, Source,
-    TlsConfig,
+    Authentication, BasicAuth, ClientCertificate, HttpClientConfig, Position, ProxyAddress, Secret,
+    Source, TlsConfig,
 };
 use crate::net::NetError;
 
@@ -28,10 +28,15 @@ pub(super) fn read(path: &Path, position: &Position) -> Result<(Url, HttpClientC
     };
     let size = std::fs::metadata(path).map_err(unreadable)?.len();
     if size > MAX_FILE {
-        return Err(setup(format!("kubeconfig {}: larger than {} MiB", path.display(), MAX_FILE >> 20)));
+        return Err(setup(format!(
+            "kubeconfig {}: larger than {} MiB",
+            path.display(),
+            MAX_FILE >> 20
+        )));
     }
     let text = std::fs::read_to_string(path).map_err(unreadable)?;
-    let decoded = yaml::read(path, &text, |root| root.fields(|fields| current(fields, position))?);
+    let decoded =
+        yaml::read(path, &text, |root| root.fields(|fields| current(fields, position))?);
     decoded.map_err(|error| setup(format!("kubeconfig: {error}")))
 }
 
@@ -46,8 +51,9 @@ fn current(fields: &mut Fields<'_>, position: &Position) -> Option<(Url, HttpCli
         names
     });
     let (cluster, user) = context?;
-    let authentication =
-        user.and_then(|user| entry(fields, "users", "user", &user, |fields| credentials(fields, position)));
+    let authentication = user.and_then(|user| {
+        entry(fields, "users", "user", &user, |fields| credentials(fields, position))
+    });
     let (authentication, certificate) = authentication.unwrap_or_default();
     let cluster = entry(fields, "clusters", "cluster", &cluster.unwrap_or_default(), |fields| {
         let server: Option<crate::config::Url> = fields.get_if_set("server");
@@ -131,13 +137,18 @@ fn credentials(
 }
 
 /// A text in base64, or the file that holds it.
-fn data_or_file(fields: &mut Fields<'_>, data: &'static str, file: &'static str) -> Option<Source<String>> {
+fn data_or_file(
+    fields: &mut Fields<'_>,
+    data: &'static str,
+    file: &'static str,
+) -> Option<Source<String>> {
     let path: Option<PathBuf> = fields.get_if_set(file);
     let value = fields.present(&[data]).into_iter().next();
     fields.ignore(&[data]);
     let Some(value) = value else { return path.map(Source::File) };
     let text = Secret::decode(&value)?;
-    let decoded = STANDARD.decode(text.expose().trim()).ok().and_then(|bytes| String::from_utf8(bytes).ok());
+    let decoded =
+        STANDARD.decode(text.expose().trim()).ok().and_then(|bytes| String::from_utf8(bytes).ok());
     if decoded.is_none() {
         value.secret_fault("must be a text in base64");
     }

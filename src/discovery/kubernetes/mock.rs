@@ -88,7 +88,8 @@ impl ApiServer {
         data.version += 1;
         object["metadata"]["resourceVersion"] = json!(data.version.to_string());
         let key = (collection.to_owned(), key(&object));
-        let kind = if data.objects.insert(key, object.clone()).is_some() { "MODIFIED" } else { "ADDED" };
+        let kind =
+            if data.objects.insert(key, object.clone()).is_some() { "MODIFIED" } else { "ADDED" };
         data.happened(collection, kind, object);
         drop(data);
         self.state.changed.send_replace(());
@@ -97,7 +98,8 @@ impl ApiServer {
     pub(crate) fn delete(&self, collection: &str, key: &str) {
         let mut data = self.state.data();
         data.version += 1;
-        let object = data.objects.remove(&(collection.to_owned(), key.to_owned())).expect("the object");
+        let object =
+            data.objects.remove(&(collection.to_owned(), key.to_owned())).expect("the object");
         data.happened(collection, "DELETED", object);
         drop(data);
         self.state.changed.send_replace(());
@@ -139,7 +141,11 @@ impl State {
 impl Data {
     fn happened(&mut self, collection: &str, kind: &str, mut object: Value) {
         object["metadata"]["resourceVersion"] = json!(self.version.to_string());
-        self.events.push((self.version, collection.to_owned(), json!({ "type": kind, "object": object })));
+        self.events.push((
+            self.version,
+            collection.to_owned(),
+            json!({ "type": kind, "object": object }),
+        ));
     }
 }
 
@@ -210,7 +216,8 @@ async fn connection(stream: impl AsyncRead + AsyncWrite + Unpin, state: &State) 
 
 /// A list, in pages of two objects if the client takes pages.
 fn list(data: &Data, asked: &Asked) -> Value {
-    let objects = data.objects.iter().filter(|((collection, _), object)| asked.wants(collection, object));
+    let objects =
+        data.objects.iter().filter(|((collection, _), object)| asked.wants(collection, object));
     let objects: Vec<&Value> = objects.map(|(_, object)| object).collect();
     let begin = asked.number("continue").unwrap_or(0);
     let end = if asked.parameters.contains_key("limit") { begin + 2 } else { objects.len() };
@@ -222,7 +229,12 @@ fn list(data: &Data, asked: &Asked) -> Value {
 }
 
 /// Sends events until the connection breaks.
-async fn watch(stream: &mut (impl AsyncWrite + Unpin), state: &State, asked: &Asked, breaks: usize) {
+async fn watch(
+    stream: &mut (impl AsyncWrite + Unpin),
+    state: &State,
+    asked: &Asked,
+    breaks: usize,
+) {
     let mut changed = state.changed.subscribe();
     let mut version = asked.number("resourceVersion").unwrap_or(0);
     let mut text = "HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n".to_owned();
@@ -233,13 +245,13 @@ async fn watch(stream: &mut (impl AsyncWrite + Unpin), state: &State, asked: &As
                 return;
             }
             if version < data.oldest {
-                let status = json!({ "kind": "Status", "code": 410, "message": "too old resource version" });
+                let status =
+                    json!({ "kind": "Status", "code": 410, "message": "too old resource version" });
                 text += &chunks(&json!({ "type": "ERROR", "object": status }));
             }
-            let new = data
-                .events
-                .iter()
-                .filter(|(at, collection, event)| *at > version && asked.wants(collection, &event["object"]));
+            let new = data.events.iter().filter(|(at, collection, event)| {
+                *at > version && asked.wants(collection, &event["object"])
+            });
             new.for_each(|(_, _, event)| text += &chunks(event));
             version = data.version;
             let bookmark = json!({ "metadata": { "resourceVersion": version.to_string() } });

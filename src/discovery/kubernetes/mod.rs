@@ -59,7 +59,8 @@ impl KubernetesDiscovery {
         // All tasks end when this one is dropped.
         let mut tasks = JoinSet::new();
         for namespace in &self.namespaces {
-            let collections = Collection::all(&self.config, &self.access.server, namespace.as_deref());
+            let collections =
+                Collection::all(&self.config, &self.access.server, namespace.as_deref());
             let kinds: Vec<Kind> = collections.iter().map(|collection| collection.kind).collect();
             let (sender, changes) = mpsc::channel(CHANGES_MAX);
             for collection in collections {

@@ -20,7 +20,8 @@ pub(super) fn targets(metadata: &Metadata, node: &Node, group: &mut Labels) -> V
         tracing::warn!(component = "discovery manager notify", node = %metadata.name, "No node address found");
         return Vec::new();
     };
-    let mut target = Labels::of_target(address, Some(node.status.daemon_endpoints.kubelet_endpoint.port));
+    let mut target =
+        Labels::of_target(address, Some(node.status.daemon_endpoints.kubelet_endpoint.port));
     target.plain("instance", &metadata.name);
     // Of several of a kind the first counts, and a later label replaces an earlier one.
     for NodeAddress { kind, address } in addresses.iter().rev() {

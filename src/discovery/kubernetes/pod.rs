@@ -4,7 +4,12 @@ use super::labels::Labels;
 use super::object::{Container, ContainerPort, Metadata, Pod, key};
 
 /// A target for each port of each container; for a container without ports one without a port.
-pub(super) fn targets(cluster: &Cluster, metadata: &Metadata, pod: &Pod, group: &mut Labels) -> Vec<Labels> {
+pub(super) fn targets(
+    cluster: &Cluster,
+    metadata: &Metadata,
+    pod: &Pod,
+    group: &mut Labels,
+) -> Vec<Labels> {
     let node = &pod.spec.node_name;
     // There is no address while a pod starts. Nodes that are not there were left out by a selector.
     if pod.status.pod_ip.is_empty() || (cluster.attach.node && !cluster.add_node(node, group)) {
@@ -13,12 +18,16 @@ pub(super) fn targets(cluster: &Cluster, metadata: &Metadata, pod: &Pod, group: 
     group.extend(&labels(cluster, metadata, pod));
     let mut targets = Vec::new();
     for (container, is_init) in containers(pod) {
-        let statuses =
-            if is_init { &pod.status.init_container_statuses } else { &pod.status.container_statuses };
+        let statuses = if is_init {
+            &pod.status.init_container_statuses
+        } else {
+            &pod.status.container_statuses
+        };
         let id = statuses.iter().find(|status| status.name == container.name);
         let id = id.map_or("", |status| status.container_id.as_str());
         let mut add = |port: Option<&ContainerPort>| {
-            let mut target = Labels::of_target(&pod.status.pod_ip, port.map(|port| port.container_port));
+            let mut target =
+                Labels::of_target(&pod.status.pod_ip, port.map(|port| port.container_port));
             add_container(&mut target, container, is_init, port);
             target.meta("pod_container_id", id);
             targets.push(target);
@@ -70,7 +79,11 @@ pub(super) fn labels(cluster: &Cluster, metadata: &Metadata, pod: &Pod) -> Label
     labels.meta("pod_controller_name", owner.name.as_str());
     let manager = |kind: Kind, wanted: &str| {
         let object = cluster.find(kind, &key(&metadata.namespace, &owner.name))?;
-        object.metadata.controller().filter(|owner| owner.kind == wanted).map(|owner| owner.name.as_str())
+        object
+            .metadata
+            .controller()
+            .filter(|owner| owner.kind == wanted)
+            .map(|owner| owner.name.as_str())
     };
     match owner.kind.as_str() {
         "ReplicaSet" if cluster.attach.deployment => {

@@ -163,8 +163,11 @@ impl Watcher {
             }
             bytes += answer.body.len();
             let page: List<'_> = serde_json::from_slice(&answer.body).map_err(|error| {
-                let what =
-                    if answer.truncated { "a page is too large".to_owned() } else { error.to_string() };
+                let what = if answer.truncated {
+                    "a page is too large".to_owned()
+                } else {
+                    error.to_string()
+                };
                 Failure::Refused(format!("list: {what}"))
             })?;
             for item in page.items.unwrap_or_default() {
@@ -268,7 +271,10 @@ async fn next_line(
         }
         searched = buffer.len();
         if searched > MAX_EVENT {
-            return Err(Failure::Refused(format!("an event is larger than {} MiB", MAX_EVENT >> 20)));
+            return Err(Failure::Refused(format!(
+                "an event is larger than {} MiB",
+                MAX_EVENT >> 20
+            )));
         }
         match timeout_at(deadline, answer.chunk()).await {
             Ok(chunk) => match chunk? {

@@ -20,7 +20,9 @@ async fn server(catalogue: &Catalogue) -> Server {
     Server::start(move |seen: &Seen| -> Answer {
         let catalogue = catalogue.lock().unwrap();
         match catalogue.iter().rev().find(|(path, ..)| *path == seen.uri.path()) {
-            Some((_, index, body)) => (200, vec![("x-consul-index", index.to_string())], body.to_string()),
+            Some((_, index, body)) => {
+                (200, vec![("x-consul-index", index.to_string())], body.to_string())
+            }
             None => (500, Vec::new(), String::new()),
         }
     })
@@ -33,7 +35,9 @@ fn start(server: &Server, keys: &str) -> (mpsc::Receiver<Update>, JoinHandle<()>
         server.address
     );
     let config = PrometheusConfig::parse(Path::new("p.yml"), &text, &|_| None).unwrap();
-    let SdConfig::Consul(config) = &config.alerting.alertmanagers[0].service_discovery[0] else { panic!() };
+    let SdConfig::Consul(config) = &config.alerting.alertmanagers[0].service_discovery[0] else {
+        panic!()
+    };
     let (metrics, registry) = metrics();
     let (sender, updates) = mpsc::channel(1);
     let updates_to = Updates { provider: ConfigHash::of(config), sender };
@@ -43,7 +47,8 @@ fn start(server: &Server, keys: &str) -> (mpsc::Receiver<Update>, JoinHandle<()>
 
 async fn next(updates: &mut mpsc::Receiver<Update>) -> Vec<TargetGroup> {
     loop {
-        let update = timeout(Duration::from_secs(20), updates.recv()).await.expect("an update").unwrap();
+        let update =
+            timeout(Duration::from_secs(20), updates.recv()).await.expect("an update").unwrap();
         if !update.groups.is_empty() {
             return update.groups;
         }
@@ -66,19 +71,24 @@ fn instance(address: &str, checks: &Value) -> Value {
 
 #[tokio::test]
 async fn instances_become_targets_with_all_labels() {
-    let checks = json!([{ "CheckID": "a", "Status": "passing" }, { "CheckID": "b", "Status": "warning" }]);
+    let checks =
+        json!([{ "CheckID": "a", "Status": "passing" }, { "CheckID": "b", "Status": "warning" }]);
     let catalogue: Catalogue = Arc::new(Mutex::new(vec![
         ("/v1/agent/self", 0, json!({ "Config": { "Datacenter": "dc1" }, "Member": {} })),
-        ("/v1/health/service/am", 5, json!([instance("", &checks), instance("fd00::1", &Value::Null)])),
+        (
+            "/v1/health/service/am",
+            5,
+            json!([instance("", &checks), instance("fd00::1", &Value::Null)]),
+        ),
     ]));
     let server = server(&catalogue).await;
-    let keys =
-        "token: secret, services: [am], node_meta: {rack: '7'}, health_filter: 'x == 1', datacenter: ''";
+    let keys = "token: secret, services: [am], node_meta: {rack: '7'}, health_filter: 'x == 1', datacenter: ''";
     let (mut updates, task, _) = start(&server, keys);
     let groups = next(&mut updates).await;
     task.abort();
     assert_eq!(groups[0].source, "am");
-    let common = LabelSet::from_iter([("__meta_consul_dc", "dc1"), ("__meta_consul_service", "am")]);
+    let common =
+        LabelSet::from_iter([("__meta_consul_dc", "dc1"), ("__meta_consul_service", "am")]);
     assert_eq!(groups[0].labels, common);
     let labels = |at: usize| {
         let labels = groups[0].targets[at].iter().filter(|(_, value)| !value.is_empty());
@@ -103,7 +113,8 @@ async fn instances_become_targets_with_all_labels() {
     );
     assert!(labels(1).contains(&"__address__=[fd00::1]:9093".to_owned()));
     assert!(labels(1).contains(&"…health=passing".to_owned()));
-    let asked = server.seen().into_iter().find(|seen| seen.uri.path() == "/v1/health/service/am").unwrap();
+    let asked =
+        server.seen().into_iter().find(|seen| seen.uri.path() == "/v1/health/service/am").unwrap();
     assert_eq!(asked.uri.query(), Some("filter=x+%3D%3D+1&stale=&node-meta=rack%3A7"));
     assert_eq!(asked.header("x-consul-token"), Some("secret"));
 }
@@ -116,15 +127,18 @@ async fn the_catalogue_is_followed_and_failures_change_nothing() {
         ("/v1/health/service/other", 5, json!([])),
     ]));
     let server = server(&catalogue).await;
-    let (mut updates, task, registry) = start(&server, "datacenter: dc1, services: [am, db], tags: [web]");
+    let (mut updates, task, registry) =
+        start(&server, "datacenter: dc1, services: [am, db], tags: [web]");
     assert_eq!(next(&mut updates).await[0].targets.len(), 1);
     let change = |path, index, body| catalogue.lock().unwrap().push((path, index, body));
 
     change("/v1/health/service/am", 6, json!([instance("10.0.0.3", &Value::Null)]));
     assert_eq!(next(&mut updates).await[0].targets[0].get("__address__"), Some("10.0.0.3:9093"));
     let asked = server.seen();
-    let blocking =
-        asked.iter().filter_map(|seen| seen.uri.query()).any(|query| query.contains("index=5&wait=120s"));
+    let blocking = asked
+        .iter()
+        .filter_map(|seen| seen.uri.query())
+        .any(|query| query.contains("index=5&wait=120s"));
     assert!(blocking && asked.iter().all(|seen| !seen.uri.path().ends_with("/db")));
 
     change("/v1/health/service/am", 7, json!("nonsense"));

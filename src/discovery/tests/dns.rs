@@ -26,7 +26,10 @@ fn zone() -> Zone {
         ("_am._tcp.example.", vec![srv(9093, "am1.example."), srv(9094, "am2.example.")]),
         (
             "am.example.",
-            vec![RData::CNAME(CNAME(name("real.example."))), RData::A(A(Ipv4Addr::new(192, 0, 2, 2)))],
+            vec![
+                RData::CNAME(CNAME(name("real.example."))),
+                RData::A(A(Ipv4Addr::new(192, 0, 2, 2))),
+            ],
         ),
         ("six.example.", vec![RData::AAAA(AAAA("2001:db8::1".parse().unwrap()))]),
         ("mail.example.", vec![RData::MX(MX::new(0, name("smtp.example.")))]),
@@ -58,7 +61,11 @@ async fn serve(zone: Zone) -> (SocketAddr, Arc<AtomicU8>) {
                 (BROKEN, _) => answer.metadata.response_code = ResponseCode::ServFail,
                 (HEALTHY, Some(records)) => {
                     for data in records {
-                        answer.add_answer(Record::from_rdata(query.name().clone(), 60, data.clone()));
+                        answer.add_answer(Record::from_rdata(
+                            query.name().clone(),
+                            60,
+                            data.clone(),
+                        ));
                     }
                 }
                 (_, _) => answer.metadata.response_code = ResponseCode::NXDomain,
@@ -124,7 +131,10 @@ async fn records_become_targets() {
         (
             DnsRecordType::Aaaa,
             "six.example.",
-            vec![target(&[("__address__", "[2001:db8::1]:80"), ("__meta_dns_name", "six.example.")])],
+            vec![target(&[
+                ("__address__", "[2001:db8::1]:80"),
+                ("__meta_dns_name", "six.example."),
+            ])],
         ),
         (
             DnsRecordType::Srv,
@@ -166,7 +176,8 @@ async fn records_become_targets() {
         (DnsRecordType::A, "unknown.example", vec![]),
     ] {
         let groups = discovery(server, kind, &[asked], metrics().0).refresh().await;
-        let expected = TargetGroup { source: asked.to_owned(), targets, labels: LabelSet::default() };
+        let expected =
+            TargetGroup { source: asked.to_owned(), targets, labels: LabelSet::default() };
         assert_eq!(groups, [expected], "{kind:?} {asked}");
     }
 }
@@ -183,7 +194,10 @@ async fn a_failing_server_takes_nothing_away() {
         printed(&registry, "prometheus_sd_dns_lookup_failures"),
         "prometheus_sd_dns_lookup_failures_total 2"
     );
-    assert_eq!(printed(&registry, "prometheus_sd_dns_lookups"), "prometheus_sd_dns_lookups_total 4");
+    assert_eq!(
+        printed(&registry, "prometheus_sd_dns_lookups"),
+        "prometheus_sd_dns_lookups_total 4"
+    );
     mode.store(EMPTIED, Ordering::Relaxed);
     let groups = discovery.refresh().await;
     assert!(groups.len() == 2 && groups.iter().all(|group| group.targets.is_empty()), "{groups:?}");

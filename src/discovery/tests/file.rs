@@ -18,7 +18,8 @@ const CHANGED: &str = r#"[{"targets":["d:1"]}]"#;
 impl Peer {
     fn start(patterns: &[&str], refresh_interval: Duration) -> Self {
         let directory = tempfile::tempdir().unwrap();
-        let files: Vec<PathBuf> = patterns.iter().map(|pattern| directory.path().join(pattern)).collect();
+        let files: Vec<PathBuf> =
+            patterns.iter().map(|pattern| directory.path().join(pattern)).collect();
         let config = FileSdConfig { files, refresh_interval, position: Position::default() };
         let follower = Follower::start(ConfigHash::of(&config), |metrics, updates| {
             FileDiscovery::new(&config, metrics).run(updates)
@@ -57,8 +58,11 @@ async fn files_are_read_at_the_start() {
         peer.put(name, text);
         peer.follower.expect(&["a:1", "b:1", "c:1"]).await;
         let path = file_name(&peer.path(name));
-        let expected =
-            group(&format!("{path}:0"), &["a:1", "b:1"], &[("foo", "bar"), ("__meta_filepath", &path)]);
+        let expected = group(
+            &format!("{path}:0"),
+            &["a:1", "b:1"],
+            &[("foo", "bar"), ("__meta_filepath", &path)],
+        );
         assert_eq!(peer.follower.groups[&format!("{path}:0")], expected);
         let mtime = printed(&peer.follower.registry, "prometheus_sd_file_mtime_seconds");
         assert!(
@@ -127,7 +131,9 @@ async fn a_removed_file_takes_its_groups_away() {
     peer.follower.expect(&["a:1", "b:1", "c:1", "d:1"]).await;
     fs::remove_file(peer.path("t.json")).unwrap();
     peer.follower.expect(&["d:1"]).await;
-    assert!(!printed(&peer.follower.registry, "prometheus_sd_file_mtime_seconds").contains("t.json"));
+    assert!(
+        !printed(&peer.follower.registry, "prometheus_sd_file_mtime_seconds").contains("t.json")
+    );
 }
 
 /// A ConfigMap: the file is a link through `..data`, which is swapped as a whole.

@@ -27,7 +27,10 @@ async fn a_list_becomes_groups() {
     let (metrics, registry) = metrics();
     let groups = discovery(&server, metrics).refresh().await.unwrap();
     let url = server.url("/sd").to_string();
-    assert_eq!(groups, [group(&format!("{url}:0"), &["127.0.0.1"], &[("k", "v"), ("__meta_url", &url)])]);
+    assert_eq!(
+        groups,
+        [group(&format!("{url}:0"), &["127.0.0.1"], &[("k", "v"), ("__meta_url", &url)])]
+    );
     let seen = &server.seen()[0];
     assert_eq!(seen.header("accept"), Some("application/json"));
     assert_eq!(seen.header("user-agent"), Some("Prometheus/3.14.0"));
@@ -74,7 +77,9 @@ async fn surplus_groups_are_emptied_after_a_success_only() {
     })
     .await;
     let discovery = discovery(&server, metrics().0);
-    let shape = |groups: Vec<TargetGroup>| groups.iter().map(|group| group.targets.len()).collect::<Vec<_>>();
+    let shape = |groups: Vec<TargetGroup>| {
+        groups.iter().map(|group| group.targets.len()).collect::<Vec<_>>()
+    };
     assert_eq!(shape(discovery.refresh().await.unwrap()), [1, 1, 1]);
     discovery.refresh().await.unwrap_err();
     let groups = discovery.refresh().await.unwrap();

@@ -17,7 +17,8 @@ use crate::net::{ClientOptions, HttpClient, NetError, Request};
 fn section(keys: &str) -> KubernetesSdConfig {
     let text = format!("alerting: {{alertmanagers: [{{kubernetes_sd_configs: [{{{keys}}}]}}]}}");
     let config = PrometheusConfig::parse(Path::new("/etc/p.yml"), &text, &|_| None).unwrap();
-    let SdConfig::Kubernetes(config) = &config.alerting.alertmanagers[0].service_discovery[0] else {
+    let SdConfig::Kubernetes(config) = &config.alerting.alertmanagers[0].service_discovery[0]
+    else {
         panic!()
     };
     (**config).clone()
@@ -28,19 +29,25 @@ fn section_at(server: &ApiServer, keys: &str) -> KubernetesSdConfig {
     section(&format!("api_server: 'http://{}', {keys}", server.address))
 }
 
-fn discovery(config: &KubernetesSdConfig, account: &ServiceAccount) -> Result<KubernetesDiscovery, NetError> {
+fn discovery(
+    config: &KubernetesSdConfig,
+    account: &ServiceAccount,
+) -> Result<KubernetesDiscovery, NetError> {
     KubernetesDiscovery::new(config, account, "Prometheus/3.14.0", metrics().0)
 }
 
 fn follow(config: &KubernetesSdConfig) -> Follower {
     Follower::start(ConfigHash::of(config), |metrics, updates| {
         let account = ServiceAccount::default();
-        KubernetesDiscovery::new(config, &account, "Prometheus/3.14.0", metrics).unwrap().run(updates)
+        KubernetesDiscovery::new(config, &account, "Prometheus/3.14.0", metrics)
+            .unwrap()
+            .run(updates)
     })
 }
 
 fn fill(server: &ApiServer) {
-    let objects: Vec<(String, Value)> = serde_json::from_str(include_str!("testdata/cluster.json")).unwrap();
+    let objects: Vec<(String, Value)> =
+        serde_json::from_str(include_str!("testdata/cluster.json")).unwrap();
     objects.into_iter().for_each(|(collection, object)| server.set(&collection, object));
 }
 
@@ -109,7 +116,8 @@ async fn shown_by_victoria_metrics(address: SocketAddr) -> Found {
     let answer: Value = serde_json::from_slice(&answer.body).unwrap_or_default();
     let mut found = Found::new();
     // Two targets at one address are one to it.
-    let lists = ["activeTargets", "droppedTargets"].map(|list| answer["data"][list].as_array().cloned());
+    let lists =
+        ["activeTargets", "droppedTargets"].map(|list| answer["data"][list].as_array().cloned());
     for target in lists.into_iter().flatten().flatten() {
         let mut labels: BTreeMap<String, String> =
             serde_json::from_value(target["discoveredLabels"].clone()).unwrap();
@@ -133,10 +141,15 @@ async fn victoria_metrics_finds_the_same_targets() {
     let address = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
     let jobs = ROLES.map(|role| {
         let section = format!("{{api_server: 'http://{}', role: {role}}}", server.address);
-        format!("  - {{job_name: {role}, scrape_interval: 1h, kubernetes_sd_configs: [{section}]}}\n")
+        format!(
+            "  - {{job_name: {role}, scrape_interval: 1h, kubernetes_sd_configs: [{section}]}}\n"
+        )
     });
-    std::fs::write(directory.path().join("scrape.yml"), format!("scrape_configs:\n{}", jobs.concat()))
-        .unwrap();
+    std::fs::write(
+        directory.path().join("scrape.yml"),
+        format!("scrape_configs:\n{}", jobs.concat()),
+    )
+    .unwrap();
     let _running = tokio::process::Command::new(program)
         .args(["-promscrape.config=scrape.yml", "-storageDataPath=data"])
         .arg(format!("-httpListenAddr={address}"))
@@ -210,7 +223,8 @@ async fn changes_are_followed_through_every_trouble() {
     server.suffer(Trouble::Lag(Duration::from_millis(300)));
     server.set("pods", pod("a", "10.0.0.6"));
     follower.expect(&["10.0.0.6:9093", "10.0.0.5:9093"]).await;
-    let events = printed(&follower.registry, "prometheus_sd_kubernetes_events_total{event=\"delete\"");
+    let events =
+        printed(&follower.registry, "prometheus_sd_kubernetes_events_total{event=\"delete\"");
     assert_eq!(events, "prometheus_sd_kubernetes_events_total{event=\"delete\",role=\"pod\"} 2");
 }
 
@@ -250,7 +264,9 @@ async fn targets_wait_for_their_labels_and_keep_up_with_them() {
     let mut follower = follow(&section_at(&server, "role: endpoints"));
     follower.expect(&["10.0.0.1:9093"]).await;
     let phase = |follower: &Follower| {
-        follower.groups["endpoints/n/am"].targets[0].get("__meta_kubernetes_pod_phase").map(str::to_owned)
+        follower.groups["endpoints/n/am"].targets[0]
+            .get("__meta_kubernetes_pod_phase")
+            .map(str::to_owned)
     };
     assert_eq!(phase(&follower).as_deref(), Some(""));
     let mut running = pod("a", "10.0.0.1");
@@ -266,7 +282,8 @@ async fn targets_wait_for_their_labels_and_keep_up_with_them() {
 #[tokio::test]
 async fn the_server_is_asked_for_what_is_selected() {
     let server = ApiServer::start(None).await;
-    let selectors = "[{role: service, label: 'app in (a, b)'}, {role: pod, field: status.phase=Running}]";
+    let selectors =
+        "[{role: service, label: 'app in (a, b)'}, {role: pod, field: status.phase=Running}]";
     let keys = format!(
         "role: endpoints, authorization: {{credentials: secret}}, namespaces: {{names: [n, n]}}, selectors: {selectors}"
     );

@@ -35,8 +35,10 @@ impl Running {
     }
 
     async fn next(&mut self) -> BTreeMap<&str, Vec<&str>> {
-        self.state =
-            tokio::time::timeout(Duration::from_secs(60), self.targets.recv()).await.unwrap().unwrap();
+        self.state = tokio::time::timeout(Duration::from_secs(60), self.targets.recv())
+            .await
+            .unwrap()
+            .unwrap();
         self.state
             .iter()
             .map(|(id, groups)| {
@@ -102,7 +104,11 @@ async fn a_set_without_targets_is_reported() {
 #[tokio::test]
 async fn equal_sections_share_a_provider_that_survives_reloads() {
     let server = Server::start(|_| {
-        (200, vec![("content-type", "application/json".to_owned())], r#"[{"targets":["h:1"]}]"#.to_owned())
+        (
+            200,
+            vec![("content-type", "application/json".to_owned())],
+            r#"[{"targets":["h:1"]}]"#.to_owned(),
+        )
     })
     .await;
     let http = SdConfig::Http(Box::new(HttpSdConfig {
@@ -112,14 +118,21 @@ async fn equal_sections_share_a_provider_that_survives_reloads() {
         position: Position::default(),
     }));
     let mut running = Running::start();
-    let sets = [set("0", vec![http.clone(), http.clone()]), set("1", vec![statics(&["s:1"]), http.clone()])];
+    let sets = [
+        set("0", vec![http.clone(), http.clone()]),
+        set("1", vec![statics(&["s:1"]), http.clone()]),
+    ];
     running.apply(&sets);
     running.expect(&[("0", &["h:1"]), ("1", &["s:1", "h:1"])]).await;
     running.apply(&[set("2", vec![http])]);
     running.expect(&[("2", &["h:1"])]).await;
     assert_eq!(server.seen().len(), 1);
-    let refreshed = printed(&running.registry, "prometheus_sd_refresh_duration_histogram_seconds_count");
-    assert_eq!(refreshed, "prometheus_sd_refresh_duration_histogram_seconds_count{mechanism=\"http\"} 1");
+    let refreshed =
+        printed(&running.registry, "prometheus_sd_refresh_duration_histogram_seconds_count");
+    assert_eq!(
+        refreshed,
+        "prometheus_sd_refresh_duration_histogram_seconds_count{mechanism=\"http\"} 1"
+    );
 }
 
 /// Upstream's TestApplyConfigDoesNotModifyStaticTargets.
@@ -131,11 +144,13 @@ async fn groups_and_their_sources_are_those_of_the_file() {
         labels: LabelSet::from_iter([("l", label)]),
         position: Position::default(),
     };
-    let groups: Vec<StaticConfig> = (0..12).map(|i| group_of(&format!("h{i}:1"), &i.to_string())).collect();
+    let groups: Vec<StaticConfig> =
+        (0..12).map(|i| group_of(&format!("h{i}:1"), &i.to_string())).collect();
     running.apply(&[set("0", vec![SdConfig::Static(groups)])]);
     running.next().await;
-    let expected: Vec<TargetGroup> =
-        (0..12).map(|i| group(&i.to_string(), &[&format!("h{i}:1")], &[("l", &i.to_string())])).collect();
+    let expected: Vec<TargetGroup> = (0..12)
+        .map(|i| group(&i.to_string(), &[&format!("h{i}:1")], &[("l", &i.to_string())]))
+        .collect();
     assert_eq!(running.state["0"], expected);
 }
 
@@ -156,8 +171,10 @@ async fn a_section_that_cannot_be_built_changes_nothing() {
             position: Position::default(),
         }))
     };
-    let error =
-        running.manager.prepare(vec![set("0", vec![broken(1), broken(2), statics(&["x:1"])])]).unwrap_err();
+    let error = running
+        .manager
+        .prepare(vec![set("0", vec![broken(1), broken(2), statics(&["x:1"])])])
+        .unwrap_err();
     assert!(error.to_string().starts_with("(built in):1:1: unable to read CA cert"), "{error}");
     let failed = |running: &Running| printed(&running.registry, "prometheus_sd_failed_configs");
     assert_eq!(failed(&running), "prometheus_sd_failed_configs{name=\"notify\"} 2");
@@ -191,7 +208,10 @@ async fn emissions_are_throttled() {
     running.apply(&[set("0", vec![statics(&["b:1"])])]);
     running.next().await;
     let waited = begin.elapsed();
-    assert!((Duration::from_millis(50)..=Duration::from_millis(151)).contains(&waited), "{waited:?}");
+    assert!(
+        (Duration::from_millis(50)..=Duration::from_millis(151)).contains(&waited),
+        "{waited:?}"
+    );
     let mut emissions = 0;
     let end = begin + Duration::from_secs(60);
     let mut round = 0;
@@ -201,7 +221,10 @@ async fn emissions_are_throttled() {
         tokio::time::sleep(Duration::from_millis(10)).await;
         emissions += usize::from(running.targets.try_recv().is_ok());
     }
-    assert!((12..=40).contains(&emissions), "{emissions} emissions for {round} changes in a minute");
+    assert!(
+        (12..=40).contains(&emissions),
+        "{emissions} emissions for {round} changes in a minute"
+    );
 }
 
 /// Upstream's TestConfigReloadAndShutdownRace: the receiver ends when the manager stops, whatever it does.

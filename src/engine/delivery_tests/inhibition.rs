@@ -96,7 +96,9 @@ fn two_sided_alerts_do_not_inhibit_each_other_or_themselves() {
     // An empty rule has only two-sided alerts.
     let mut world = World::new(vec![rule(&[], &[], &[])]);
     world.fire(&[("a", "b")]);
-    assert!(world.inhibitors(&[("a", "b")]).is_empty() && world.inhibitors(&[("c", "d")]).is_empty());
+    assert!(
+        world.inhibitors(&[("a", "b")]).is_empty() && world.inhibitors(&[("c", "d")]).is_empty()
+    );
 }
 
 #[test]

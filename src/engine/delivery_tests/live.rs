@@ -6,7 +6,9 @@ use tokio::time::Instant;
 
 use super::sim::{Answer, START, Sim, matcher, plan, root, secs, silence_matcher};
 use crate::engine::plan::InhibitRuleDefinition;
-use crate::engine::{Detail, Event, Held, Live, Options, PlanDefinition, Report, RouteDefinition, Standing};
+use crate::engine::{
+    Detail, Event, Held, Live, Options, PlanDefinition, Report, RouteDefinition, Standing,
+};
 use crate::model::{Destination, NamedTimeInterval, Silence, TimeInterval, TimeRange, Timestamp};
 
 fn live(sim: &Sim) -> Live {
@@ -16,10 +18,13 @@ fn live(sim: &Sim) -> Live {
 /// How the first integration of each group of the alert `name` stands.
 fn standings(sim: &Sim, name: &str) -> Vec<Standing> {
     let live = live(sim);
-    let alert = live.alerts.iter().find(|alert| alert.alert.labels.get("name") == Some(name)).unwrap();
+    let alert =
+        live.alerts.iter().find(|alert| alert.alert.labels.get("name") == Some(name)).unwrap();
     let groups = live.groups_of(alert.id);
     groups
-        .filter_map(|(group, member)| group.standings(alert, member).next().map(|(_, standing)| standing))
+        .filter_map(|(group, member)| {
+            group.standings(alert, member).next().map(|(_, standing)| standing)
+        })
         .collect()
 }
 
@@ -36,7 +41,8 @@ fn says_when_somebody_will_be_notified_and_is_right() {
     sim.fire(&[("name", "b")]);
     assert_eq!(standings(&sim, "b"), [Standing::Pending { next: Some(at(330)) }]);
     sim.advance(secs(600));
-    let [Standing::Notified { at: Some(notified_at), next: Some(next) }] = standings(&sim, "a")[..] else {
+    let [Standing::Notified { at: Some(notified_at), next: Some(next) }] = standings(&sim, "a")[..]
+    else {
         panic!("{:?}", standings(&sim, "a"));
     };
     assert_eq!(notified_at, at(330));
@@ -51,7 +57,8 @@ fn a_receiver_that_fails_is_tried_again_when_it_says() {
     sim.answers.insert("team".to_owned(), Answer::Retry);
     sim.fire(&[("name", "a")]);
     sim.advance(secs(31));
-    let [Standing::Failed { next: Some(next), error: Some(error), .. }] = &standings(&sim, "a")[..] else {
+    let [Standing::Failed { next: Some(next), error: Some(error), .. }] = &standings(&sim, "a")[..]
+    else {
         panic!("{:?}", standings(&sim, "a"));
     };
     assert_eq!(&**error, "503 Service Unavailable");
@@ -70,7 +77,8 @@ fn says_what_holds_an_alert_back() {
         target_matchers: vec![matcher("name=target")],
         ..InhibitRuleDefinition::default()
     };
-    let mut sim = Sim::new(PlanDefinition { inhibit_rules: vec![rule], ..plan(vec![root(&["group"])]) });
+    let mut sim =
+        Sim::new(PlanDefinition { inhibit_rules: vec![rule], ..plan(vec![root(&["group"])]) });
     for name in ["source", "target", "silenced"] {
         sim.fire(&[("name", name)]);
     }
@@ -89,7 +97,9 @@ fn says_what_holds_an_alert_back() {
         .iter()
         .map(|alert| match live.held(alert) {
             Some(Held::Silenced(silence)) => format!("by {}", silence.created_by),
-            Some(Held::Inhibited(by)) => format!("by {}", by.labels.get("name").unwrap_or_default()),
+            Some(Held::Inhibited(by)) => {
+                format!("by {}", by.labels.get("name").unwrap_or_default())
+            }
             None => "free".to_owned(),
         })
         .collect();
@@ -104,10 +114,13 @@ fn a_muted_route_says_until_when() {
         times: Some(vec![TimeRange { start: 12 * 60, end: 13 * 60 + 5 }]),
         ..TimeInterval::default()
     };
-    let route = RouteDefinition { mute_time_intervals: vec![Arc::clone(&name)], ..root(&["group"]) };
+    let route =
+        RouteDefinition { mute_time_intervals: vec![Arc::clone(&name)], ..root(&["group"]) };
     let quiet = RouteDefinition { matchers: vec![matcher("name=a")], ..route };
-    let time_intervals = vec![NamedTimeInterval { name: Arc::clone(&name), intervals: vec![interval] }];
-    let mut sim = Sim::new(PlanDefinition { time_intervals, ..plan(vec![root(&["group"]), quiet]) });
+    let time_intervals =
+        vec![NamedTimeInterval { name: Arc::clone(&name), intervals: vec![interval] }];
+    let mut sim =
+        Sim::new(PlanDefinition { time_intervals, ..plan(vec![root(&["group"]), quiet]) });
     sim.fire(&[("name", "a")]);
     let live = live(&sim);
     let muted = live.delivery.as_ref().unwrap().muted(&live.groups[0].options, sim.now);
@@ -116,8 +129,11 @@ fn a_muted_route_says_until_when() {
 
 /// A fallback whose Alertmanager never responds.
 fn fallback(definition: PlanDefinition) -> Sim {
-    let options =
-        Options { fallback_after: Some(secs(120)), fallback_name: Some("eu".into()), ..Options::default() };
+    let options = Options {
+        fallback_after: Some(secs(120)),
+        fallback_name: Some("eu".into()),
+        ..Options::default()
+    };
     let mut sim = Sim::new(PlanDefinition { options, ..definition });
     sim.handle(Event::Destinations(vec![Destination { set: [1; 16], url: "http://am".into() }]));
     sim
@@ -129,7 +145,10 @@ fn while_alertmanagers_notify_nobody_is_pending_here() {
     sim.fire(&[("name", "a")]);
     assert_eq!(standings(&sim, "a"), [Standing::Forwarded]);
     sim.advance(secs(200));
-    assert!(matches!(standings(&sim, "a")[..], [Standing::Notified { .. }]), "no Alertmanager answered");
+    assert!(
+        matches!(standings(&sim, "a")[..], [Standing::Notified { .. }]),
+        "no Alertmanager answered"
+    );
 }
 
 #[test]
@@ -149,7 +168,8 @@ fn who_was_notified_that_an_alert_fired_before_knows_nothing_of_this_time() {
     sim.take_sent();
     sim.fire(&[("name", "a")]);
     for _ in 0..2 {
-        let [Standing::NotifiedBefore { at: before, next: Some(next) }] = standings(&sim, "a")[..] else {
+        let [Standing::NotifiedBefore { at: before, next: Some(next) }] = standings(&sim, "a")[..]
+        else {
             panic!("{:?}", standings(&sim, "a"));
         };
         assert_eq!(before, at(30));
@@ -168,10 +188,15 @@ fn a_receiver_that_never_answers_is_failing() {
     sim.answers.insert("team".to_owned(), Answer::Never);
     sim.fire(&[("name", "a")]);
     sim.advance(secs(31));
-    assert_eq!(standings(&sim, "a"), [Standing::Pending { next: Some(sim.now) }], "it is on its way");
+    assert_eq!(
+        standings(&sim, "a"),
+        [Standing::Pending { next: Some(sim.now) }],
+        "it is on its way"
+    );
     // The next flush is on its way.
     sim.advance(secs(400));
-    let [Standing::Failed { next: Some(next), error: Some(error), .. }] = &standings(&sim, "a")[..] else {
+    let [Standing::Failed { next: Some(next), error: Some(error), .. }] = &standings(&sim, "a")[..]
+    else {
         panic!("{:?}", standings(&sim, "a"));
     };
     assert_eq!((*next >= sim.now, &**error), (true, "no answer in time"));
@@ -184,7 +209,8 @@ fn rules_of_ours_hold_nothing_back_while_alertmanagers_notify() {
         target_matchers: vec![matcher("name=target")],
         ..InhibitRuleDefinition::default()
     };
-    let mut sim = fallback(PlanDefinition { inhibit_rules: vec![rule], ..plan(vec![root(&["group"])]) });
+    let mut sim =
+        fallback(PlanDefinition { inhibit_rules: vec![rule], ..plan(vec![root(&["group"])]) });
     sim.engine.report(Detail::Changes);
     sim.fire(&[("name", "source")]);
     sim.fire(&[("name", "target")]);
@@ -215,7 +241,10 @@ fn an_alert_that_several_alertmanagers_missed_counts_once() {
 fn to_count_what_nobody_could_hear_takes_no_look_at_all_alerts() {
     let took = |count: usize| {
         let mut sim = Sim::new(plan(vec![root(&["group"])]));
-        sim.handle(Event::Destinations(vec![Destination { set: [1; 16], url: Arc::from("http://one") }]));
+        sim.handle(Event::Destinations(vec![Destination {
+            set: [1; 16],
+            url: Arc::from("http://one"),
+        }]));
         let names: Vec<String> = (0..count).map(|number| number.to_string()).collect();
         names.iter().for_each(|name| sim.fire(&[("name", name)]));
         let one = |_time| {

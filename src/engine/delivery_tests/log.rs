@@ -7,7 +7,8 @@ use crate::engine::{Nflog, alert_hash};
 use crate::model::{IntegrationId, LogEntry, LogKey, NotifiedBy, Timestamp};
 
 fn key(group: &str, index: u32) -> LogKey {
-    let integration = IntegrationId { receiver: Arc::from("team"), kind: Arc::from("webhook"), index };
+    let integration =
+        IntegrationId { receiver: Arc::from("team"), kind: Arc::from("webhook"), index };
     LogKey { group_key: Arc::from(group), integration }
 }
 
@@ -33,7 +34,10 @@ fn the_later_entry_wins_and_an_expired_one_is_ignored() {
     let mut nflog = Nflog::default();
     assert!(!nflog.merge(key("g", 0), entry(NOW, NOW - secs(1)), NOW));
     assert!(nflog.merge(key("g", 0), entry(NOW, NOW), NOW));
-    assert!(!nflog.merge(key("g", 0), entry(NOW, NOW + secs(9)), NOW), "an equal one keeps the old");
+    assert!(
+        !nflog.merge(key("g", 0), entry(NOW, NOW + secs(9)), NOW),
+        "an equal one keeps the old"
+    );
     assert!(!nflog.merge(key("g", 0), entry(NOW - secs(1), NOW + secs(9)), NOW));
     assert!(nflog.merge(key("g", 0), entry(NOW + secs(1), NOW + secs(9)), NOW));
     assert!(nflog.merge(key("g", 1), entry(NOW, NOW + secs(5)), NOW));
@@ -66,7 +70,8 @@ fn hashes_are_those_of_upstream() {
 #[test]
 fn long_keys_of_what_is_resolved_make_room() {
     let (mut log, firing) = (Nflog::default(), entry(NOW, Timestamp::MAX));
-    let resolved = |second| LogEntry { firing: Arc::from([]), ..entry(NOW + secs(second), Timestamp::MAX) };
+    let resolved =
+        |second| LogEntry { firing: Arc::from([]), ..entry(NOW + secs(second), Timestamp::MAX) };
     let long = |number: u64| key(&format!("{number:03}{}", "x".repeat(1 << 20)), 0);
     log.merge(key("short", 0), resolved(0), NOW);
     log.merge(long(0), firing, NOW);

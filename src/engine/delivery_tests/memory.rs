@@ -2,7 +2,9 @@
 
 use super::peers::a_peer_notified;
 use super::sim::{Answer, Sim, matcher, plan, root, secs, sent};
-use crate::engine::{Cluster, DeliveryEvent, Event, InhibitRuleDefinition, PlanDefinition, RouteDefinition};
+use crate::engine::{
+    Cluster, DeliveryEvent, Event, InhibitRuleDefinition, PlanDefinition, RouteDefinition,
+};
 use crate::model::Outcome;
 
 /// One group for all alerts, which repeats after an hour.
@@ -97,7 +99,9 @@ fn a_resolve_that_is_only_remembered_is_pending_until_it_is_notified() {
 
 #[test]
 fn a_first_page_is_owed_over_a_stop_while_its_alert_may_fire() {
-    for (seconds, pages) in [(5, vec![sent(30, &["a"])]), (100, vec![sent(110, &["a"])]), (300, vec![])] {
+    for (seconds, pages) in
+        [(5, vec![sent(30, &["a"])]), (100, vec![sent(110, &["a"])]), (300, vec![])]
+    {
         let mut sim = Sim::new(hourly());
         fire(&mut sim, "a");
         sim.advance(secs(10));
@@ -115,7 +119,8 @@ fn a_first_page_is_owed_over_a_stop_while_its_alert_may_fire() {
 #[test]
 fn what_nobody_was_notified_of_in_time_is_forgotten_everywhere() {
     for seconds in [300, 220] {
-        let mut sim = Sim::new(plan(vec![RouteDefinition { group_wait: Some(secs(240)), ..root(&[]) }]));
+        let mut sim =
+            Sim::new(plan(vec![RouteDefinition { group_wait: Some(secs(240)), ..root(&[]) }]));
         fire(&mut sim, "a");
         sim.advance(secs(10));
         away(&mut sim, seconds, true);
@@ -194,7 +199,10 @@ fn what_a_peer_notified_as_resolved_while_we_were_away_is_not_paged() {
     let unsettled = Cluster { position: 1, settled: false };
     sim.handle(Event::Delivery(DeliveryEvent::ClusterChanged(unsettled)));
     a_peer_notified(&mut sim, &[], &["a"]);
-    sim.handle(Event::Delivery(DeliveryEvent::ClusterChanged(Cluster { settled: true, ..unsettled })));
+    sim.handle(Event::Delivery(DeliveryEvent::ClusterChanged(Cluster {
+        settled: true,
+        ..unsettled
+    })));
     sim.advance(secs(3000));
     assert_eq!(sim.take_sent(), []);
     assert!(sim.engine.delivery().balance().holds());
@@ -225,7 +233,8 @@ fn what_a_peer_does_not_know_is_notified_as_resolved_unless_one_did() {
 #[test]
 fn a_long_stop_does_not_lose_a_resolve() {
     for killed in [true, false] {
-        let mut sim = Sim::new(plan(vec![RouteDefinition { repeat_interval: Some(secs(300)), ..root(&[]) }]));
+        let mut sim =
+            Sim::new(plan(vec![RouteDefinition { repeat_interval: Some(secs(300)), ..root(&[]) }]));
         fire(&mut sim, "heard");
         fire(&mut sim, "gone");
         sim.advance(secs(60));
@@ -332,7 +341,8 @@ fn what_timed_out_between_two_stops_is_over() {
 #[test]
 fn a_page_without_an_answer_is_followed_by_its_resolve_after_however_many_stops() {
     // Its group does not look just when what is remembered is over.
-    let mut sim = Sim::new(plan(vec![RouteDefinition { group_interval: Some(secs(400)), ..root(&[]) }]));
+    let mut sim =
+        Sim::new(plan(vec![RouteDefinition { group_interval: Some(secs(400)), ..root(&[]) }]));
     sim.answers.insert("team".to_owned(), Answer::Lost);
     fire(&mut sim, "a");
     sim.advance(secs(60));

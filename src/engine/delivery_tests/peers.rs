@@ -20,7 +20,8 @@ fn the_first_notified_resolved(sim: &mut Sim, name: &str) {
 }
 
 pub(super) fn a_peer_notified(sim: &mut Sim, firing: &[&str], resolved: &[&str]) {
-    let hashes = |names: &[&str]| names.iter().map(|name| alert_hash(&labels(&[("name", name)]))).collect();
+    let hashes =
+        |names: &[&str]| names.iter().map(|name| alert_hash(&labels(&[("name", name)]))).collect();
     let entry = LogEntry {
         timestamp: sim.now,
         expires_at: sim.now + secs(7200),
@@ -30,7 +31,8 @@ pub(super) fn a_peer_notified(sim: &mut Sim, firing: &[&str], resolved: &[&str])
         by: NotifiedBy::Peer,
         peer: None,
     };
-    let integration = IntegrationId { receiver: Arc::from("team"), kind: Arc::from("webhook"), index: 0 };
+    let integration =
+        IntegrationId { receiver: Arc::from("team"), kind: Arc::from("webhook"), index: 0 };
     let key = LogKey { group_key: Arc::from("{}:{}"), integration };
     sim.handle(Event::Delivery(DeliveryEvent::PeerEntry { key, entry }));
 }
@@ -232,7 +234,6 @@ fn a_reload_while_the_first_has_its_turn_says_nothing_to_the_peers() {
     sim.gossip.clear();
     sim.apply(plan(vec![root(&["name"])]));
     sim.advance(secs(20));
-    let is_of_old =
-        |action: &Action| matches!(action, Action::GossipEntry(key, _) if &*key.group_key == "{}:{}");
+    let is_of_old = |action: &Action| matches!(action, Action::GossipEntry(key, _) if &*key.group_key == "{}:{}");
     assert!(!sim.gossip.iter().any(is_of_old), "{:?}", sim.gossip);
 }

@@ -10,8 +10,8 @@ use proptest::test_runner::RngSeed;
 
 use super::sim::{Answer, Sim, matcher, plan, receiver, root, secs, silence_matcher};
 use crate::engine::{
-    AlertView, Cluster, DeliveryEvent, Engine, Event, InhibitRuleDefinition, PlanDefinition, RouteDefinition,
-    Shares, StoreLimits,
+    AlertView, Cluster, DeliveryEvent, Engine, Event, InhibitRuleDefinition, PlanDefinition,
+    RouteDefinition, Shares, StoreLimits,
 };
 use crate::model::{Silence, Timestamp};
 
@@ -158,7 +158,11 @@ impl Witness {
             if last.is_some_and(|(last, _)| last == names) && !repeat {
                 self.duplicates += 1;
             }
-            self.log.push(format!("{} {to} {group} {names:?} {}", sent.at, notification.reason.as_str()));
+            self.log.push(format!(
+                "{} {to} {group} {names:?} {}",
+                sent.at,
+                notification.reason.as_str()
+            ));
         }
         self.seen = sim.sent.len();
         Ok(())
@@ -217,8 +221,11 @@ impl Life {
             Step::Silence { alert, seconds } if self.muting => {
                 self.silences += 1;
                 let silence = Silence {
-                    matcher_sets: vec![vec![silence_matcher(&format!("name={}", alert_labels(*alert)[0].1))]]
-                        .into(),
+                    matcher_sets: vec![vec![silence_matcher(&format!(
+                        "name={}",
+                        alert_labels(*alert)[0].1
+                    ))]]
+                    .into(),
                     ends_at: sim.now + secs(*seconds),
                     ..Silence::default()
                 };
@@ -280,11 +287,14 @@ impl Life {
     fn listed(&self, now: Timestamp) -> Result<String, TestCaseError> {
         let engine = &self.sim.engine;
         let (delivery, mut lines) = (engine.delivery().view(), Vec::new());
-        let line = |view: &AlertView| format!("{:?} {:?}", view.alert, view.status(delivery.as_ref(), now));
+        let line = |view: &AlertView| {
+            format!("{:?} {:?}", view.alert, view.status(delivery.as_ref(), now))
+        };
         lines.extend(engine.firing(now).iter().map(line));
         for group in engine.delivery().groups() {
             for view in group.alerts.iter().filter(|view| view.alert.ends_at >= now) {
-                let stored = engine.alerts().get(&view.alert.labels).map(|stored| stored.alert.updated_at);
+                let stored =
+                    engine.alerts().get(&view.alert.labels).map(|stored| stored.alert.updated_at);
                 prop_assert_eq!(stored, Some(view.alert.updated_at));
                 lines.push(format!("{:?} {} {}", group.labels, group.receiver, line(view)));
             }
@@ -321,8 +331,11 @@ impl Life {
             for member in group.members.iter().filter(|member| !member.orphaned) {
                 for (integration, _) in &group.receiver.integrations {
                     let name = member.alert.labels.get("name").unwrap_or_default().to_owned();
-                    let last =
-                        self.witness.newest.get(&(integration.to_string(), group.key.to_string(), name));
+                    let last = self.witness.newest.get(&(
+                        integration.to_string(),
+                        group.key.to_string(),
+                        name,
+                    ));
                     prop_assert!(
                         last.is_some_and(|(_, ended)| !ended),
                         "{integration} {} {:?}: {last:?} {:#?}",

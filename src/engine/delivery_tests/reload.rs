@@ -64,7 +64,8 @@ fn an_alert_that_a_reload_leads_to_a_second_group_is_resolved_in_both() {
 #[test]
 fn an_old_group_does_not_resolve_the_incident_of_the_one_that_followed_it() {
     let mut sim = Sim::new(two_routes(300));
-    let [first, second] = ["1", "2"].map(|instance| [("name", "a"), ("team", "db"), ("instance", instance)]);
+    let [first, second] =
+        ["1", "2"].map(|instance| [("name", "a"), ("team", "db"), ("instance", instance)]);
     sim.fire(&first);
     sim.advance(secs(60));
     sim.apply(all_to_team());
@@ -73,7 +74,8 @@ fn an_old_group_does_not_resolve_the_incident_of_the_one_that_followed_it() {
     sim.resolve(&first);
     let statuses = |sim: &mut Sim| {
         sim.advance(secs(900));
-        let status = |sent: &Sent| format!("{} {}", sent.notification.integration, sent.names().join(" "));
+        let status =
+            |sent: &Sent| format!("{} {}", sent.notification.integration, sent.names().join(" "));
         sim.sent.drain(..).map(|sent| status(&sent)).collect::<Vec<_>>()
     };
     assert_eq!(statuses(&mut sim).last().map(String::as_str), Some("team/webhook/0 -a a"));
@@ -163,7 +165,10 @@ fn a_receiver_that_was_notified_hears_of_the_resolve_although_its_route_is_gone(
         .map(|sent| (sent.notification.integration.receiver.to_string(), sent.names()))
         .collect();
     to.sort();
-    assert_eq!(to, [("db".to_owned(), vec!["-a".to_owned()]), ("team".to_owned(), vec!["-a".to_owned()])]);
+    assert_eq!(
+        to,
+        [("db".to_owned(), vec!["-a".to_owned()]), ("team".to_owned(), vec!["-a".to_owned()])]
+    );
     assert!(sim.engine.delivery().dispatcher().groups().next().is_none());
     let balance = sim.engine.delivery().balance();
     assert!(balance.holds() && balance.pending == 0, "{balance:?}");
@@ -251,7 +256,11 @@ fn without_a_plan_nobody_is_notified_and_the_balance_is_closed() {
     assert_eq!(sim.take_sent(), []);
     sim.apply(two_routes(300));
     sim.advance(secs(30));
-    assert_eq!(sim.take_sent(), [sent(3640, &["c"])], "of the others the log knows that they were notified");
+    assert_eq!(
+        sim.take_sent(),
+        [sent(3640, &["c"])],
+        "of the others the log knows that they were notified"
+    );
 }
 
 /// Fifty groups flush each second and a request takes one: a reload each second is nowhere to be seen.
@@ -338,7 +347,8 @@ fn an_alert_led_elsewhere_is_not_repeated_where_it_was() {
 
 #[test]
 fn other_groups_are_notified_by_their_new_keys_only() {
-    let mut sim = Sim::new(plan(vec![RouteDefinition { repeat_interval: Some(secs(600)), ..root(&[]) }]));
+    let mut sim =
+        Sim::new(plan(vec![RouteDefinition { repeat_interval: Some(secs(600)), ..root(&[]) }]));
     sim.fire(&[("name", "a")]);
     sim.fire(&[("name", "b")]);
     sim.advance(secs(40));
@@ -372,7 +382,8 @@ fn a_route_that_is_gone_after_a_restart_owes_its_resolved() {
         sim.advance(secs(10));
         sim.resolve(&[("name", "a"), ("team", "db")]);
         sim.advance(secs(1000));
-        let to_db: Vec<_> = take_messages(&mut sim).into_iter().filter(|(_, to, _)| to == "db").collect();
+        let to_db: Vec<_> =
+            take_messages(&mut sim).into_iter().filter(|(_, to, _)| to == "db").collect();
         assert_eq!(to_db.len(), 1, "in flight: {in_flight}: {to_db:?}");
         assert_eq!(to_db[0].2, ["-a"]);
         assert!(sim.engine.delivery().dispatcher().groups().next().is_none());
@@ -394,7 +405,8 @@ fn a_route_that_is_gone_owes_the_resolved_of_a_page_without_an_answer() {
     sim.resolve(&[("name", "a"), ("team", "db")]);
     sim.advance(secs(1000));
     let last = take_messages(&mut sim);
-    let to_db: Vec<_> = last.into_iter().filter(|(_, to, _)| to == "db").map(|(.., names)| names).collect();
+    let to_db: Vec<_> =
+        last.into_iter().filter(|(_, to, _)| to == "db").map(|(.., names)| names).collect();
     assert_eq!(to_db, [["-a"]]);
 }
 
@@ -417,7 +429,8 @@ fn who_corrects_a_receiver_does_not_wait_for_the_next_flush() {
 fn who_gets_a_group_does_not_hear_of_what_was_over_before() {
     let to = |receiver: &str| {
         let mut definition = two_routes(300);
-        definition.routes = vec![RouteDefinition { receiver: Some(Arc::from(receiver)), ..root(&[]) }];
+        definition.routes =
+            vec![RouteDefinition { receiver: Some(Arc::from(receiver)), ..root(&[]) }];
         definition
     };
     let mut sim = Sim::new(to("team"));
@@ -437,7 +450,10 @@ fn who_gets_a_group_does_not_hear_of_what_was_over_before() {
 }
 
 fn with_integrations(count: usize) -> PlanDefinition {
-    PlanDefinition { receivers: vec![receiver("team", &vec![true; count])], ..plan(vec![root(&[])]) }
+    PlanDefinition {
+        receivers: vec![receiver("team", &vec![true; count])],
+        ..plan(vec![root(&[])])
+    }
 }
 
 #[test]
@@ -480,7 +496,9 @@ fn an_integration_that_is_removed_between_two_attempts_is_not_tried_again() {
     let attempts = sim.attempts;
     sim.advance(secs(600));
     assert_eq!(sim.attempts, attempts);
-    assert!(sim.engine.delivery().counts().integrations.values().all(|counts| counts.trouble.is_none()));
+    assert!(
+        sim.engine.delivery().counts().integrations.values().all(|counts| counts.trouble.is_none())
+    );
 }
 
 #[test]
@@ -490,7 +508,10 @@ fn a_reload_between_retries_does_not_send_what_was_silenced_meanwhile() {
     sim.fire(&[("name", "a")]);
     sim.fire(&[("name", "b")]);
     sim.advance(secs(100));
-    sim.handle(Event::SilenceSet { silence: Box::new(silence(&["name=a"], 3600)), new_id: "id".into() });
+    sim.handle(Event::SilenceSet {
+        silence: Box::new(silence(&["name=a"], 3600)),
+        new_id: "id".into(),
+    });
     // A corrected URL is not part of the plan.
     sim.answers.clear();
     sim.handle(Event::Delivery(DeliveryEvent::ReceiversReloaded));
@@ -502,9 +523,13 @@ fn a_reload_between_retries_does_not_send_what_was_silenced_meanwhile() {
 fn a_removed_integration_does_not_clear_the_failure_of_the_one_that_takes_its_place() {
     // slack fails, and moves to the bit of the webhook, which is removed.
     let receiver = |kinds: &[&str]| {
-        let integrations =
-            kinds.iter().map(|kind| Integration { kind: (*kind).into(), index: 0, send_resolved: true });
-        let receivers = vec![Receiver { name: "team".into(), integrations: integrations.collect() }];
+        let integrations = kinds.iter().map(|kind| Integration {
+            kind: (*kind).into(),
+            index: 0,
+            send_resolved: true,
+        });
+        let receivers =
+            vec![Receiver { name: "team".into(), integrations: integrations.collect() }];
         PlanDefinition { receivers, ..plan(vec![root(&[])]) }
     };
     let mut sim = Sim::new(receiver(&["slack", "webhook"]));

@@ -17,7 +17,8 @@ fn a_restored_alert_is_dropped_if_a_peer_has_notified_its_group_since() {
 
 #[test]
 fn a_restored_alert_is_not_repeated_until_it_is_resent() {
-    let mut sim = Sim::new(plan(vec![RouteDefinition { repeat_interval: Some(secs(300)), ..root(&[]) }]));
+    let mut sim =
+        Sim::new(plan(vec![RouteDefinition { repeat_interval: Some(secs(300)), ..root(&[]) }]));
     sim.fire(&[("name", "a")]);
     sim.advance(secs(60));
     assert_eq!(sim.take_sent(), [sent(30, &["a"])]);

@@ -64,7 +64,10 @@ fn finds_the_nodes_depth_first_and_from_left_to_right() {
     let cases: [Case<'_>; 8] = [
         (&[("owner", "team-A")], vec![(a.to_owned(), "notify-A", 30)]),
         (&[("owner", "team-A"), ("env", "unset")], vec![(a.to_owned(), "notify-A", 30)]),
-        (&[("owner", "team-C")], vec![("{}/{owner=~\"^(?:team-(B|C))$\"}".to_owned(), "notify-BC", 120)]),
+        (
+            &[("owner", "team-C")],
+            vec![("{}/{owner=~\"^(?:team-(B|C))$\"}".to_owned(), "notify-BC", 120)],
+        ),
         (
             &[("owner", "team-A"), ("env", "testing")],
             vec![(format!("{a}/{{env=\"testing\"}}"), "notify-testing", 30)],
@@ -73,7 +76,11 @@ fn finds_the_nodes_depth_first_and_from_left_to_right() {
             &[("owner", "team-A"), ("env", "production")],
             vec![
                 (format!("{a}/{{env=\"production\"}}"), "notify-productionA", 60),
-                (format!("{a}/{{env=~\"^(?:produ.*)$\",job=~\"^(?:.*)$\"}}"), "notify-productionB", 30),
+                (
+                    format!("{a}/{{env=~\"^(?:produ.*)$\",job=~\"^(?:.*)$\"}}"),
+                    "notify-productionB",
+                    30,
+                ),
             ],
         ),
         (&[("group_by", "role")], vec![(role.to_owned(), "notify-def", 30)]),
@@ -114,7 +121,8 @@ fn children_inherit_what_they_do_not_say() {
     ];
     let tree = RouteTree::new(&definitions).unwrap();
     let group_by: Vec<GroupBy> = tree.iter().map(|route| route.options.group_by.clone()).collect();
-    let labels = |names: &[&str]| GroupBy::Labels(names.iter().map(|name| (*name).into()).collect());
+    let labels =
+        |names: &[&str]| GroupBy::Labels(names.iter().map(|name| (*name).into()).collect());
     assert_eq!(group_by, [GroupBy::All, GroupBy::All, labels(&[]), labels(&["b"])]);
 }
 
@@ -191,7 +199,10 @@ fn an_index_finds_what_trying_all_would() {
             _ => format!("zone=~.*-{number}"),
         };
         let second = format!("rank=~[0-9]*{}", number % 7);
-        definitions.push(RouteDefinition { continues: number % 3 == 0, ..child(0, &[&text, &second], None) });
+        definitions.push(RouteDefinition {
+            continues: number % 3 == 0,
+            ..child(0, &[&text, &second], None)
+        });
     }
     let tree = RouteTree::new(&definitions).unwrap();
     for number in 0..300 {
@@ -232,8 +243,12 @@ fn refuses_what_is_no_tree() {
         fail(vec![root(&[]), child(0, &[], Some("lost"))]).to_string(),
         "undefined receiver \"lost\" used in route"
     );
-    let muted = RouteDefinition { mute_time_intervals: vec![Arc::from("lost")], ..child(0, &[], None) };
-    assert_eq!(fail(vec![root(&[]), muted]).to_string(), "undefined time interval \"lost\" used in route");
+    let muted =
+        RouteDefinition { mute_time_intervals: vec![Arc::from("lost")], ..child(0, &[], None) };
+    assert_eq!(
+        fail(vec![root(&[]), muted]).to_string(),
+        "undefined time interval \"lost\" used in route"
+    );
     assert_eq!(fail(vec![root(&[]), child(5, &[], None)]), PlanError::Order(1));
     let zero = RouteDefinition { group_interval: Some(Duration::ZERO), ..root(&[]) };
     assert_eq!(fail(vec![zero]).to_string(), "group_interval cannot be zero");

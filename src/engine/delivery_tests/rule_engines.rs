@@ -12,7 +12,8 @@ const OTHER: &str = "http://other:9090/graph?g0.expr=up";
 /// A push of alerts as Prometheus makes it: those that fire count for four minutes. `-a` is resolved.
 fn push(sim: &mut Sim, url: &str, names: &[&str]) {
     let alert = |name: &&str| {
-        let (name, is_resolved) = name.strip_prefix('-').map_or((*name, false), |name| (name, true));
+        let (name, is_resolved) =
+            name.strip_prefix('-').map_or((*name, false), |name| (name, true));
         Alert {
             labels: labels(&[("name", name)]),
             annotations: labels(&[]),
@@ -37,16 +38,25 @@ fn repeat(sim: &mut Sim, url: &str, names: &[&str], minutes: usize) {
 
 /// Which rule engines are silent, and how many alerts they left.
 fn silent(sim: &Sim) -> Vec<(String, usize)> {
-    sim.engine.silent_rule_engines().map(|silent| (silent.name.into_string(), silent.alerts)).collect()
+    sim.engine
+        .silent_rule_engines()
+        .map(|silent| (silent.name.into_string(), silent.alerts))
+        .collect()
 }
 
 /// What people were notified of rule engines: when, which, and whether it is heard again.
 fn notified(sim: &mut Sim) -> Vec<(u64, String, bool)> {
     let mut notified = Vec::new();
     for sent in sim.sent.drain(..) {
-        for alert in sent.notification.alerts.iter().filter(|alert| alert.name() == "RuleEngineSilent") {
+        for alert in
+            sent.notification.alerts.iter().filter(|alert| alert.name() == "RuleEngineSilent")
+        {
             let name = alert.labels.get("rule_engine").unwrap_or_default().to_owned();
-            notified.push((sent.at.since(START).as_secs(), name, sent.notification.is_resolved(alert)));
+            notified.push((
+                sent.at.since(START).as_secs(),
+                name,
+                sent.notification.is_resolved(alert),
+            ));
         }
     }
     notified
@@ -164,9 +174,13 @@ fn a_rule_engine_that_never_comes_back_is_gone_after_a_day() {
 #[test]
 fn who_names_no_host_or_a_password_is_not_watched() {
     let mut sim = sim();
-    for url in
-        ["", "graph", "http://", "http://user:secret@one/graph", &format!("http://{}/", "a".repeat(300))]
-    {
+    for url in [
+        "",
+        "graph",
+        "http://",
+        "http://user:secret@one/graph",
+        &format!("http://{}/", "a".repeat(300)),
+    ] {
         repeat(&mut sim, url, &["a"], 2);
         sim.advance(secs(900));
         assert_eq!(silent(&sim), [], "{url}");

@@ -6,7 +6,10 @@ use crate::engine::{Detail, Options, PlanDefinition};
 use crate::model::{Outcome, Suppression, Timestamp};
 
 fn definition(shadow: bool) -> PlanDefinition {
-    PlanDefinition { options: Options { shadow, ..Options::default() }, ..plan(vec![root(&["name"])]) }
+    PlanDefinition {
+        options: Options { shadow, ..Options::default() },
+        ..plan(vec![root(&["name"])])
+    }
 }
 
 /// When notifications were withheld, in seconds, and how many alerts each had.
@@ -28,7 +31,11 @@ fn it_decides_as_if_it_had_notified_and_tells_no_peer() {
     sim.advance(secs(5 * 3600));
     sim.resolve(&[("name", "a")]);
     sim.advance(secs(600));
-    assert_eq!(withheld(&mut sim), [(30, 1), (14730, 1), (18030, 1)], "as anybody else, repeats too");
+    assert_eq!(
+        withheld(&mut sim),
+        [(30, 1), (14730, 1), (18030, 1)],
+        "as anybody else, repeats too"
+    );
     assert_eq!((sim.take_sent(), sim.attempts), (vec![], 0));
     assert!(sim.gossip.is_empty(), "{:?}", sim.gossip);
     let balance = sim.engine.delivery().balance();

@@ -18,16 +18,25 @@ fn silence(matchers: &[&str], starts: i64, ends: i64) -> Silence {
 }
 
 fn after(seconds: i64) -> Timestamp {
-    if seconds < 0 { NOW - secs(seconds.unsigned_abs()) } else { NOW + secs(seconds.unsigned_abs()) }
+    if seconds < 0 {
+        NOW - secs(seconds.unsigned_abs())
+    } else {
+        NOW + secs(seconds.unsigned_abs())
+    }
 }
 
 /// A silence as somebody else made it.
 fn merged(silences: &mut Silences, id: &str, starts: i64, ends: i64) {
-    let other = Silence { id: id.into(), updated_at: after(-9000), ..silence(&["a=b"], starts, ends) };
+    let other =
+        Silence { id: id.into(), updated_at: after(-9000), ..silence(&["a=b"], starts, ends) };
     assert!(silences.merge(other, after(ends) + secs(3600), NOW));
 }
 
-fn set(silences: &mut Silences, silence: Silence, new_id: &str) -> Result<Vec<String>, SilenceError> {
+fn set(
+    silences: &mut Silences,
+    silence: Silence,
+    new_id: &str,
+) -> Result<Vec<String>, SilenceError> {
     let change = silences.set(silence, new_id.into(), NOW, &Options::default())?;
     assert!(change.changed.iter().all(|version| silences.get(&version.id) == Some(version)));
     Ok(std::iter::once(&change.id)
@@ -65,7 +74,10 @@ fn says_what_is_wrong_in_upstreams_words() {
     use MatchType::{Equal, NotEqual, Regex};
     let cases = [
         (valid.clone(), ""),
-        (Silence { matcher_sets: vec![].into(), ..valid.clone() }, "at least one matcher set required"),
+        (
+            Silence { matcher_sets: vec![].into(), ..valid.clone() },
+            "at least one matcher set required",
+        ),
         (Silence { matcher_sets: vec![vec![]].into(), ..valid.clone() }, "matcher set 0 is empty"),
         (
             with(&[("a", Equal, "b"), ("", Equal, "x")]),
@@ -85,7 +97,11 @@ fn says_what_is_wrong_in_upstreams_words() {
     ];
     for (silence, expected) in cases {
         let said = silence.validate(NOW, false).err().unwrap_or_default();
-        assert_eq!(said.strip_prefix("invalid silence: ").unwrap_or(&said), expected, "{silence:?}");
+        assert_eq!(
+            said.strip_prefix("invalid silence: ").unwrap_or(&said),
+            expected,
+            "{silence:?}"
+        );
     }
     let unicode = with(&[("fo\u{3a3}", Equal, "b")]);
     assert_eq!(unicode.validate(NOW, false), Ok(()));
@@ -135,7 +151,8 @@ fn changes_in_place_only_what_rewrites_no_history() {
 #[test]
 fn a_missing_start_is_now_and_an_early_one_is_raised() {
     let mut silences = Silences::default();
-    set(&mut silences, Silence { starts_at: Timestamp::ZERO, ..silence(&["a=b"], 0, 10) }, "x").unwrap();
+    set(&mut silences, Silence { starts_at: Timestamp::ZERO, ..silence(&["a=b"], 0, 10) }, "x")
+        .unwrap();
     set(&mut silences, silence(&["a=b"], -100, 10), "y").unwrap();
     set(&mut silences, silence(&["a=b"], 5, 10), "z").unwrap();
     let starts = ["x", "y", "z"].map(|id| silences.get(id).unwrap().starts_at);
@@ -149,12 +166,17 @@ fn ends_active_and_pending_ones_now() {
     merged(&mut silences, "active", -10, 10);
     merged(&mut silences, "pending", 5, 10);
     merged(&mut silences, "expired", -10, -5);
-    for (id, changes, bounds) in [("active", 1, (-10, 0)), ("pending", 1, (0, 0)), ("expired", 0, (-10, -5))]
+    for (id, changes, bounds) in
+        [("active", 1, (-10, 0)), ("pending", 1, (0, 0)), ("expired", 0, (-10, -5))]
     {
         let change = silences.expire(id, NOW, secs(60)).unwrap();
         assert_eq!(change.changed.len(), changes, "{id}");
         let silence = silences.get(id).unwrap();
-        assert_eq!((silence.starts_at, silence.ends_at), (after(bounds.0), after(bounds.1)), "{id}");
+        assert_eq!(
+            (silence.starts_at, silence.ends_at),
+            (after(bounds.0), after(bounds.1)),
+            "{id}"
+        );
     }
     assert_eq!(silences.expire("lost", NOW, secs(60)), Err(SilenceError::NotFound));
 }
@@ -238,9 +260,14 @@ fn a_silence_that_does_not_compile_is_kept_and_silences_nothing() {
 #[test]
 fn lists_active_then_pending_then_expired_ones() {
     let mut silences = Silences::default();
-    for (id, starts, ends) in
-        [("e1", -9, -5), ("e2", -9, -3), ("p2", 8, 9), ("p1", 5, 20), ("a2", -1, 30), ("a1", -1, 10)]
-    {
+    for (id, starts, ends) in [
+        ("e1", -9, -5),
+        ("e2", -9, -3),
+        ("p2", 8, 9),
+        ("p1", 5, 20),
+        ("a2", -1, 30),
+        ("a1", -1, 10),
+    ] {
         merged(&mut silences, id, starts, ends);
     }
     let ids = |query: &SilenceQuery| -> Vec<String> {
@@ -255,7 +282,8 @@ fn lists_active_then_pending_then_expired_ones() {
     };
     assert_eq!(ids(&matchers(&["a=b"])).len(), 6);
     assert_eq!(ids(&matchers(&["a=~b"])), Vec::<String>::new(), "compared as text, not evaluated");
-    let by_id = SilenceQuery { ids: Some(vec!["e1".into(), "lost".into()]), ..SilenceQuery::default() };
+    let by_id =
+        SilenceQuery { ids: Some(vec!["e1".into(), "lost".into()]), ..SilenceQuery::default() };
     assert_eq!(ids(&by_id), ["e1"]);
 }
 

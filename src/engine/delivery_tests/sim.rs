@@ -8,12 +8,12 @@ use crate::engine::delivery_replay::DeliveryFact;
 use crate::engine::record::{Fact, decode};
 use crate::engine::run::RunState;
 use crate::engine::{
-    Action, Cluster, DeliveryEvent, Engine, Event, Handled, Integration, MatcherDefinition, Notice, Plan,
-    PlanDefinition, Receiver, RouteDefinition, Shares, StoreLimits,
+    Action, Cluster, DeliveryEvent, Engine, Event, Handled, Integration, MatcherDefinition, Notice,
+    Plan, PlanDefinition, Receiver, RouteDefinition, Shares, StoreLimits,
 };
 use crate::model::{
-    Accepted, Alert, DeliveryId, DeliveryOutcome, FailureReason, LabelSet, Notification, SilenceMatcher,
-    Timestamp,
+    Accepted, Alert, DeliveryId, DeliveryOutcome, FailureReason, LabelSet, Notification,
+    SilenceMatcher, Timestamp,
 };
 
 /// When the stories begin: a Tuesday, 2026-01-06T12:00:00Z.
@@ -32,12 +32,20 @@ pub(super) fn matcher(text: &str) -> MatcherDefinition {
     let place = text.find(['=', '!']).unwrap();
     let (name, rest) = text.split_at(place);
     let op = ["=~", "!~", "!=", "="].into_iter().find(|op| rest.starts_with(op)).unwrap();
-    MatcherDefinition { name: name.to_owned(), op: op.to_owned(), value: rest[op.len()..].to_owned() }
+    MatcherDefinition {
+        name: name.to_owned(),
+        op: op.to_owned(),
+        value: rest[op.len()..].to_owned(),
+    }
 }
 
 pub(super) fn silence_matcher(text: &str) -> SilenceMatcher {
     let matcher = matcher(text).compile().unwrap();
-    SilenceMatcher { kind: matcher.kind(), name: matcher.name().into(), value: matcher.value().into() }
+    SilenceMatcher {
+        kind: matcher.kind(),
+        name: matcher.name().into(),
+        value: matcher.value().into(),
+    }
 }
 
 /// A receiver with webhooks; `true` for each that wants to hear of ends.
@@ -54,7 +62,9 @@ pub(super) fn receiver(name: &str, send_resolved: &[bool]) -> Receiver {
 pub(super) fn root(group_by: &[&str]) -> RouteDefinition {
     RouteDefinition {
         receiver: Some(Arc::from("team")),
-        group_by: Some(crate::model::GroupBy::Labels(group_by.iter().map(|name| (*name).into()).collect())),
+        group_by: Some(crate::model::GroupBy::Labels(
+            group_by.iter().map(|name| (*name).into()).collect(),
+        )),
         group_wait: Some(secs(30)),
         group_interval: Some(secs(300)),
         repeat_interval: Some(secs(4 * 3600)),
@@ -63,7 +73,11 @@ pub(super) fn root(group_by: &[&str]) -> RouteDefinition {
 }
 
 pub(super) fn plan(routes: Vec<RouteDefinition>) -> PlanDefinition {
-    PlanDefinition { routes, receivers: vec![receiver("team", &[true])], ..PlanDefinition::default() }
+    PlanDefinition {
+        routes,
+        receivers: vec![receiver("team", &[true])],
+        ..PlanDefinition::default()
+    }
 }
 
 /// How the receivers answer.
@@ -360,8 +374,9 @@ impl Sim {
     pub(super) fn lose_tail(&mut self) {
         let since = self.now - secs(1);
         while self.records.last().is_some_and(|record| {
-            let is_awaited =
-                |fact: &Fact| matches!(fact, Fact::Alerts { .. } | Fact::Delivery(DeliveryFact::Polled));
+            let is_awaited = |fact: &Fact| {
+                matches!(fact, Fact::Alerts { .. } | Fact::Delivery(DeliveryFact::Polled))
+            };
             matches!(decode(record), Ok((at, fact)) if at >= since && !is_awaited(&fact))
         }) {
             self.records.pop();

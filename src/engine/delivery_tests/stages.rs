@@ -3,13 +3,16 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::sim::{Answer, START, Sim, labels, matcher, plan, receiver, root, secs, sent, silence_matcher};
+use super::sim::{
+    Answer, START, Sim, labels, matcher, plan, receiver, root, secs, sent, silence_matcher,
+};
 use crate::engine::{
-    Action, AlertState, Cluster, DeliveryEvent, Event, InhibitRuleDefinition, Notice, RouteDefinition,
+    Action, AlertState, Cluster, DeliveryEvent, Event, InhibitRuleDefinition, Notice,
+    RouteDefinition,
 };
 use crate::model::{
-    ACKNOWLEDGEMENT, FailureReason, IntegrationId, LogEntry, LogKey, NamedTimeInterval, NotifiedBy, Outcome,
-    Range, Silence, Suppression, TimeInterval, TimeRange,
+    ACKNOWLEDGEMENT, FailureReason, IntegrationId, LogEntry, LogKey, NamedTimeInterval, NotifiedBy,
+    Outcome, Range, Silence, Suppression, TimeInterval, TimeRange,
 };
 
 pub(super) fn silence(matchers: &[&str], seconds: u64) -> Silence {
@@ -118,7 +121,10 @@ fn an_inhibited_alert_is_notified_once_its_source_is_resolved() {
     assert_eq!(suppressed(&sim, Suppression::Inhibition), (1, 1));
     sim.resolve(&[("name", "s"), ("severity", "critical"), ("host", "1")]);
     sim.advance(secs(300));
-    assert_eq!(sim.take_sent().into_iter().map(sorted).collect::<Vec<_>>(), [sent(330, &["-s", "t", "u"])]);
+    assert_eq!(
+        sim.take_sent().into_iter().map(sorted).collect::<Vec<_>>(),
+        [sent(330, &["-s", "t", "u"])]
+    );
 }
 
 fn sorted(mut notified: (u64, Vec<String>)) -> (u64, Vec<String>) {
@@ -141,12 +147,18 @@ fn interval(name: &str, hours: (u16, u16)) -> NamedTimeInterval {
 #[test]
 fn time_intervals_mute_and_mark_the_group() {
     // The story begins at noon.
-    let names = |names: &[&str]| names.iter().map(|name| Arc::from(*name)).collect::<Vec<Arc<str>>>();
+    let names =
+        |names: &[&str]| names.iter().map(|name| Arc::from(*name)).collect::<Vec<Arc<str>>>();
     let cases = [
         (names(&["noon"]), names(&[]), Some(Suppression::MuteTime), vec!["noon"]),
         (names(&["night"]), names(&[]), None, vec![]),
         (names(&[]), names(&["noon", "night"]), None, vec![]),
-        (names(&[]), names(&["night", "morning"]), Some(Suppression::ActiveTime), vec!["night", "morning"]),
+        (
+            names(&[]),
+            names(&["night", "morning"]),
+            Some(Suppression::ActiveTime),
+            vec!["night", "morning"],
+        ),
         (names(&["noon"]), names(&["noon"]), Some(Suppression::MuteTime), vec!["noon"]),
     ];
     for (mute, active, reason, marked) in cases {
@@ -156,8 +168,11 @@ fn time_intervals_mute_and_mark_the_group() {
             ..RouteDefinition::default()
         };
         let mut definition = plan(vec![root(&[]), child]);
-        definition.time_intervals =
-            vec![interval("noon", (12, 13)), interval("night", (0, 5)), interval("morning", (6, 9))];
+        definition.time_intervals = vec![
+            interval("noon", (12, 13)),
+            interval("night", (0, 5)),
+            interval("morning", (6, 9)),
+        ];
         let mut sim = Sim::new(definition);
         sim.fire(&[("name", "a")]);
         sim.advance(secs(30));
@@ -173,8 +188,9 @@ fn time_intervals_mute_and_mark_the_group() {
 #[test]
 fn an_unsettled_cluster_holds_everything_back_until_it_settles() {
     let mut sim = Sim::new(plan(vec![root(&[])]));
-    let cluster =
-        |settled| Event::Delivery(DeliveryEvent::ClusterChanged(Cluster { settled, ..Cluster::default() }));
+    let cluster = |settled| {
+        Event::Delivery(DeliveryEvent::ClusterChanged(Cluster { settled, ..Cluster::default() }))
+    };
     sim.handle(cluster(false));
     sim.fire(&[("name", "a")]);
     sim.advance(secs(100));
@@ -195,12 +211,21 @@ fn an_unsettled_cluster_fails_the_flush_at_its_deadline() {
 }
 
 /// A peer's entry: it has just notified the `index`th integration that alerts of these names fire.
-fn notified_by_a_peer(sim: &Sim, group_key: &str, index: u32, firing: &[&str]) -> (LogKey, LogEntry) {
-    let integration = IntegrationId { receiver: Arc::from("team"), kind: Arc::from("webhook"), index };
+fn notified_by_a_peer(
+    sim: &Sim,
+    group_key: &str,
+    index: u32,
+    firing: &[&str],
+) -> (LogKey, LogEntry) {
+    let integration =
+        IntegrationId { receiver: Arc::from("team"), kind: Arc::from("webhook"), index };
     let entry = LogEntry {
         timestamp: sim.now,
         expires_at: sim.now + secs(7200),
-        firing: firing.iter().map(|name| crate::engine::alert_hash(&labels(&[("name", *name)]))).collect(),
+        firing: firing
+            .iter()
+            .map(|name| crate::engine::alert_hash(&labels(&[("name", *name)])))
+            .collect(),
         resolved: Arc::from([]),
         receiver_data: None,
         by: NotifiedBy::Peer,
@@ -247,11 +272,13 @@ fn a_resolve_during_the_wait_for_peers_reaches_each_integration_once() {
     sim.advance(secs(5));
     sim.resolve(&[("name", "a")]);
     sim.advance(secs(15));
-    let notified: Vec<_> = sim.sent.iter().map(|sent| sent.notification.integration.index).collect();
+    let notified: Vec<_> =
+        sim.sent.iter().map(|sent| sent.notification.integration.index).collect();
     assert_eq!(notified, [1]);
     assert_eq!(sim.take_sent(), [sent(45, &["-a", "b"])]);
     sim.advance(secs(300));
-    let notified: Vec<_> = sim.sent.iter().map(|sent| sent.notification.integration.index).collect();
+    let notified: Vec<_> =
+        sim.sent.iter().map(|sent| sent.notification.integration.index).collect();
     assert_eq!(notified, [0]);
     assert_eq!(sim.take_sent(), [sent(345, &["-a", "b"])]);
     let balance = sim.engine.delivery().balance();
@@ -268,7 +295,10 @@ fn the_second_peer_waits_and_notifies_only_what_the_first_did_not() {
     sim.advance(secs(40));
     assert_eq!(sim.take_sent(), []);
     let (key, entry) = notified_by_a_peer(&sim, "{}:{name=\"a\"}", 0, &["a"]);
-    sim.handle(Event::Delivery(DeliveryEvent::PeerEntry { key: key.clone(), entry: entry.clone() }));
+    sim.handle(Event::Delivery(DeliveryEvent::PeerEntry {
+        key: key.clone(),
+        entry: entry.clone(),
+    }));
     assert_eq!(sim.gossip, [Action::GossipEntry(key, entry)]);
     sim.advance(secs(20));
     assert_eq!(sim.take_sent(), [sent(45, &["b"])], "after the peer timeout of 15 s");
@@ -277,8 +307,11 @@ fn the_second_peer_waits_and_notifies_only_what_the_first_did_not() {
 
 #[test]
 fn a_failing_integration_leaves_the_other_its_log_entry() {
-    let good =
-        RouteDefinition { receiver: Some(Arc::from("good")), continues: true, ..RouteDefinition::default() };
+    let good = RouteDefinition {
+        receiver: Some(Arc::from("good")),
+        continues: true,
+        ..RouteDefinition::default()
+    };
     let bad = RouteDefinition { receiver: Some(Arc::from("bad")), ..RouteDefinition::default() };
     let mut definition = plan(vec![root(&[]), good, bad]);
     definition.receivers.extend([receiver("good", &[true]), receiver("bad", &[true])]);
@@ -289,7 +322,8 @@ fn a_failing_integration_leaves_the_other_its_log_entry() {
     assert_eq!(sim.take_sent(), [sent(30, &["a"])]);
     let counts = sim.engine.delivery().counts();
     let of = |receiver: &str| {
-        let id = IntegrationId { receiver: Arc::from(receiver), kind: Arc::from("webhook"), index: 0 };
+        let id =
+            IntegrationId { receiver: Arc::from(receiver), kind: Arc::from("webhook"), index: 0 };
         counts.integrations.get(&id).cloned().unwrap_or_default()
     };
     assert_eq!((of("good").notifications, of("good").requests), (1, 1));
@@ -314,7 +348,11 @@ fn two_integrations_of_one_receiver_are_notified_on_their_own() {
     assert_eq!(sim.take_sent(), [sent(30, &["a", "b"]), sent(30, &["a", "b"])]);
     sim.resolve(&[("name", "a")]);
     sim.advance(secs(300));
-    assert_eq!(sim.take_sent(), [sent(330, &["-a", "b"])], "the second does not want to hear of ends");
+    assert_eq!(
+        sim.take_sent(),
+        [sent(330, &["-a", "b"])],
+        "the second does not want to hear of ends"
+    );
     sim.resolve(&[("name", "b")]);
     sim.advance(secs(300));
     assert_eq!(sim.take_sent(), [sent(630, &["-b"])]);
@@ -377,7 +415,8 @@ fn silences_and_log_entries_leave_after_their_retention() {
 #[test]
 fn what_a_lost_connection_may_have_delivered_is_notified_as_resolved() {
     // A kill leaves the attempt of that moment unconfirmed too, so that with one even a refusal is followed by a resolved.
-    for (answer, kill, ends) in [(Answer::Lost, false, 1), (Answer::Lost, true, 1), (Answer::Retry, false, 0)]
+    for (answer, kill, ends) in
+        [(Answer::Lost, false, 1), (Answer::Lost, true, 1), (Answer::Retry, false, 0)]
     {
         let mut sim = Sim::new(plan(vec![root(&[])]));
         sim.answers.insert("team".to_owned(), answer);
@@ -409,7 +448,9 @@ fn an_acknowledged_alert_is_not_repeated_and_all_else_is_notified() {
     let mut acknowledgement = silence(&["name=~.+"], 30 * HOUR);
     acknowledgement.annotations.insert(ACKNOWLEDGEMENT.to_owned(), "true".to_owned());
     let silence = Box::new(acknowledgement.clone());
-    assert!(sim.handle(Event::SilenceSet { silence, new_id: "id".into() }).silence.unwrap().is_ok());
+    assert!(
+        sim.handle(Event::SilenceSet { silence, new_id: "id".into() }).silence.unwrap().is_ok()
+    );
     // Longer than the notification log keeps what is not repeated.
     sim.advance(secs(13 * HOUR));
     assert_eq!(sim.take_sent(), []);
@@ -424,7 +465,8 @@ fn an_acknowledged_alert_is_not_repeated_and_all_else_is_notified() {
 
     sim.fire(&[("name", "b")]);
     sim.advance(secs(300));
-    let names = |sim: &mut Sim| sim.take_sent().into_iter().map(|(_, names)| names).collect::<Vec<_>>();
+    let names =
+        |sim: &mut Sim| sim.take_sent().into_iter().map(|(_, names)| names).collect::<Vec<_>>();
     assert_eq!(names(&mut sim), [["a", "b"]], "it fires since later");
     sim.advance(secs(5 * HOUR));
     assert_eq!(names(&mut sim), [["a", "b"]], "nobody works on b");
@@ -449,7 +491,10 @@ fn the_end_of_a_silence_is_no_reason_to_notify_what_is_acknowledged() {
     let mut acknowledgement = silence(&["name=a"], 7200);
     acknowledgement.annotations.insert(ACKNOWLEDGEMENT.to_owned(), "true".to_owned());
     sim.handle(Event::SilenceSet { silence: Box::new(acknowledgement), new_id: "one".into() });
-    sim.handle(Event::SilenceSet { silence: Box::new(silence(&["name=a"], 600)), new_id: "two".into() });
+    sim.handle(Event::SilenceSet {
+        silence: Box::new(silence(&["name=a"], 600)),
+        new_id: "two".into(),
+    });
     sim.fire(&[("name", "b")]);
     sim.advance(secs(3600));
     assert_eq!(sim.take_sent(), [sent(30, &["a"]), sent(330, &["b"])]);

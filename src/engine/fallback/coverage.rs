@@ -96,25 +96,31 @@ impl Coverage {
     ) {
         let old = std::mem::take(&mut self.alertmanagers);
         for destination in destinations {
-            let is_same =
-                |old: &&Health| !destination.url.is_empty() && old.destination.url == destination.url;
-            let entry = old.iter().filter(|old| old.destination.set == destination.set);
-            let (down_at, is_tried) = match entry.clone().find(is_same).or_else(|| old.iter().find(is_same)) {
-                Some(same) => (same.down_at, same.is_tried),
-                None => (entry.map(|old| old.down_at).max().unwrap_or(Some(down_at)), false),
+            let is_same = |old: &&Health| {
+                !destination.url.is_empty() && old.destination.url == destination.url
             };
+            let entry = old.iter().filter(|old| old.destination.set == destination.set);
+            let (down_at, is_tried) =
+                match entry.clone().find(is_same).or_else(|| old.iter().find(is_same)) {
+                    Some(same) => (same.down_at, same.is_tried),
+                    None => (entry.map(|old| old.down_at).max().unwrap_or(Some(down_at)), false),
+                };
             self.alertmanagers.push(Health { destination: destination.clone(), down_at, is_tried });
         }
     }
 
     /// Returns true if the end of a request would change anything that is worth a journal record.
     pub(super) fn would_change(&self, index: usize, down_at: Option<Timestamp>) -> bool {
-        self.alertmanagers.get(index).is_some_and(|health| !health.is_tried || down_at > health.down_at)
+        self.alertmanagers
+            .get(index)
+            .is_some_and(|health| !health.is_tried || down_at > health.down_at)
     }
 
     /// The Alertmanager at `index` accepted a request. Returns true if it was down.
     pub(super) fn set_up(&mut self, index: usize, down_at: Timestamp) -> bool {
-        self.alertmanagers.get_mut(index).is_some_and(|health| health.down_at.replace(down_at).is_none())
+        self.alertmanagers
+            .get_mut(index)
+            .is_some_and(|health| health.down_at.replace(down_at).is_none())
     }
 
     pub(super) fn set_tried(&mut self, index: usize) {
@@ -162,7 +168,8 @@ impl Coverage {
         if !accepted.clone().any(|accepted| accepted) {
             self.add_unaccepted(id, now + policy.after);
         }
-        let is_addressed = |health: &Health| !policy.is_dropped_by(health.destination.set, &alert.labels);
+        let is_addressed =
+            |health: &Health| !policy.is_dropped_by(health.destination.set, &alert.labels);
         let covers = |(health, accepted): (&Health, bool)| {
             health.is_up() && (accepted || (self.is_undecided(id) && is_addressed(health)))
         };
@@ -232,6 +239,9 @@ impl Coverage {
         self.deadlines = self.deadlines.iter().map(|(at, id)| (moved(*at), *id)).collect();
         let down = self.alertmanagers.iter_mut().filter_map(|health| health.down_at.as_mut());
         let timers = down.chain(self.unaccepted.values_mut());
-        timers.chain(&mut self.forced_until).chain(&mut self.held_until).for_each(|at| *at = moved(*at));
+        timers
+            .chain(&mut self.forced_until)
+            .chain(&mut self.held_until)
+            .for_each(|at| *at = moved(*at));
     }
 }

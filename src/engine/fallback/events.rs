@@ -13,8 +13,10 @@ use crate::model::{AlertId, Change, Destination, ForwardOutcome, Outcome, Timest
 impl Engine {
     /// Follows a new plan, or new destinations.
     pub(in crate::engine) fn configure_fallback(&mut self, now: Timestamp) {
-        let Some(policy) = self.delivery.plan.as_ref().and_then(|plan| plan.fallback.as_ref()) else {
-            let held_until = self.delivery.coverage.take().and_then(|coverage| coverage.held_until());
+        let Some(policy) = self.delivery.plan.as_ref().and_then(|plan| plan.fallback.as_ref())
+        else {
+            let held_until =
+                self.delivery.coverage.take().and_then(|coverage| coverage.held_until());
             held_until.into_iter().for_each(|until| self.delivery.flush_held(until, now));
             self.ledger.forget_unaccepted();
             return;
@@ -27,15 +29,21 @@ impl Engine {
 
     /// An alert was pushed.
     pub(in crate::engine) fn track_push(&mut self, now: Timestamp, id: AlertId, put: &Put) {
-        let (Some(plan), Some(coverage)) = (&self.delivery.plan, &mut self.delivery.coverage) else { return };
-        let (Some(policy), Some(stored)) = (&plan.fallback, self.alerts.at(put.slot)) else { return };
+        let (Some(plan), Some(coverage)) = (&self.delivery.plan, &mut self.delivery.coverage)
+        else {
+            return;
+        };
+        let (Some(policy), Some(stored)) = (&plan.fallback, self.alerts.at(put.slot)) else {
+            return;
+        };
         let is_firing = stored.phase == Change::Firing;
         if !is_firing && put.change.is_none() {
             return;
         }
         // The pushes of an alert that timed out are not sent any more, so they can never be accepted.
         let had_timed_out = put.previous.as_ref().is_some_and(|previous| {
-            !previous.is_resolved_at(previous.updated_at) && !self.delivery.memory.is_firing(previous, now)
+            !previous.is_resolved_at(previous.updated_at)
+                && !self.delivery.memory.is_firing(previous, now)
         });
         if had_timed_out {
             coverage.forget(id);
@@ -66,8 +74,15 @@ impl Engine {
     }
 
     /// An Alertmanager has accepted the latest push of these alerts.
-    pub(in crate::engine) fn track_accepted(&mut self, now: Timestamp, by: &Destination, ids: &[AlertId]) {
-        let Some((index, down_at)) = self.alertmanager(now, by).filter(|_| !ids.is_empty()) else { return };
+    pub(in crate::engine) fn track_accepted(
+        &mut self,
+        now: Timestamp,
+        by: &Destination,
+        ids: &[AlertId],
+    ) {
+        let Some((index, down_at)) = self.alertmanager(now, by).filter(|_| !ids.is_empty()) else {
+            return;
+        };
         let Some(coverage) = &mut self.delivery.coverage else { return };
         let mut stranded = Vec::new();
         for id in ids {
@@ -76,7 +91,11 @@ impl Engine {
             coverage.remove_unaccepted(*id);
             stranded.extend(coverage.is_stranded(*id).then_some(slot));
         }
-        if coverage.set_up(index, down_at) { self.decide_all(now) } else { self.decide(now, stranded) }
+        if coverage.set_up(index, down_at) {
+            self.decide_all(now)
+        } else {
+            self.decide(now, stranded)
+        }
     }
 
     /// A request to an Alertmanager has ended. Returns true if that changed anything.
@@ -100,7 +119,11 @@ impl Engine {
     }
 
     /// The index of an Alertmanager, and when it is down if it accepts a request now and none later.
-    fn alertmanager(&self, now: Timestamp, destination: &Destination) -> Option<(usize, Timestamp)> {
+    fn alertmanager(
+        &self,
+        now: Timestamp,
+        destination: &Destination,
+    ) -> Option<(usize, Timestamp)> {
         let policy = self.delivery.plan.as_ref()?.fallback.as_ref()?;
         // Rounded up to a second, so that frequent requests do not each need a journal record.
         let down_at = (now + policy.after + Duration::from_nanos(999_999_999)).unix_seconds();
@@ -111,11 +134,13 @@ impl Engine {
     pub(in crate::engine) fn expire_coverage(&mut self, now: Timestamp) {
         let Some(coverage) = &mut self.delivery.coverage else { return };
         let expired = coverage.expire_pushes(now);
-        if coverage.expire_alertmanagers(now) | coverage.forced_until.take_if(|until| *until <= now).is_some()
+        if coverage.expire_alertmanagers(now)
+            | coverage.forced_until.take_if(|until| *until <= now).is_some()
         {
             self.decide_all(now);
         } else {
-            let slots: Vec<Slot> = expired.iter().filter_map(|id| self.alerts.slot_of_id(*id)).collect();
+            let slots: Vec<Slot> =
+                expired.iter().filter_map(|id| self.alerts.slot_of_id(*id)).collect();
             self.decide(now, slots);
         }
         self.release(now);
@@ -123,9 +148,12 @@ impl Engine {
 
     /// Removes the alerts that have timed out from the stranded ones.
     pub(in crate::engine) fn sweep_stranded(&mut self, now: Timestamp) {
-        let (memory, Some(coverage)) = (self.delivery.memory, &mut self.delivery.coverage) else { return };
-        let is_firing =
-            |id| self.alerts.get_by_id(id).is_some_and(|stored| memory.is_firing(&stored.alert, now));
+        let (memory, Some(coverage)) = (self.delivery.memory, &mut self.delivery.coverage) else {
+            return;
+        };
+        let is_firing = |id| {
+            self.alerts.get_by_id(id).is_some_and(|stored| memory.is_firing(&stored.alert, now))
+        };
         let timed_out: Vec<AlertId> = coverage.stranded().filter(|id| !is_firing(*id)).collect();
         timed_out.into_iter().for_each(|id| coverage.set_resolved(id));
     }
@@ -139,14 +167,19 @@ impl Engine {
     }
 
     fn release(&mut self, now: Timestamp) {
-        if let Some(held_until) = self.delivery.coverage.as_mut().and_then(|coverage| coverage.release(now)) {
+        if let Some(held_until) =
+            self.delivery.coverage.as_mut().and_then(|coverage| coverage.release(now))
+        {
             self.decide_all(now);
             self.delivery.flush_held(held_until, now);
         }
     }
 
     fn decide_all(&mut self, now: Timestamp) {
-        let (Some(plan), Some(coverage)) = (&self.delivery.plan, &mut self.delivery.coverage) else { return };
+        let (Some(plan), Some(coverage)) = (&self.delivery.plan, &mut self.delivery.coverage)
+        else {
+            return;
+        };
         let Some(policy) = &plan.fallback else { return };
         let triggers = self.alerts.iter().filter(|stored| policy.is_trigger(&stored.alert.labels));
         let ends = triggers.map(|stored| self.delivery.memory.end_of(&stored.alert));
@@ -157,7 +190,11 @@ impl Engine {
     }
 
     /// Decides for the alerts in `slots` whether they are stranded, and flushes those that newly are.
-    pub(in crate::engine) fn decide(&mut self, now: Timestamp, slots: impl IntoIterator<Item = Slot>) {
+    pub(in crate::engine) fn decide(
+        &mut self,
+        now: Timestamp,
+        slots: impl IntoIterator<Item = Slot>,
+    ) {
         let plan: Option<&Plan> = self.delivery.plan.as_deref();
         let policy = plan.and_then(|plan| plan.fallback.as_ref());
         let (Some(policy), Some(coverage)) = (policy, &mut self.delivery.coverage) else { return };
@@ -167,7 +204,12 @@ impl Engine {
             let accepted = |state: &DestinationState| state.has_latest_push(slot);
             if !self.delivery.memory.is_firing(&stored.alert, now) {
                 coverage.set_resolved(stored.id);
-            } else if coverage.decide(policy, stored, self.ledger.destinations().iter().map(accepted), now) {
+            } else if coverage.decide(
+                policy,
+                stored,
+                self.ledger.destinations().iter().map(accepted),
+                now,
+            ) {
                 newly_stranded.push(Arc::clone(&stored.alert));
             }
         }

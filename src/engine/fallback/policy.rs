@@ -9,7 +9,8 @@ use crate::config::AlertmanagerConfig;
 use crate::engine::plan::{PlanDefinition, PlanError, compile};
 use crate::engine::route::matches_all;
 use crate::model::{
-    LabelSet, Matcher, NameValidation, Regex, RelabelConfig, RelabelError, RelabelRule, Relabelled, relabel,
+    LabelSet, Matcher, NameValidation, Regex, RelabelConfig, RelabelError, RelabelRule, Relabelled,
+    relabel,
 };
 
 /// An entry of `alertmanagers`, as the journal stores it.
@@ -48,7 +49,11 @@ impl EntryDefinition {
             replacement: rule.replacement.clone(),
             action: rule.action.map(|action| action.to_string()),
         });
-        Self { set, legacy_names: names == NameValidation::Legacy, alert_relabel_configs: rules.collect() }
+        Self {
+            set,
+            legacy_names: names == NameValidation::Legacy,
+            alert_relabel_configs: rules.collect(),
+        }
     }
 
     fn compile(&self) -> Result<Entry, RelabelError> {
@@ -113,7 +118,11 @@ impl Policy {
                 .iter()
                 .map(|matchers| compile(matchers))
                 .collect::<Result<_, _>>()?,
-            entries: definition.entries.iter().map(EntryDefinition::compile).collect::<Result<_, _>>()?,
+            entries: definition
+                .entries
+                .iter()
+                .map(EntryDefinition::compile)
+                .collect::<Result<_, _>>()?,
         }))
     }
 

@@ -14,10 +14,16 @@ const MIN_FLUSH_INTERVAL: Duration = Duration::from_secs(1);
 
 impl LocalDelivery {
     /// Flushes the groups of alerts that have just become stranded. `are_first` if none was before.
-    pub(super) fn flush_stranded(&mut self, alerts: &[Arc<Alert>], are_first: bool, now: Timestamp) {
+    pub(super) fn flush_stranded(
+        &mut self,
+        alerts: &[Arc<Alert>],
+        are_first: bool,
+        now: Timestamp,
+    ) {
         let slots: BTreeSet<GroupSlot> =
             alerts.iter().flat_map(|alert| self.slots_of(&alert.labels)).collect();
-        let peer_timeout = self.plan.as_ref().map(|plan| plan.options().peer_timeout).unwrap_or_default();
+        let peer_timeout =
+            self.plan.as_ref().map(|plan| plan.options().peer_timeout).unwrap_or_default();
         for slot in slots {
             if let Some(at) = self.early_flush(slot, now) {
                 self.dispatcher.schedule(slot, Some(at));
@@ -32,18 +38,24 @@ impl LocalDelivery {
     /// The earliest time at which a group may flush, if that is before its next tick: after `group_wait`,
     /// and no sooner than `group_interval` after its last notification.
     fn early_flush(&self, slot: GroupSlot, now: Timestamp) -> Option<Timestamp> {
-        let group = self.dispatcher.group(slot).filter(|group| group.has_flushed && group.flush.is_none())?;
+        let group = self
+            .dispatcher
+            .group(slot)
+            .filter(|group| group.has_flushed && group.flush.is_none())?;
         let (next_tick, interval) = (group.next_flush?, group.options.group_interval);
         let last_tick = (next_tick - interval).min(now);
-        let entries = group.receiver.integrations.iter().filter_map(|(id, _)| self.nflog.get(&group.key, id));
-        let limits = entries.map(|entry| entry.timestamp + interval).chain([last_tick + MIN_FLUSH_INTERVAL]);
+        let entries =
+            group.receiver.integrations.iter().filter_map(|(id, _)| self.nflog.get(&group.key, id));
+        let limits =
+            entries.map(|entry| entry.timestamp + interval).chain([last_tick + MIN_FLUSH_INTERVAL]);
         Some(limits.fold(now, Timestamp::max)).filter(|at| *at < next_tick)
     }
 
     /// Flushes the groups that were held back until `held_until` after a startup.
     pub(super) fn flush_held(&mut self, held_until: Timestamp, now: Timestamp) {
         for slot in self.dispatcher.slots() {
-            if self.dispatcher.group(slot).is_some_and(|group| group.next_flush == Some(held_until)) {
+            if self.dispatcher.group(slot).is_some_and(|group| group.next_flush == Some(held_until))
+            {
                 self.dispatcher.schedule(slot, Some(now));
             }
         }

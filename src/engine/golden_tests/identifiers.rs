@@ -13,7 +13,10 @@ const ALERTMANAGERS: [(&str, &str); 8] = [
     ("http_sd", "http_sd_configs: [{url: 'http://sd.example/am'}]"),
     ("consul_sd", "consul_sd_configs: [{server: 'consul.example:8500', services: [am]}]"),
     ("kubernetes_sd", "kubernetes_sd_configs: [{role: pod, api_server: 'https://k8s.example'}]"),
-    ("http", "scheme: https, path_prefix: /am, timeout: 3s, basic_auth: {username: u, password: p}"),
+    (
+        "http",
+        "scheme: https, path_prefix: /am, timeout: 3s, basic_auth: {username: u, password: p}",
+    ),
     ("relabel", "alert_relabel_configs: [{source_labels: [severity], regex: info, action: drop}]"),
 ];
 
@@ -26,7 +29,8 @@ pub(super) fn samples() -> Vec<(String, Vec<u8>)> {
     ];
     for (name, entry) in ALERTMANAGERS {
         let text = format!("alerting: {{alertmanagers: [{{{entry}}}]}}");
-        let config = PrometheusConfig::parse(Path::new("/etc/prometheus.yml"), &text, &|_| None).unwrap();
+        let config =
+            PrometheusConfig::parse(Path::new("/etc/prometheus.yml"), &text, &|_| None).unwrap();
         let hash = config.alerting.alertmanagers[0].hash();
         samples.push((format!("identifier/config_hash/{name}"), hash.as_bytes().into()));
     }

@@ -28,14 +28,17 @@ const FIRST: u8 = 2;
 type Samples = BTreeMap<String, Vec<u8>>;
 
 fn path(version: u8) -> PathBuf {
-    PathBuf::from(env!("CARGO_MANIFEST_DIR")).join(format!("src/engine/golden_tests/v{version}.txt"))
+    PathBuf::from(env!("CARGO_MANIFEST_DIR"))
+        .join(format!("src/engine/golden_tests/v{version}.txt"))
 }
 
 fn golden(version: u8) -> Samples {
     let text = std::fs::read_to_string(path(version)).unwrap_or_default();
     let byte = |pair: &[u8]| u8::from_str_radix(std::str::from_utf8(pair).unwrap(), 16).unwrap();
     let lines = text.lines().map(|line| line.split_once(' ').unwrap());
-    lines.map(|(name, hex)| (name.to_owned(), hex.as_bytes().chunks(2).map(byte).collect())).collect()
+    lines
+        .map(|(name, hex)| (name.to_owned(), hex.as_bytes().chunks(2).map(byte).collect()))
+        .collect()
 }
 
 fn line(name: &str, bytes: &[u8]) -> String {
@@ -47,13 +50,17 @@ fn line(name: &str, bytes: &[u8]) -> String {
 
 fn current() -> Samples {
     let mut samples = Samples::new();
-    for (name, bytes) in [identifiers::samples(), records::samples(), snapshot::samples()].concat() {
+    for (name, bytes) in [identifiers::samples(), records::samples(), snapshot::samples()].concat()
+    {
         assert!(samples.insert(name.clone(), bytes).is_none(), "two samples are named {name}");
     }
     samples
 }
 
-fn under<'a>(samples: &'a Samples, prefix: &'a str) -> impl Iterator<Item = (&'a String, &'a Vec<u8>)> {
+fn under<'a>(
+    samples: &'a Samples,
+    prefix: &'a str,
+) -> impl Iterator<Item = (&'a String, &'a Vec<u8>)> {
     assert!(samples.keys().any(|name| name.starts_with(prefix)), "no golden bytes under {prefix}");
     samples.iter().filter(move |(name, _)| name.starts_with(prefix))
 }
@@ -79,7 +86,10 @@ fn the_current_version_encodes_byte_for_byte() {
         let text: String = current.iter().map(|(name, bytes)| line(name, bytes)).collect();
         std::fs::write(path(VERSION), text).unwrap();
     }
-    assert!(missing.is_empty(), "no golden bytes for {missing:?}: run once with TOCSIN_ADD_GOLDEN=1");
+    assert!(
+        missing.is_empty(),
+        "no golden bytes for {missing:?}: run once with TOCSIN_ADD_GOLDEN=1"
+    );
 }
 
 #[test]
@@ -90,7 +100,8 @@ fn records_of_every_version_decode_to_the_same_facts() {
     let current = current();
     for version in FIRST..=VERSION {
         for (name, bytes) in under(&golden(version), "record/") {
-            let decoded = facts(bytes).unwrap_or_else(|error| panic!("version {version}: {name} {error}"));
+            let decoded =
+                facts(bytes).unwrap_or_else(|error| panic!("version {version}: {name} {error}"));
             if let Some(bytes) = current.get(name) {
                 assert_eq!(Ok(decoded), facts(bytes), "version {version}: {name}");
             }

@@ -7,7 +7,9 @@ use crate::engine::DeliveryEvent;
 use crate::engine::delivery_replay::DeliveryFact;
 use crate::engine::ledger::RecordedOutcome;
 use crate::engine::record::{self, AlertsRecord, Entry, Fact, TO_MAKE_ROOM};
-use crate::model::{Alert, AlertId, Change, DeliveryId, DeliveryOutcome, Expiry, Outcome, Timestamp};
+use crate::model::{
+    Alert, AlertId, Change, DeliveryId, DeliveryOutcome, Expiry, Outcome, Timestamp,
+};
 
 pub(super) fn samples() -> Vec<(String, Vec<u8>)> {
     let destinations = record::destinations(at(10), &[destination()]);
@@ -15,7 +17,10 @@ pub(super) fn samples() -> Vec<(String, Vec<u8>)> {
     let mut samples = vec![
         ("alerts".to_owned(), alerts()),
         ("compressed".to_owned(), compressed()),
-        ("joined".to_owned(), record::joined(vec![destinations.clone(), rejected.clone()]).unwrap()),
+        (
+            "joined".to_owned(),
+            record::joined(vec![destinations.clone(), rejected.clone()]).unwrap(),
+        ),
         ("destinations".to_owned(), destinations),
         ("rejected".to_owned(), rejected),
         ("attempted".to_owned(), record::attempted(at(10), &destination(), true)),
@@ -53,7 +58,8 @@ fn every_record_kind_and_entry_has_a_sample() {
 fn alerts() -> Vec<u8> {
     let stored = alert("DiskFull");
     let annotations = [("dashboard", "disks"), ("summary", "95% used")].into_iter().collect();
-    let changed = Alert { starts_at: at(6), annotations, generator_url: "/other".into(), ..stored.clone() };
+    let changed =
+        Alert { starts_at: at(6), annotations, generator_url: "/other".into(), ..stored.clone() };
     let resends = [
         Alert { ends_at: Timestamp::from_unix(at(240).unix_seconds(), 0), ..stored.clone() },
         Alert { ends_at: Timestamp::ZERO + Duration::from_nanos(1), ..stored.clone() },
@@ -81,14 +87,18 @@ fn outcomes() -> Vec<(String, Vec<u8>)> {
     let plain = variants!(Outcome:
         Delivered, Superseded, Suppressed(values::suppressions()[0].1), Expired(Expiry::TooLate), Rejected, Unnoticed);
     let mut all: Vec<Outcome> = plain.into_iter().map(|(_, outcome)| outcome).collect();
-    all.extend(values::suppressions().into_iter().skip(1).map(|(_, reason)| Outcome::Suppressed(reason)));
+    all.extend(
+        values::suppressions().into_iter().skip(1).map(|(_, reason)| Outcome::Suppressed(reason)),
+    );
     let expiries = variants!(Expiry: TooLate, DestinationGone, StoreFull);
     all.extend(expiries.into_iter().skip(1).map(|(_, reason)| Outcome::Expired(reason)));
     let sample = |outcome: Outcome| {
         let changes = variants!(Change: Firing, Resolved).into_iter();
-        let recorded: Vec<_> =
-            changes.map(|(_, change)| RecordedOutcome { id: AlertId(7), change, outcome }).collect();
-        let bytes = record::outcomes(at(10), &destination(), &recorded, &[AlertId(9), AlertId(7)]).unwrap();
+        let recorded: Vec<_> = changes
+            .map(|(_, change)| RecordedOutcome { id: AlertId(7), change, outcome })
+            .collect();
+        let bytes =
+            record::outcomes(at(10), &destination(), &recorded, &[AlertId(9), AlertId(7)]).unwrap();
         (format!("outcomes/{outcome:?}"), bytes)
     };
     all.into_iter().map(sample).collect()
@@ -106,7 +116,8 @@ fn delivery_facts() -> Vec<(String, DeliveryFact)> {
     );
     let mut all: Vec<_> = facts.into_iter().map(|(name, fact)| (name.to_owned(), fact)).collect();
     all.push(("Plan/fallback".to_owned(), DeliveryFact::Plan(values::fallback_plan().encode())));
-    let mut add = |name: String, event| all.push((format!("Event/{name}"), DeliveryFact::Event(event)));
+    let mut add =
+        |name: String, event| all.push((format!("Event/{name}"), DeliveryFact::Event(event)));
     for (name, event) in events() {
         add(name.to_owned(), event);
     }

@@ -15,7 +15,9 @@ use crate::engine::run::{Run, RunState};
 use crate::engine::{
     AlertState, Engine, Event, GroupMarker, Plan, StoreLimits, Stored, alert_hash, group_key,
 };
-use crate::model::{Alert, Balance, DeliveryId, ForwardOutcome, NotificationReason, Outcome, Timestamp};
+use crate::model::{
+    Alert, Balance, DeliveryId, ForwardOutcome, NotificationReason, Outcome, Timestamp,
+};
 
 /// The length of `tocsin` and the version.
 const HEADER: usize = 7;
@@ -34,7 +36,8 @@ pub(super) fn sections(engine: &Engine) -> Vec<(String, Vec<u8>)> {
         let length_bytes = after.iter().position(|byte| *byte < 0x80).unwrap() + 1;
         let section;
         (section, rest) = rest.split_at(1 + length_bytes + content.len());
-        sections.push((format!("snapshot/{:02}-section-{number}", sections.len()), section.to_vec()));
+        sections
+            .push((format!("snapshot/{:02}-section-{number}", sections.len()), section.to_vec()));
     }
     sections
 }
@@ -44,7 +47,10 @@ pub(super) fn contents(engine: &Engine) -> Vec<String> {
     let snapshot = engine.snapshot();
     let delivery = engine.delivery();
     let mut lines = vec![
-        format!("{:?}", (snapshot.next_id, snapshot.gone, snapshot.destinations, snapshot.rejected)),
+        format!(
+            "{:?}",
+            (snapshot.next_id, snapshot.gone, snapshot.destinations, snapshot.rejected)
+        ),
         format!("{:?}", delivery.plan().map(|plan| plan.definition())),
         format!("{:?}", delivery.nflog.sorted()),
     ];
@@ -52,9 +58,11 @@ pub(super) fn contents(engine: &Engine) -> Vec<String> {
     lines.extend(delivery.silences.iter().map(|silence| serde_json::to_string(&silence).unwrap()));
     for group in delivery.dispatcher.groups() {
         // A flush that restarts returns its pending changes to the group.
-        let pending =
-            |id| group.pending().iter().filter(|(of, _)| *of == id).fold(0, |all, (_, some)| all | some);
-        let members = group.members.iter().map(|member| (member.id, pending(member.id), member.orphaned));
+        let pending = |id| {
+            group.pending().iter().filter(|(of, _)| *of == id).fold(0, |all, (_, some)| all | some)
+        };
+        let members =
+            group.members.iter().map(|member| (member.id, pending(member.id), member.orphaned));
         lines.push(format!("{} {:?}", group.key, Vec::from_iter(members)));
     }
     lines
@@ -77,7 +85,8 @@ pub(super) fn engine() -> Engine {
     delivery.maintenance_at = Some(at(26));
     let outcomes = std::array::from_fn(|index| index as u64 + 1);
     let pending = delivery.count_pending();
-    delivery.balance = Balance { accepted: pending + outcomes.iter().sum::<u64>(), pending, outcomes };
+    delivery.balance =
+        Balance { accepted: pending + outcomes.iter().sum::<u64>(), pending, outcomes };
     delivery.silences.merge(values::silence(), at(9000), Timestamp::ZERO);
     for (_, (key, entry)) in values::log_entries() {
         delivery.nflog.merge(key, entry, Timestamp::ZERO);
@@ -93,7 +102,8 @@ fn forwarding() -> Engine {
     let names = ["Accepted", "ResolvePending", "Pending", "Rejected"];
     let mut alerts = names.map(alert).to_vec();
     alerts[2].timeout = true;
-    let accepted = engine.handle(at(11), Event::Alerts { alerts, path: Some("tocsin-a".into()) }).accepted;
+    let accepted =
+        engine.handle(at(11), Event::Alerts { alerts, path: Some("tocsin-a".into()) }).accepted;
     let outcomes = accepted[..2].iter().map(|alert| ForwardOutcome {
         id: alert.id,
         sequence: alert.sequence,

@@ -6,12 +6,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::engine::plan::{InhibitRuleDefinition, Integration, MatcherDefinition, Options, Receiver};
+use crate::engine::plan::{
+    InhibitRuleDefinition, Integration, MatcherDefinition, Options, Receiver,
+};
 use crate::engine::{Cluster, EntryDefinition, Plan, PlanDefinition, RouteDefinition};
 use crate::model::{
-    Alert, Destination, FailureReason, GroupBy, IntegrationId, LabelSet, LogEntry, LogKey, MatchType,
-    NameValidation, NamedTimeInterval, NotifiedBy, Range, ReceiverData, ReceiverValue, Regex, RelabelAction,
-    RelabelConfig, Silence, SilenceMatcher, Suppression, TimeInterval, TimeRange, Timestamp,
+    Alert, Destination, FailureReason, GroupBy, IntegrationId, LabelSet, LogEntry, LogKey,
+    MatchType, NameValidation, NamedTimeInterval, NotifiedBy, Range, ReceiverData, ReceiverValue,
+    Regex, RelabelAction, RelabelConfig, Silence, SilenceMatcher, Suppression, TimeInterval,
+    TimeRange, Timestamp,
 };
 
 pub(super) type Named<T> = Vec<(&'static str, T)>;
@@ -26,7 +29,9 @@ pub(super) fn secs(seconds: u64) -> Duration {
 
 /// Includes a multi-byte value, and a value whose length needs more than one byte.
 pub(super) fn labels() -> LabelSet {
-    [("alertname", "DiskFull"), ("city", "Zürich"), ("path", &*"/var".repeat(40))].into_iter().collect()
+    [("alertname", "DiskFull"), ("city", "Zürich"), ("path", &*"/var".repeat(40))]
+        .into_iter()
+        .collect()
 }
 
 pub(super) fn alert(name: &str) -> Alert {
@@ -61,7 +66,8 @@ pub(super) fn suppressions() -> Named<Suppression> {
 
 pub(super) fn silence() -> Silence {
     let kinds = variants!(MatchType: Equal, NotEqual, Regex, NotRegex);
-    let matcher = |(name, kind): (&str, _)| SilenceMatcher { kind, name: name.into(), value: "x".into() };
+    let matcher =
+        |(name, kind): (&str, _)| SilenceMatcher { kind, name: name.into(), value: "x".into() };
     Silence {
         id: "6f1c1f0e-3f0a-4c57-9d0b-0a4c1f6e2b11".into(),
         matcher_sets: vec![kinds.into_iter().map(matcher).collect()].into(),
@@ -86,7 +92,10 @@ pub(super) fn receiver_data() -> Arc<ReceiverData> {
 
 pub(super) fn log_entries() -> Named<(LogKey, LogEntry)> {
     let entry = |(name, by)| {
-        let key = LogKey { group_key: format!("{{}}:{{by=\"{name}\"}}").into(), integration: integration() };
+        let key = LogKey {
+            group_key: format!("{{}}:{{by=\"{name}\"}}").into(),
+            integration: integration(),
+        };
         let entry = LogEntry {
             timestamp: at(5),
             expires_at: at(7200),
@@ -123,7 +132,11 @@ fn routes() -> Vec<RouteDefinition> {
             labels: [("tier".into(), "1".into())].into(),
         }
     };
-    variants!(GroupBy: All, Labels(vec!["alertname".into()])).into_iter().enumerate().map(route).collect()
+    variants!(GroupBy: All, Labels(vec!["alertname".into()]))
+        .into_iter()
+        .enumerate()
+        .map(route)
+        .collect()
 }
 
 fn time_interval(name: &str) -> NamedTimeInterval {
@@ -151,7 +164,8 @@ pub(super) fn fallback_plan() -> Plan {
         action: Some(RelabelAction::Replace),
     };
     let mut definition = plan().definition().clone();
-    definition.entries = vec![EntryDefinition::new(destination().set, &[rule], NameValidation::Legacy)];
+    definition.entries =
+        vec![EntryDefinition::new(destination().set, &[rule], NameValidation::Legacy)];
     definition.options.fallback_name = Some("eu".into());
     definition.options.fallback_on = vec![matchers("=")];
     Plan::new(definition).unwrap()

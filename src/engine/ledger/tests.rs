@@ -7,8 +7,8 @@ use proptest::prelude::*;
 
 use crate::engine::{Cluster, DeliveryEvent, Engine, Event, StoreLimits};
 use crate::model::{
-    Accepted, Alert, AlertId, Balance, Change, Destination, Expiry, ForwardOutcome, LabelSet, Outcome,
-    Suppression, Timestamp,
+    Accepted, Alert, AlertId, Balance, Change, Destination, Expiry, ForwardOutcome, LabelSet,
+    Outcome, Suppression, Timestamp,
 };
 
 fn at(seconds: i64) -> Timestamp {
@@ -55,8 +55,9 @@ impl Rig {
 
     fn names(&mut self, now: i64, to: &Destination) -> Vec<String> {
         let owed = self.0.owed(at(now), to, at(0), false, 100);
-        let name =
-            |id: &AlertId| self.0.alerts().get_by_id(*id).expect("it is there").alert.name().to_owned();
+        let name = |id: &AlertId| {
+            self.0.alerts().get_by_id(*id).expect("it is there").alert.name().to_owned()
+        };
         owed.ids.iter().map(name).collect()
     }
 
@@ -69,7 +70,11 @@ impl Rig {
         });
         self.0.handle(
             at(now),
-            Event::Outcomes { destination: to.clone(), outcomes: outcomes.collect(), notifies: true },
+            Event::Outcomes {
+                destination: to.clone(),
+                outcomes: outcomes.collect(),
+                notifies: true,
+            },
         );
         assert!(self.balance().holds());
     }
@@ -114,14 +119,18 @@ fn what_was_rejected_is_sent_again_if_there_is_something_to_say() {
     let states = rig.owed(0, &am);
     rig.report(1, &am, &states, Outcome::Rejected);
     for id in ids {
-        rig.0.handle(at(1), Event::Rejected { destination: am.clone(), id, reason: "no".to_owned() });
+        rig.0.handle(
+            at(1),
+            Event::Rejected { destination: am.clone(), id, reason: "no".to_owned() },
+        );
     }
     rig.push(2, alert("b", 0, 1));
     let resolved = rig.owed(2, &am);
     rig.report(2, &am, &resolved, Outcome::Rejected);
     assert!(rig.owed(3, &am).is_empty());
 
-    let all: Vec<LabelSet> = rig.0.ledger().rejected().map(|rejected| rejected.labels.clone()).collect();
+    let all: Vec<LabelSet> =
+        rig.0.ledger().rejected().map(|rejected| rejected.labels.clone()).collect();
     assert_eq!(rig.0.retry_rejected(at(3), &all), [ids[0]], "nobody ever heard of the other");
     let again = rig.owed(3, &am);
     assert_eq!(again.len(), 1);
@@ -155,7 +164,9 @@ fn what_nobody_of_the_entry_noticed_is_unnoticed() {
 fn what_fires_comes_first_and_time_outs_never() {
     let am = to(1, "am");
     let mut rig = Rig::with(std::slice::from_ref(&am));
-    for (now, name, ends) in [(0, "over", 240), (1, "stays", 240), (2, "times out", 30), (3, "over", 3)] {
+    for (now, name, ends) in
+        [(0, "over", 240), (1, "stays", 240), (2, "times out", 30), (3, "over", 3)]
+    {
         rig.push(now, alert(name, 0, ends));
     }
     assert_eq!(rig.names(10, &am), ["stays", "times out", "over"]);
@@ -228,7 +239,10 @@ fn after_a_restart_nothing_is_owed_that_was_acknowledged() {
         let outcomes = outcomes.filter(|_| now < 2).collect();
         records.push(
             rig.0
-                .handle(at(now), Event::Outcomes { destination: am.clone(), outcomes, notifies: true })
+                .handle(
+                    at(now),
+                    Event::Outcomes { destination: am.clone(), outcomes, notifies: true },
+                )
                 .record,
         );
     }
@@ -416,11 +430,8 @@ impl Life {
     }
 
     fn report(&mut self, outcome: Outcome) {
-        let outcomes = std::mem::take(&mut self.unanswered).into_iter().map(|state| ForwardOutcome {
-            id: state.id,
-            sequence: state.sequence,
-            change: state.change,
-            outcome,
+        let outcomes = std::mem::take(&mut self.unanswered).into_iter().map(|state| {
+            ForwardOutcome { id: state.id, sequence: state.sequence, change: state.change, outcome }
         });
         self.handle(Event::Outcomes {
             destination: self.destination.clone(),
@@ -434,7 +445,8 @@ impl Life {
         if !self.is_there {
             return 0;
         }
-        let owed = self.engine.owed(at(self.now), &self.destination, at(0), self.has_restarted, most);
+        let owed =
+            self.engine.owed(at(self.now), &self.destination, at(0), self.has_restarted, most);
         let states = self.engine.batch(at(self.now), &self.destination, &owed.ids, at(0));
         assert_eq!(states.len(), owed.ids.len());
         self.has_restarted &= !arrives;

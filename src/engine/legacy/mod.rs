@@ -31,14 +31,22 @@ impl Loader {
     }
 
     /// Starts from a snapshot.
-    pub fn restore(limits: StoreLimits, mut snapshot: impl BufRead + Send) -> Result<Self, DecodeError> {
-        let head = snapshot.fill_buf().map_err(|error| DecodeError::Unreadable(error.to_string()))?;
+    pub fn restore(
+        limits: StoreLimits,
+        mut snapshot: impl BufRead + Send,
+    ) -> Result<Self, DecodeError> {
+        let head =
+            snapshot.fill_buf().map_err(|error| DecodeError::Unreadable(error.to_string()))?;
         let version = head.strip_prefix(MAGIC).and_then(|rest| rest.first().copied());
         if version == Some(v1::VERSION) {
             let (engine, migration) = v1::Migration::restore(limits, snapshot)?;
             return Ok(Self { engine, v1: Some(migration), migrated: true });
         }
-        Ok(Self { engine: Engine::restore(limits, snapshot)?, v1: None, migrated: version != Some(VERSION) })
+        Ok(Self {
+            engine: Engine::restore(limits, snapshot)?,
+            v1: None,
+            migrated: version != Some(VERSION),
+        })
     }
 
     /// Applies the next record.

@@ -109,7 +109,9 @@ impl From<Fact> for DeliveryFact {
         match fact {
             Fact::Plan(definition) => Self::Plan(definition),
             Fact::Silences(versions) => Self::Silences(versions),
-            Fact::Delivered(delivery, changed, key, entry) => Self::Delivered(delivery, changed, key, entry),
+            Fact::Delivered(delivery, changed, key, entry) => {
+                Self::Delivered(delivery, changed, key, entry)
+            }
             Fact::Event(event) => event.upgrade().map_or(Self::Polled, Self::Event),
             Fact::Polled => Self::Polled,
             Fact::Waits(serial, until) => Self::Waits(serial, until),
@@ -122,7 +124,9 @@ impl Event {
     fn upgrade(self) -> Option<DeliveryEvent> {
         Some(match self {
             Self::Finished { delivery, outcome } => DeliveryEvent::Finished { delivery, outcome },
-            Self::PeerSilence { silence, expires_at } => DeliveryEvent::PeerSilence { silence, expires_at },
+            Self::PeerSilence { silence, expires_at } => {
+                DeliveryEvent::PeerSilence { silence, expires_at }
+            }
             Self::PeerEntry { key, entry } => DeliveryEvent::PeerEntry { key, entry },
             Self::ClusterChanged(cluster) => DeliveryEvent::ClusterChanged(cluster.into()),
             Self::ClockSetBack(by) => DeliveryEvent::ClockSetBack(by),
@@ -132,7 +136,9 @@ impl Event {
             }
             Self::Stopping => DeliveryEvent::Stopping,
             Self::SilenceGone(id) => DeliveryEvent::SilenceGone(id),
-            Self::AlertmanagerAnswers | Self::AlertmanagerRestarted(_) | Self::AlertmanagerReceivers(_) => {
+            Self::AlertmanagerAnswers
+            | Self::AlertmanagerRestarted(_)
+            | Self::AlertmanagerReceivers(_) => {
                 return None;
             }
         })

@@ -21,7 +21,11 @@ pub struct Candidate<'a> {
 /// Why to notify, or not to. `entry` is the integration's last notification, `at` the flush's tick. That all alerts
 /// are resolved is notified, or at least logged, whatever the integration wants, so that the log says what is true.
 #[must_use]
-pub fn dedup(entry: Option<&LogEntry>, candidate: Candidate<'_>, at: Timestamp) -> NotificationReason {
+pub fn dedup(
+    entry: Option<&LogEntry>,
+    candidate: Candidate<'_>,
+    at: Timestamp,
+) -> NotificationReason {
     let Some(entry) = entry else {
         return if candidate.firing.is_empty() {
             NotificationReason::None

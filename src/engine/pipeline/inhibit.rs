@@ -9,7 +9,12 @@ use crate::engine::{Inhibitor, Plan};
 use crate::model::{Suppression, Timestamp};
 
 /// Drops what is inhibited at `now`; how many.
-pub fn inhibit(alerts: &mut [FlushAlert], inhibitor: &Inhibitor, plan: &Plan, now: Timestamp) -> usize {
+pub fn inhibit(
+    alerts: &mut [FlushAlert],
+    inhibitor: &Inhibitor,
+    plan: &Plan,
+    now: Timestamp,
+) -> usize {
     let mut scratch = Vec::new();
     mute(alerts, Suppression::Inhibition, |alert| {
         let (rule, source) = inhibitor.muted_by(plan, &alert.alert.labels, now, &mut scratch)?;

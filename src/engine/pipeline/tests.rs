@@ -6,13 +6,13 @@ use super::dedup::{Candidate, dedup};
 use super::{inhibit, retry, set_notifies, settle, silence, time_active, time_mute, wait};
 use crate::engine::flush::{Content, FlushAlert};
 use crate::engine::{
-    Cluster, GroupMarker, InhibitRuleDefinition, Inhibitor, Integration, MatcherDefinition, Nflog, Options,
-    Plan, PlanDefinition, Receiver, RouteDefinition, Silences, alert_hash,
+    Cluster, GroupMarker, InhibitRuleDefinition, Inhibitor, Integration, MatcherDefinition, Nflog,
+    Options, Plan, PlanDefinition, Receiver, RouteDefinition, Silences, alert_hash,
 };
 use crate::model::{
-    Alert, AlertId, DeliveryId, IntegrationId, LabelSet, LogEntry, LogKey, MatchType, NamedTimeInterval,
-    NotificationReason, NotifiedBy, ReceiverValue, Silence, SilenceMatcher, TimeInterval, TimeRange,
-    Timestamp,
+    Alert, AlertId, DeliveryId, IntegrationId, LabelSet, LogEntry, LogKey, MatchType,
+    NamedTimeInterval, NotificationReason, NotifiedBy, ReceiverValue, Silence, SilenceMatcher,
+    TimeInterval, TimeRange, Timestamp,
 };
 
 const NOW: Timestamp = Timestamp::from_unix(1_767_700_800, 0);
@@ -32,7 +32,8 @@ fn entry(firing: &[u64], resolved: &[u64], minutes_ago: u64) -> LogEntry {
 #[test]
 fn dedup_compares_with_what_was_notified() {
     use NotificationReason::{
-        AllAlertsResolved, FirstNotification, NewAlertsAdded, RepeatIntervalElapsed, SomeAlertsResolved,
+        AllAlertsResolved, FirstNotification, NewAlertsAdded, RepeatIntervalElapsed,
+        SomeAlertsResolved,
     };
     let nothing = NotificationReason::None;
     let ten = Duration::from_mins(10);
@@ -68,7 +69,10 @@ fn large_lists_are_compared_as_sets() {
         repeat_interval: Some(Duration::from_mins(10)),
     };
     assert_eq!(dedup(Some(&entry(&many, &[], 1)), candidate, NOW), NotificationReason::None);
-    assert_eq!(dedup(Some(&entry(&many[2..], &[], 1)), candidate, NOW), NotificationReason::NewAlertsAdded);
+    assert_eq!(
+        dedup(Some(&entry(&many[2..], &[], 1)), candidate, NOW),
+        NotificationReason::NewAlertsAdded
+    );
 }
 
 #[test]
@@ -85,7 +89,8 @@ fn attempts_are_made_ever_more_slowly_and_never_at_the_same_time() {
 
 #[test]
 fn each_peer_waits_for_those_before_it() {
-    let at = |position| wait::wait(Cluster { position, ..Cluster::default() }, Duration::from_secs(15));
+    let at =
+        |position| wait::wait(Cluster { position, ..Cluster::default() }, Duration::from_secs(15));
     assert_eq!([at(0), at(1), at(2)].map(|wait| wait.as_secs()), [0, 15, 30]);
     assert!(settle::settle(Cluster::default()));
     assert!(!settle::settle(Cluster { settled: false, ..Cluster::default() }));
@@ -97,14 +102,21 @@ fn the_log_entry_lives_for_two_repeats_but_no_longer_than_the_retention() {
     let data = Arc::new([("thread".to_owned(), ReceiverValue::Text("1".to_owned()))].into());
     let mut nflog = Nflog::default();
     let group_key: Arc<str> = Arc::from("{}:{}");
-    let integration = IntegrationId { receiver: Arc::from("team"), kind: Arc::from("webhook"), index: 0 };
+    let integration =
+        IntegrationId { receiver: Arc::from("team"), kind: Arc::from("webhook"), index: 0 };
     let key = LogKey { group_key, integration };
     let content = content(&plan, &["a", "-b"]);
     for (retention_hours, kept_hours) in [(120, 8), (1, 1)] {
         let notified = content.notified(1, NotifiedBy::Us, Some(Arc::clone(&data)));
         let retention = Duration::from_hours(retention_hours);
-        let entry =
-            set_notifies::set_notifies(&mut nflog, key.clone(), notified, &content.options, NOW, retention);
+        let entry = set_notifies::set_notifies(
+            &mut nflog,
+            key.clone(),
+            notified,
+            &content.options,
+            NOW,
+            retention,
+        );
         assert_eq!(entry.expires_at, NOW + Duration::from_hours(kept_hours));
         assert_eq!(entry.firing[..], [alert_hash(&labels("a"))]);
         assert_eq!(entry.resolved[..], [alert_hash(&labels("b"))]);
@@ -119,8 +131,10 @@ fn the_log_entry_lives_for_two_repeats_but_no_longer_than_the_retention() {
 fn a_notification_on_its_way_through_all_stages() {
     let (plan, mut silences) = world();
     let mut inhibitor = Inhibitor::new(&plan, Default::default());
-    let mut content =
-        content(&plan, &["a", "inhibited", "-inhibited-too", "silenced", "-silenced-too", "source", "-z"]);
+    let mut content = content(
+        &plan,
+        &["a", "inhibited", "-inhibited-too", "silenced", "-silenced-too", "source", "-z"],
+    );
     for alert in &content.alerts {
         inhibitor.update(&plan, alert.id, &alert.alert);
     }
@@ -171,9 +185,12 @@ fn tell(story: &mut String, stage: &str, alerts: &[FlushAlert]) {
     let dropped: Vec<String> = alerts
         .iter()
         .filter_map(|alert| Some((alert.muted?, alert.alert.name())))
-        .map(|(reason, name)| format!("{name} ({})", crate::model::Outcome::Suppressed(reason).reason()))
+        .map(|(reason, name)| {
+            format!("{name} ({})", crate::model::Outcome::Suppressed(reason).reason())
+        })
         .collect();
-    let drops = if dropped.is_empty() { String::new() } else { format!("; drops {}", dropped.join(", ")) };
+    let drops =
+        if dropped.is_empty() { String::new() } else { format!("; drops {}", dropped.join(", ")) };
     writeln!(story, "{stage}: keeps {}{drops}", kept.join(" ")).unwrap();
 }
 
@@ -272,8 +289,11 @@ fn content(plan: &Plan, names: &[&str]) -> Content {
 
 #[test]
 fn a_receiver_may_ask_for_a_pause_of_seconds_only() {
-    let integration = IntegrationId { receiver: Arc::from("team"), kind: Arc::from("slack"), index: 0 };
+    let integration =
+        IntegrationId { receiver: Arc::from("team"), kind: Arc::from("slack"), index: 0 };
     let run = crate::engine::run::Run::new(&integration, true, 0);
-    let pause = |asked| retry::next_attempt(&run, NOW, Some(Duration::from_secs(asked))).since(NOW).as_secs();
+    let pause = |asked| {
+        retry::next_attempt(&run, NOW, Some(Duration::from_secs(asked))).since(NOW).as_secs()
+    };
     assert_eq!([pause(7), pause(3600)], [7, 30]);
 }

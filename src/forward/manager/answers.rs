@@ -16,7 +16,11 @@ use crate::model::{Destination, ForwardOutcome, Outcome};
 
 impl Manager {
     /// A task for an Alertmanager has ended.
-    pub(super) async fn finish(&self, state: &mut State, done: Result<(task::Id, Done), JoinError>) {
+    pub(super) async fn finish(
+        &self,
+        state: &mut State,
+        done: Result<(task::Id, Done), JoinError>,
+    ) {
         let (now, instant) = ((self.0.options.clock)(), Instant::now());
         state.leaving.remove(&done.as_ref().map_or_else(JoinError::id, |(task, _)| *task));
         match done.map(|(_, done)| done) {
@@ -43,10 +47,13 @@ impl Manager {
                     Sent::Met => alertmanager.works(now),
                     Sent::Restarted(at) => alertmanager.restarted(at, now),
                     Sent::Unreachable(reason) => {
-                        let verdict = Verdict::Failed { reason, is_its_fault: true, retry_after: None };
+                        let verdict =
+                            Verdict::Failed { reason, is_its_fault: true, retry_after: None };
                         // What a request would have carried.
-                        let count =
-                            alertmanager.len().max(batch.ids.len()).min(self.0.options.max_batch_size);
+                        let count = alertmanager
+                            .len()
+                            .max(batch.ids.len())
+                            .min(self.0.options.max_batch_size);
                         let answer = self.note(&destination, count, &verdict, Duration::ZERO);
                         alertmanager.last_answer = Some(answer);
                         alertmanager.judge(batch, verdict, jitter, now, instant);
@@ -55,7 +62,8 @@ impl Manager {
                     Sent::Answered { verdict, tocsin, took } => {
                         alertmanager.tocsin = tocsin.or_else(|| alertmanager.tocsin.take());
                         let count = batch.ids.len();
-                        alertmanager.last_answer = Some(self.note(&destination, count, &verdict, took));
+                        alertmanager.last_answer =
+                            Some(self.note(&destination, count, &verdict, took));
                         let rejected = alertmanager.judge(batch, verdict, jitter, now, instant);
                         if let Some(rejected) = rejected {
                             self.reject(destination, rejected).await;
@@ -66,7 +74,9 @@ impl Manager {
             Err(err) => {
                 error!(component = "notifier", %err, "A request ended by a fault of ours");
                 let is_its = |busy: super::Busy| busy.task == err.id();
-                if let Some(alertmanager) = state.active_mut().find(|am| am.busy.is_some_and(is_its)) {
+                if let Some(alertmanager) =
+                    state.active_mut().find(|am| am.busy.is_some_and(is_its))
+                {
                     alertmanager.lost(instant);
                 }
             }
@@ -74,7 +84,13 @@ impl Manager {
     }
 
     /// Counts an answer.
-    fn note(&self, destination: &Destination, count: usize, verdict: &Verdict, took: Duration) -> LastAnswer {
+    fn note(
+        &self,
+        destination: &Destination,
+        count: usize,
+        verdict: &Verdict,
+        took: Duration,
+    ) -> LastAnswer {
         let (metrics, url) = (&self.0.metrics, &*destination.url);
         let reason = match verdict {
             Verdict::Delivered if count > 0 => {

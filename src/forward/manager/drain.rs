@@ -69,8 +69,14 @@ impl Manager {
         for alertmanager in state.active() {
             let label = &[&*alertmanager.destination.url];
             metrics.queue_length.with_label_values(label).set(alertmanager.len() as f64);
-            metrics.behind.with_label_values(label).set(f64::from(u8::from(alertmanager.queue.is_behind())));
-            metrics.failing.with_label_values(label).set(f64::from(u8::from(alertmanager.is_failing())));
+            metrics
+                .behind
+                .with_label_values(label)
+                .set(f64::from(u8::from(alertmanager.queue.is_behind())));
+            metrics
+                .failing
+                .with_label_values(label)
+                .set(f64::from(u8::from(alertmanager.is_failing())));
         }
     }
 }

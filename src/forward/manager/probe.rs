@@ -25,19 +25,28 @@ impl Manager {
 
     pub(super) async fn probe(self, to: Recipient) -> Done {
         let (path, timeout) = (Arc::clone(&self.0.options.id), to.entry.config.timeout);
-        let mut sent = self.post(&to, Bytes::from_static(b"[]"), path, timeout, Timestamp::MAX).await;
+        let mut sent =
+            self.post(&to, Bytes::from_static(b"[]"), path, timeout, Timestamp::MAX).await;
         // No alert is to blame for the failure of an empty list.
         if let Sent::Answered { verdict, .. } = &mut sent {
             match verdict {
                 Verdict::Refused { reason, .. } => {
-                    *verdict =
-                        Verdict::Failed { reason: reason.clone(), is_its_fault: true, retry_after: None };
+                    *verdict = Verdict::Failed {
+                        reason: reason.clone(),
+                        is_its_fault: true,
+                        retry_after: None,
+                    };
                 }
                 Verdict::Failed { is_its_fault, .. } => *is_its_fault = true,
                 Verdict::Delivered | Verdict::Looped => {}
             }
         }
-        Done::Posted { destination: to.destination, batch: Batch::default(), later: Vec::new(), sent }
+        Done::Posted {
+            destination: to.destination,
+            batch: Batch::default(),
+            later: Vec::new(),
+            sent,
+        }
     }
 
     /// Runs `task`, and tells the store whether its request was accepted.

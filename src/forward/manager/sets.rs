@@ -55,7 +55,9 @@ impl Manager {
             positions.insert(hash, config.position.clone());
             // Until discovery has run for a changed entry, the targets found for the old one are its.
             let alike = old.values().find(|set| set.entry.config.discovery == config.discovery);
-            let known = alike.and_then(|set| state.targets.get(&set.entry.config.hash.to_string())).cloned();
+            let known = alike
+                .and_then(|set| state.targets.get(&set.entry.config.hash.to_string()))
+                .cloned();
             if let Some(known) = known {
                 state.targets.entry(hash.to_string()).or_insert(known);
             }
@@ -96,8 +98,10 @@ impl Manager {
                 active.push(Destination { set: *hash.as_bytes(), url: Arc::from("") });
             }
         }
-        let leaving =
-            state.leaving.values().filter(|gone| !state.active().any(|am| am.destination.url == gone.url));
+        let leaving = state
+            .leaving
+            .values()
+            .filter(|gone| !state.active().any(|am| am.destination.url == gone.url));
         active.extend(leaving.cloned());
         active.sort_unstable();
         if state.reported != active {

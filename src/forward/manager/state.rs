@@ -68,15 +68,26 @@ impl Recipient {
     }
 
     /// Asks the store what it is owed.
-    pub(super) async fn owed(self, store: Arc<dyn Store>, has_restarted: bool, limit: usize) -> Done {
-        let owed = store.owed(self.destination.clone(), self.works_since, has_restarted, limit).await;
+    pub(super) async fn owed(
+        self,
+        store: Arc<dyn Store>,
+        has_restarted: bool,
+        limit: usize,
+    ) -> Done {
+        let owed =
+            store.owed(self.destination.clone(), self.works_since, has_restarted, limit).await;
         Done::Owed { destination: self.destination, owed }
     }
 
     /// The first contact, also after an outage.
     pub(super) async fn meet(self, store: Arc<dyn Store>) -> Done {
         let sent = self.greet(&*store).await;
-        Done::Posted { destination: self.destination, batch: Batch::default(), later: Vec::new(), sent }
+        Done::Posted {
+            destination: self.destination,
+            batch: Batch::default(),
+            later: Vec::new(),
+            sent,
+        }
     }
 }
 
@@ -141,9 +152,14 @@ impl State {
         self.sets.get_mut(&ConfigHash::from_bytes(destination.set))?.get_mut(&destination.url)
     }
 
-    pub(super) fn next_timeout(&self, now: Instant, probe_interval: Option<Duration>) -> Option<Instant> {
+    pub(super) fn next_timeout(
+        &self,
+        now: Instant,
+        probe_interval: Option<Duration>,
+    ) -> Option<Instant> {
         // An Alertmanager that waits for a request of a removed entry is woken when that request ends.
-        let is_free = |am: &&Alertmanager| self.leaving.values().all(|gone| gone.url != am.destination.url);
+        let is_free =
+            |am: &&Alertmanager| self.leaving.values().all(|gone| gone.url != am.destination.url);
         self.active()
             .filter(is_free)
             .filter_map(|alertmanager| alertmanager.next_timeout(now, probe_interval))

@@ -26,8 +26,9 @@ impl Cluster {
     ) -> Option<StreamMessage> {
         let answer = match message {
             StreamMessage::PushPull(remote) => self.handle_push_pull(now, from, remote),
-            StreamMessage::Ping(ping) => (ping.node.is_empty() || *ping.node == **self.members.name())
-                .then_some(StreamMessage::Ack(Ack { payload: None, seq: ping.seq })),
+            StreamMessage::Ping(ping) => (ping.node.is_empty()
+                || *ping.node == **self.members.name())
+            .then_some(StreamMessage::Ack(Ack { payload: None, seq: ping.seq })),
             StreamMessage::User(payload) => {
                 self.handle_update(now, payload);
                 None
@@ -38,11 +39,18 @@ impl Cluster {
         answer
     }
 
-    fn handle_push_pull(&mut self, now: Now, from: SocketAddr, remote: PushPull) -> Option<StreamMessage> {
+    fn handle_push_pull(
+        &mut self,
+        now: Now,
+        from: SocketAddr,
+        remote: PushPull,
+    ) -> Option<StreamMessage> {
         // Go answers before it merges. We do so too, unless what we know may be too old to be sent.
         let listens_first = self.listens_first && !remote.user_state.is_empty();
         let joiner = match &remote.nodes[..] {
-            [only] if remote.join => crate::gossip::wire::socket_addr(&only.alive.addr, only.alive.port),
+            [only] if remote.join => {
+                crate::gossip::wire::socket_addr(&only.alive.addr, only.alive.port)
+            }
             _ => None,
         };
         tracing::debug!(component = "cluster", peer = %from, join = remote.join, "push/pull");
@@ -79,7 +87,12 @@ impl Cluster {
     }
 
     /// The outcome of a dial: the answer if one was expected and came, or what went wrong.
-    pub fn handle_dialled(&mut self, now: Now, id: DialId, outcome: Result<Option<StreamMessage>, String>) {
+    pub fn handle_dialled(
+        &mut self,
+        now: Now,
+        id: DialId,
+        outcome: Result<Option<StreamMessage>, String>,
+    ) {
         let Some(purpose) = self.dials.remove(&id) else { return };
         match (purpose, outcome) {
             (Purpose::TcpPing { seq }, Ok(Some(StreamMessage::Ack(ack)))) if ack.seq == seq => {
@@ -93,7 +106,11 @@ impl Cluster {
             (Purpose::Piece, outcome) => {
                 self.piece_under_way = false;
                 if let Err(err) = outcome {
-                    tracing::debug!(component = "cluster", err, "sharing a piece of the state failed");
+                    tracing::debug!(
+                        component = "cluster",
+                        err,
+                        "sharing a piece of the state failed"
+                    );
                 }
                 self.next_piece();
             }
@@ -113,7 +130,9 @@ impl Cluster {
                 self.merge_push_pull(now, &remote);
                 Ok(())
             }
-            Ok(Some(StreamMessage::Error(text))) => Err(format!("the peer could not read us: {text}")),
+            Ok(Some(StreamMessage::Error(text))) => {
+                Err(format!("the peer could not read us: {text}"))
+            }
             Ok(_) => Err("the peer did not answer with its state; is its label ours?".to_owned()),
             Err(err) => Err(err),
         };
@@ -158,7 +177,9 @@ impl Cluster {
         self.counters.update_bytes_received += payload.len() as u64;
         match Part::decode(payload) {
             Ok(part) => self.merge_part(now, part),
-            Err(err) => tracing::warn!(component = "cluster", %err, "a peer's update cannot be read"),
+            Err(err) => {
+                tracing::warn!(component = "cluster", %err, "a peer's update cannot be read")
+            }
         }
     }
 
@@ -223,7 +244,9 @@ impl Cluster {
             let key = key.as_str().to_owned();
             let first = runs.next().unwrap_or_default();
             room = room.saturating_sub(first.len());
-            rest.extend(runs.map(|data| Bytes::from(Part { key: key.clone(), data }.encode_to_vec())));
+            rest.extend(
+                runs.map(|data| Bytes::from(Part { key: key.clone(), data }.encode_to_vec())),
+            );
             state.parts.push(Part { key, data: first });
         }
         (state.encode_to_vec().into(), rest)

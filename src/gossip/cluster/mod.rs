@@ -218,7 +218,8 @@ impl Cluster {
     pub fn new(options: Options, rng: fastrand::Rng, now: Now) -> Self {
         let config = options.membership.clone().for_peers(options.peers.len());
         let members = Membership::new(config, &options.name, options.advertise, rng, now.elapsed);
-        let states = StateKey::ALL.map(|key| (key, Replica::new(key, options.retention, options.max_state)));
+        let states =
+            StateKey::ALL.map(|key| (key, Replica::new(key, options.retention, options.max_state)));
         let away = options.last_contact.map_or(Duration::ZERO, |contact| now.wall.since(contact));
         let mut cluster = Self {
             states: states.into(),
@@ -380,7 +381,13 @@ impl Cluster {
         self.counters.states.entry(key).or_default()
     }
 
-    fn dial(&mut self, to: SocketAddr, request: StreamMessage, reply: bool, purpose: Purpose) -> DialId {
+    fn dial(
+        &mut self,
+        to: SocketAddr,
+        request: StreamMessage,
+        reply: bool,
+        purpose: Purpose,
+    ) -> DialId {
         let timeout = self.options.membership.tcp_timeout;
         self.dial_within(to, request, reply, purpose, timeout)
     }

@@ -39,7 +39,8 @@ impl Cluster {
         let Some(part) = queue.waiting.pop_front() else { return };
         queue.started = now.elapsed;
         for to in self.other_members() {
-            let id = self.dial(to, StreamMessage::User(part.clone()), false, Purpose::Oversize { key });
+            let id =
+                self.dial(to, StreamMessage::User(part.clone()), false, Purpose::Oversize { key });
             self.oversize.entry(key).or_default().under_way.insert(id);
             self.state_counters(key).oversize_sent += 1;
             self.counters.oversize_updates_sent += 1;
@@ -47,7 +48,13 @@ impl Cluster {
         }
     }
 
-    pub(super) fn oversize_done(&mut self, now: Now, id: DialId, key: StateKey, failure: Option<String>) {
+    pub(super) fn oversize_done(
+        &mut self,
+        now: Now,
+        id: DialId,
+        key: StateKey,
+        failure: Option<String>,
+    ) {
         if let Some(err) = failure {
             self.state_counters(key).oversize_failed += 1;
             tracing::debug!(component = "cluster", key = %key, err, "failed to send reliable");

@@ -30,7 +30,8 @@ impl FailedPeers {
     pub(super) fn failed(&mut self, addr: SocketAddr, now: Duration) {
         self.since.insert(addr, now);
         if self.since.len() > MAX_FAILED
-            && let Some(oldest) = self.since.iter().min_by_key(|(_, since)| **since).map(|(addr, _)| *addr)
+            && let Some(oldest) =
+                self.since.iter().min_by_key(|(_, since)| **since).map(|(addr, _)| *addr)
         {
             self.since.remove(&oldest);
         }
@@ -49,7 +50,8 @@ impl Cluster {
     /// Joins the peers at `addrs`, the addresses of [`super::Options::peers`]. Those that cannot be reached now are
     /// tried again.
     pub fn join(&mut self, now: Now, addrs: &[SocketAddr]) {
-        let addrs: BTreeSet<SocketAddr> = addrs.iter().copied().filter(|addr| !self.is_own(*addr)).collect();
+        let addrs: BTreeSet<SocketAddr> =
+            addrs.iter().copied().filter(|addr| !self.is_own(*addr)).collect();
         for addr in addrs {
             let known = self.other_members().contains(&addr);
             if !known {
@@ -62,8 +64,11 @@ impl Cluster {
     /// The peers' names have been resolved: addresses that are no members are joined.
     pub fn handle_resolved(&mut self, addrs: &[SocketAddr]) {
         let members: BTreeSet<SocketAddr> = self.other_members().into_iter().collect();
-        let unknown: BTreeSet<SocketAddr> =
-            addrs.iter().copied().filter(|addr| !members.contains(addr) && !self.is_own(*addr)).collect();
+        let unknown: BTreeSet<SocketAddr> = addrs
+            .iter()
+            .copied()
+            .filter(|addr| !members.contains(addr) && !self.is_own(*addr))
+            .collect();
         for addr in unknown {
             self.join_one(addr, JoinReason::Refresh);
         }
@@ -82,10 +87,9 @@ impl Cluster {
         if self.members.node(self.members.name()).is_some_and(|node| !node.state.is_member()) {
             return;
         }
-        let under_way = self
-            .dials
-            .values()
-            .any(|purpose| matches!(purpose, Purpose::Exchange { to, join: Some(_) } if *to == addr));
+        let under_way = self.dials.values().any(
+            |purpose| matches!(purpose, Purpose::Exchange { to, join: Some(_) } if *to == addr),
+        );
         if !under_way {
             self.exchange(addr, Some(reason));
         }

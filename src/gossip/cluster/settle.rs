@@ -54,7 +54,12 @@ impl Settling {
         self.next_poll.map(|poll| poll.min(self.deadline))
     }
 
-    pub(super) fn handle_timeout(&mut self, now: Duration, members: usize, gossip_interval: Duration) {
+    pub(super) fn handle_timeout(
+        &mut self,
+        now: Duration,
+        members: usize,
+        gossip_interval: Duration,
+    ) {
         let Some(next_poll) = self.next_poll else { return };
         if now >= next_poll {
             if self.unchanged >= POLLS_WANTED {

@@ -37,7 +37,8 @@ fn bytes(id: &str, updated: u64, expires: u64, comment: usize) -> Vec<u8> {
         comment: "x".repeat(comment),
         ..Default::default()
     };
-    MeshSilence { silence: Some(silence), expires_at: Some(at(expires).wall.into()) }.encode_to_vec()
+    MeshSilence { silence: Some(silence), expires_at: Some(at(expires).wall.into()) }
+        .encode_to_vec()
 }
 
 fn entry(id: &str, updated: u64, expires: u64, comment: usize) -> Entry {
@@ -175,7 +176,9 @@ fn small_changes_are_gossiped_and_large_ones_sent_to_every_member() {
     assert_eq!(connect(&mut [&mut first, &mut second], at(1)).len(), 0);
     assert_eq!(first.set(at(1), entry("large", 1, 1000, 700)), Merged::Changed);
     let dials = connect(&mut [&mut first, &mut second], at(1));
-    assert!(matches!(&dials[..], [(from, to, StreamMessage::User(_))] if *from == addr(1) && *to == addr(2)));
+    assert!(
+        matches!(&dials[..], [(from, to, StreamMessage::User(_))] if *from == addr(1) && *to == addr(2))
+    );
     assert_eq!(ids(&second), ["large"]);
     assert_eq!(second.members().user_queue().0, 0, "large changes are not passed on");
     assert_eq!(first.set(at(1), entry("large", 1, 1000, 0)), Merged::Old);
@@ -194,7 +197,8 @@ fn a_lone_node_queues_nothing() {
 #[test]
 fn a_node_that_was_away_for_long_listens_first() {
     let away = |last, entries: &[&str]| {
-        let mut node = with(last, |options| options.last_contact = Some(at(0).wall - RETENTION * 2));
+        let mut node =
+            with(last, |options| options.last_contact = Some(at(0).wall - RETENTION * 2));
         for id in entries {
             node.restore(at(0).wall, entry(id, 0, 1000, 0));
         }
@@ -213,19 +217,28 @@ fn a_node_that_was_away_for_long_listens_first() {
         })
         .collect();
     assert!(shared[0] == 0 && shared[1] > 0, "{shared:?}");
-    assert_eq!(slept.state(StateKey::Silences).unwrap().get(b"old").unwrap().updated_at, at(10).wall);
+    assert_eq!(
+        slept.state(StateKey::Silences).unwrap().get(b"old").unwrap().updated_at,
+        at(10).wall
+    );
 
     // It is dialled: what it answers is merged already.
     let mut slept = away(2, &["old"]);
     peer.join(at(30), &[addr(2)]);
     connect(&mut [&mut peer, &mut slept], at(30));
-    assert_eq!(peer.state(StateKey::Silences).unwrap().get(b"old").unwrap().updated_at, at(10).wall);
+    assert_eq!(
+        peer.state(StateKey::Silences).unwrap().get(b"old").unwrap().updated_at,
+        at(10).wall
+    );
 
     // Two of them do not wait for each other for ever.
     let (mut one, mut other) = (away(1, &["a"]), away(2, &["b"]));
     other.join(at(40), &[addr(1)]);
     connect(&mut [&mut one, &mut other], at(40));
-    assert_eq!((ids(&one), ids(&other)), (vec!["a".into(), "b".into()], vec!["a".into(), "b".into()]));
+    assert_eq!(
+        (ids(&one), ids(&other)),
+        (vec!["a".into(), "b".into()], vec!["a".into(), "b".into()])
+    );
 }
 
 #[test]
@@ -278,7 +291,11 @@ fn failed_peers_are_dialled_again_until_the_timeout() {
 fn pings_over_streams_are_answered_by_the_one_who_is_meant() {
     let mut first = node(1);
     let ping = |node: &str| {
-        StreamMessage::Ping(crate::gossip::wire::Ping { node: node.into(), seq: 5, ..Default::default() })
+        StreamMessage::Ping(crate::gossip::wire::Ping {
+            node: node.into(),
+            seq: 5,
+            ..Default::default()
+        })
     };
     let ack = StreamMessage::Ack(crate::gossip::wire::Ack { payload: None, seq: 5 });
     assert_eq!(first.handle_stream(at(0), addr(2), ping("n1")), Some(ack));

@@ -85,7 +85,9 @@ impl BroadcastQueue {
             let (tier, Reverse(length), Reverse(id)) = order;
             if length + overhead > left {
                 from = match left.checked_sub(overhead) {
-                    Some(room) if room > 0 && room < length => (tier, Reverse(room), Reverse(u64::MAX)),
+                    Some(room) if room > 0 && room < length => {
+                        (tier, Reverse(room), Reverse(u64::MAX))
+                    }
                     _ => (tier + 1, Reverse(usize::MAX), Reverse(u64::MAX)),
                 };
                 if left <= overhead {
@@ -178,8 +180,14 @@ mod tests {
     fn the_table_of_transmissions() {
         let membership = BroadcastQueue::new(4, 1);
         let user = BroadcastQueue::new(3, 1);
-        for (nodes, expected) in [(1, (4, 3)), (9, (4, 3)), (10, (8, 6)), (99, (8, 6)), (100, (12, 9))] {
-            assert_eq!((membership.transmit_limit(nodes), user.transmit_limit(nodes)), expected, "{nodes}");
+        for (nodes, expected) in
+            [(1, (4, 3)), (9, (4, 3)), (10, (8, 6)), (99, (8, 6)), (100, (12, 9))]
+        {
+            assert_eq!(
+                (membership.transmit_limit(nodes), user.transmit_limit(nodes)),
+                expected,
+                "{nodes}"
+            );
         }
     }
 

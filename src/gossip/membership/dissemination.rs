@@ -107,7 +107,8 @@ impl Membership {
         };
         for name in self.random_nodes(self.config.gossip_nodes, eligible) {
             let Some(node) = self.nodes.get(&name) else { continue };
-            let (to, with_crc, is_member) = (node.addr, Self::takes_crc(node), node.state.is_member());
+            let (to, with_crc, is_member) =
+                (node.addr, Self::takes_crc(node), node.state.is_member());
             // The dead get the rumours about themselves, so that they can refute them. A rumour of state is sent only so
             // often, and would be wasted on them (Go does).
             let messages = self.fill(self.room(), is_member);

@@ -179,7 +179,13 @@ pub struct Membership {
 impl Membership {
     /// A node called `name` that others reach at `addr`, alone as yet. `now` is usually zero.
     #[must_use]
-    pub fn new(config: Config, name: &str, addr: SocketAddr, rng: fastrand::Rng, now: Duration) -> Self {
+    pub fn new(
+        config: Config,
+        name: &str,
+        addr: SocketAddr,
+        rng: fastrand::Rng,
+        now: Duration,
+    ) -> Self {
         let rumours = BroadcastQueue::new(config.retransmit_multiplier, 2 * config.max_nodes);
         let user_rumours = BroadcastQueue::new(config.user_retransmit_multiplier, USER_QUEUE);
         let mut membership = Self {

@@ -112,7 +112,9 @@ impl Node {
 /// Whether a node with these versions can be in one cluster with us. Go checks all nodes of a push/pull together,
 /// so that a single bad one parts the whole cluster; we leave out the bad one alone, and never pass it on.
 pub(super) fn is_compatible(versions: &[u8]) -> bool {
-    let [protocol_min, protocol_max, protocol, delegate_min, delegate_max, delegate, ..] = *versions else {
+    let [protocol_min, protocol_max, protocol, delegate_min, delegate_max, delegate, ..] =
+        *versions
+    else {
         return false;
     };
     let [our_min, our_max, ours, _, _, our_delegate] = VERSIONS;

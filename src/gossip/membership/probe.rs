@@ -94,7 +94,8 @@ impl Membership {
             nacks: 0,
         });
         if state == State::Suspect {
-            let suspect = Accusation { from: self.name.to_string(), incarnation, node: target.to_string() };
+            let suspect =
+                Accusation { from: self.name.to_string(), incarnation, node: target.to_string() };
             self.send_packet(to, &[message.encode(), Message::Suspect(suspect).encode()], with_crc);
         } else {
             self.send(to, &message);
@@ -181,7 +182,10 @@ impl Membership {
         if let Some(probe) = self.probe.take_if(|probe| probe.ping.seq == seq && now <= probe.end) {
             self.adjust_awareness(-1);
             if !probe.indirect {
-                self.event(Event::Acked { name: probe.target, after: now.saturating_sub(probe.started) });
+                self.event(Event::Acked {
+                    name: probe.target,
+                    after: now.saturating_sub(probe.started),
+                });
             }
             self.next_probe_if_due(now);
         } else if let Some(relay) = self.relays.remove(&seq) {
@@ -204,7 +208,12 @@ impl Membership {
         self.send(to, &Message::Ack(Ack { payload: Some(Vec::new()), seq: ping.seq }));
     }
 
-    pub(super) fn handle_indirect_ping(&mut self, now: Duration, from: SocketAddr, request: &IndirectPing) {
+    pub(super) fn handle_indirect_ping(
+        &mut self,
+        now: Duration,
+        from: SocketAddr,
+        request: &IndirectPing,
+    ) {
         let port = if request.port == 0 { self.addr.port() } else { request.port };
         let Some(target) = socket_addr(&request.target, port) else { return };
         if self.relays.len() >= MAX_RELAYS {

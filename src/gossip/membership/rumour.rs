@@ -15,7 +15,8 @@ impl Membership {
         if is_self && self.leaving {
             return;
         }
-        let acceptable = is_compatible(&alive.versions) && alive.incarnation > 0 && !alive.node.is_empty();
+        let acceptable =
+            is_compatible(&alive.versions) && alive.incarnation > 0 && !alive.node.is_empty();
         let Some(addr) = address(alive, self.addr.port()).filter(|_| acceptable) else {
             self.counters.nodes_refused += 1;
             return;
@@ -47,7 +48,10 @@ impl Membership {
         node.suspicion = None;
         let meta = alive.meta.as_deref().unwrap_or_default();
         if is_self && !bootstrap {
-            if alive.incarnation != node.incarnation || node.meta != meta || node.versions != alive.versions {
+            if alive.incarnation != node.incarnation
+                || node.meta != meta
+                || node.versions != alive.versions
+            {
                 self.refute(alive.incarnation, State::Alive);
             }
             return;
@@ -102,8 +106,10 @@ impl Membership {
             return;
         }
         let config = &self.config;
-        let timing = (config.suspicion_multiplier, config.suspicion_max_multiplier, config.probe_interval);
-        let suspicion = Suspicion::new(now, &accusation.from, accusation.incarnation, nodes, timing);
+        let timing =
+            (config.suspicion_multiplier, config.suspicion_max_multiplier, config.probe_interval);
+        let suspicion =
+            Suspicion::new(now, &accusation.from, accusation.incarnation, nodes, timing);
         self.timers.set(suspicion.deadline(), Timer::Suspicion(name.clone()));
         node.incarnation = accusation.incarnation;
         node.suspicion = Some(suspicion);
@@ -114,7 +120,9 @@ impl Membership {
 
     pub(super) fn suspicion_ended(&mut self, now: Duration, name: &str) {
         let Some(node) = self.nodes.get(name) else { return };
-        let Some(suspicion) = node.suspicion.as_ref().filter(|suspicion| suspicion.deadline() <= now) else {
+        let Some(suspicion) =
+            node.suspicion.as_ref().filter(|suspicion| suspicion.deadline() <= now)
+        else {
             return;
         };
         let incarnation = suspicion.incarnation;
@@ -147,7 +155,10 @@ impl Membership {
 
     pub(super) fn declare_own_leave(&mut self, now: Duration) {
         let name = self.name.to_string();
-        self.handle_dead(now, &Accusation { from: name.clone(), incarnation: self.incarnation, node: name });
+        self.handle_dead(
+            now,
+            &Accusation { from: name.clone(), incarnation: self.incarnation, node: name },
+        );
     }
 
     /// Outbids what is said about us.
@@ -164,12 +175,17 @@ impl Membership {
     /// Applies what another node thinks of a node. That it is dead makes it no more than a suspect here.
     pub(super) fn handle_remote_state(&mut self, now: Duration, remote: &NodeState) {
         let node = remote.alive.node.clone();
-        let accuse =
-            |from: String| Accusation { from, incarnation: remote.alive.incarnation, node: node.clone() };
+        let accuse = |from: String| Accusation {
+            from,
+            incarnation: remote.alive.incarnation,
+            node: node.clone(),
+        };
         match State::from_wire(remote.state) {
             Some(State::Alive) => self.handle_alive(now, &remote.alive, false),
             Some(State::Left) => self.handle_dead(now, &accuse(node.clone())),
-            Some(State::Suspect | State::Dead) => self.handle_suspect(now, &accuse(self.name.to_string())),
+            Some(State::Suspect | State::Dead) => {
+                self.handle_suspect(now, &accuse(self.name.to_string()))
+            }
             None => self.counters.nodes_refused += 1,
         }
     }

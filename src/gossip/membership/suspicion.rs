@@ -59,7 +59,8 @@ impl Suspicion {
             return self.min;
         }
         let done = f64::from(self.confirmations() + 1).ln() / f64::from(self.wanted + 1).ln();
-        let seconds = self.max.as_secs_f64() - done * (self.max.as_secs_f64() - self.min.as_secs_f64());
+        let seconds =
+            self.max.as_secs_f64() - done * (self.max.as_secs_f64() - self.min.as_secs_f64());
         Duration::from_millis((seconds.max(0.0) * 1000.0).floor() as u64).max(self.min)
     }
 }

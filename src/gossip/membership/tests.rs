@@ -10,7 +10,13 @@ fn addr(port: u16) -> SocketAddr {
 }
 
 fn node(name: &str, port: u16) -> Membership {
-    Membership::new(Config::default(), name, addr(port), fastrand::Rng::with_seed(7), Duration::ZERO)
+    Membership::new(
+        Config::default(),
+        name,
+        addr(port),
+        fastrand::Rng::with_seed(7),
+        Duration::ZERO,
+    )
 }
 
 fn alive(name: &str, port: u16, incarnation: u32) -> Alive {
@@ -40,7 +46,9 @@ fn said(ours: &mut Membership) -> (Vec<(SocketAddr, Vec<Message>)>, Vec<Output>)
     let mut others = Vec::new();
     while let Some(output) = ours.poll() {
         match output {
-            Output::Packet { to, packet } => packets.push((to, open(&packet, "").unwrap().messages)),
+            Output::Packet { to, packet } => {
+                packets.push((to, open(&packet, "").unwrap().messages))
+            }
             other => others.push(other),
         }
     }
@@ -85,11 +93,17 @@ fn a_silent_node_is_pinged_directly_then_through_others_then_over_tcp_and_suspec
                         hear(&mut ours, now, Message::Ack(Ack { payload: None, seq: ping.seq }));
                     }
                     Message::Ping(ping) if asked.is_none() => {
-                        assert_eq!((to, ping.source_node.as_str(), ping.source_port), (addr(2), "ours", 1));
+                        assert_eq!(
+                            (to, ping.source_node.as_str(), ping.source_port),
+                            (addr(2), "ours", 1)
+                        );
                         asked = Some((now, ping.seq));
                     }
                     Message::IndirectPing(ping) => {
-                        assert_eq!((to, &*ping.node, ping.port, ping.nack), (addr(3), "target", 2, true));
+                        assert_eq!(
+                            (to, &*ping.node, ping.port, ping.nack),
+                            (addr(3), "target", 2, true)
+                        );
                         if asked.is_some_and(|(_, seq)| seq == ping.seq) {
                             timeline.push(("indirect", now));
                         }
@@ -101,7 +115,9 @@ fn a_silent_node_is_pinged_directly_then_through_others_then_over_tcp_and_suspec
         }
         for output in others {
             match output {
-                Output::TcpPing { to, ping, timeout } if asked.is_some_and(|(_, seq)| seq == ping.seq) => {
+                Output::TcpPing { to, ping, timeout }
+                    if asked.is_some_and(|(_, seq)| seq == ping.seq) =>
+                {
                     assert_eq!((to, timeout), (addr(2), 500 * MILLI));
                     timeline.push(("tcp", now));
                 }
@@ -140,7 +156,10 @@ fn an_ack_in_time_ends_the_probe_and_shows_how_long_it_took() {
         }
     };
     hear(&mut ours, now + 3 * MILLI, Message::Ack(Ack { payload: None, seq }));
-    assert_eq!(said(&mut ours).1, [Output::Event(Event::Acked { name: "target".into(), after: 3 * MILLI })]);
+    assert_eq!(
+        said(&mut ours).1,
+        [Output::Event(Event::Acked { name: "target".into(), after: 3 * MILLI })]
+    );
     assert!(ours.probe.is_none());
 }
 
@@ -150,7 +169,8 @@ fn a_suspect_is_pinged_with_the_suspicion_so_that_it_can_refute() {
     hear(&mut ours, Duration::ZERO, Message::Alive(alive("target", 2, 1)));
     hear(&mut ours, Duration::ZERO, Message::Suspect(accusation("somebody", "target", 1)));
     let sent = run(&mut ours, Duration::from_secs(2));
-    let (at, ..) = sent.iter().find(|(_, _, message)| matches!(message, Message::Ping(_))).expect("a ping");
+    let (at, ..) =
+        sent.iter().find(|(_, _, message)| matches!(message, Message::Ping(_))).expect("a ping");
     let together: Vec<&Message> =
         sent.iter().filter(|(now, ..)| now == at).map(|(.., message)| message).collect();
     assert!(together.contains(&&Message::Suspect(accusation("ours", "target", 1))), "{together:?}");
@@ -159,12 +179,16 @@ fn a_suspect_is_pinged_with_the_suspicion_so_that_it_can_refute() {
 #[test]
 fn pings_are_answered_where_they_say_and_others_pings_are_not() {
     let mut ours = node("ours", 1);
-    let mut ping = Ping { node: "ours".into(), seq: 9, source_addr: vec![10, 0, 0, 1], ..Default::default() };
+    let mut ping =
+        Ping { node: "ours".into(), seq: 9, source_addr: vec![10, 0, 0, 1], ..Default::default() };
     ping.source_port = 77;
     hear(&mut ours, Duration::ZERO, Message::Ping(ping.clone()));
     let answers = |ours: &mut Membership| -> Vec<SocketAddr> {
         let packets = said(ours).0.into_iter();
-        packets.filter(|(_, messages)| matches!(messages[0], Message::Ack(_))).map(|(to, _)| to).collect()
+        packets
+            .filter(|(_, messages)| matches!(messages[0], Message::Ack(_)))
+            .map(|(to, _)| to)
+            .collect()
     };
     assert_eq!(answers(&mut ours), [SocketAddr::new([10, 0, 0, 1].into(), 77)]);
     ping.source_port = 0;
@@ -240,7 +264,11 @@ fn a_remote_opinion_of_death_is_but_a_suspicion_here() {
     ours.merge(Duration::ZERO, &[NodeState { alive: alive("n", 2, 1), state: 2 }]);
     assert_eq!(state_of(&ours, "n"), Some((State::Suspect, 1)));
     hear(&mut ours, Duration::ZERO, Message::Alive(alive("n", 2, 1)));
-    assert_eq!(state_of(&ours, "n"), Some((State::Suspect, 1)), "the same incarnation refutes nothing");
+    assert_eq!(
+        state_of(&ours, "n"),
+        Some((State::Suspect, 1)),
+        "the same incarnation refutes nothing"
+    );
     hear(&mut ours, Duration::ZERO, Message::Alive(alive("n", 2, 2)));
     assert_eq!(state_of(&ours, "n"), Some((State::Alive, 2)));
     run(&mut ours, Duration::from_millis(900));
@@ -314,8 +342,14 @@ fn a_name_moves_only_after_its_owner_has_left() {
 #[test]
 fn nodes_that_would_part_the_cluster_are_refused_alone() {
     let mut ours = node("ours", 1);
-    let versions: [&[u8]; 6] =
-        [&[], &[1, 5, 2], &[0, 5, 2, 0, 0, 0], &[1, 1, 1, 0, 0, 0], &[1, 5, 2, 0, 1, 1], &[5, 1, 2, 0, 0, 0]];
+    let versions: [&[u8]; 6] = [
+        &[],
+        &[1, 5, 2],
+        &[0, 5, 2, 0, 0, 0],
+        &[1, 1, 1, 0, 0, 0],
+        &[1, 5, 2, 0, 1, 1],
+        &[5, 1, 2, 0, 0, 0],
+    ];
     for (index, versions) in versions.into_iter().enumerate() {
         let mut bad = alive(&format!("bad-{index}"), 2, 1);
         bad.versions = versions.to_vec();
@@ -342,7 +376,8 @@ fn what_is_remembered_is_bounded() {
     }
     assert_eq!((ours.nodes.len(), ours.ring.len()), (max_nodes, max_nodes));
     for seq in 0..MAX_RELAYS as u32 + 10 {
-        let request = IndirectPing { port: 5, seq, target: vec![127, 0, 0, 1], ..Default::default() };
+        let request =
+            IndirectPing { port: 5, seq, target: vec![127, 0, 0, 1], ..Default::default() };
         hear(&mut ours, Duration::ZERO, Message::IndirectPing(request));
     }
     assert_eq!(ours.relays.len(), MAX_RELAYS);
@@ -379,7 +414,8 @@ fn packets_keep_to_their_size() {
         while let Some(output) = ours.poll() {
             let Output::Packet { packet, .. } = output else { continue };
             let opened = open(&packet, "a label").unwrap();
-            let size: usize = opened.messages.iter().map(|message| message.encode().len() + 2).sum();
+            let size: usize =
+                opened.messages.iter().map(|message| message.encode().len() + 2).sum();
             assert!(2 + size + 9 <= 1400 + 2, "{size}");
             packets += 1;
         }
@@ -392,7 +428,11 @@ fn push_pulls_become_rarer_in_large_clusters() {
     let mut ours = node("ours", 1);
     for (nodes, minutes) in [(32, 1), (33, 2), (64, 2), (65, 3), (128, 3)] {
         while ours.nodes.len() < nodes {
-            ours.handle_alive(Duration::ZERO, &alive(&format!("node-{}", ours.nodes.len()), 2, 1), false);
+            ours.handle_alive(
+                Duration::ZERO,
+                &alive(&format!("node-{}", ours.nodes.len()), 2, 1),
+                false,
+            );
         }
         assert_eq!(ours.push_pull_interval(), Duration::from_mins(minutes), "{nodes}");
     }

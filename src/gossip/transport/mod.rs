@@ -35,8 +35,15 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 
 #[derive(Debug)]
 pub(super) enum Inbound {
-    Packet { from: SocketAddr, packet: Vec<u8> },
-    Stream { from: SocketAddr, message: StreamMessage, answer: oneshot::Sender<Option<StreamMessage>> },
+    Packet {
+        from: SocketAddr,
+        packet: Vec<u8>,
+    },
+    Stream {
+        from: SocketAddr,
+        message: StreamMessage,
+        answer: oneshot::Sender<Option<StreamMessage>>,
+    },
 }
 
 /// What connections need to know, whoever opened them.
@@ -210,7 +217,11 @@ fn receive_packets(udp: Arc<UdpSocket>, shared: Arc<Shared>) -> AbortOnDropHandl
     }))
 }
 
-fn accept(listener: TcpListener, shared: Arc<Shared>, tls: Option<tls::Acceptor>) -> AbortOnDropHandle<()> {
+fn accept(
+    listener: TcpListener,
+    shared: Arc<Shared>,
+    tls: Option<tls::Acceptor>,
+) -> AbortOnDropHandle<()> {
     AbortOnDropHandle::new(tokio::spawn(async move {
         let slots = Arc::new(Semaphore::new(MAX_CONNECTIONS));
         let mut connections = tokio::task::JoinSet::new();
@@ -241,7 +252,8 @@ fn accept(listener: TcpListener, shared: Arc<Shared>, tls: Option<tls::Acceptor>
 }
 
 async fn serve(shared: &Shared, from: SocketAddr, connection: TcpStream) -> Result<(), String> {
-    match tokio::time::timeout(shared.timeout, stream::answer(connection, shared, from, &[])).await {
+    match tokio::time::timeout(shared.timeout, stream::answer(connection, shared, from, &[])).await
+    {
         Ok(outcome) => outcome,
         Err(_) => Err(format!("not done within {:?}", shared.timeout)),
     }

@@ -64,7 +64,9 @@ mod tests {
         let refusals = Refusals::default();
         let now = Instant::now();
         let peer = |last| IpAddr::from([192, 0, 2, last]);
-        let due = |last, side, seconds| refusals.is_due(peer(last), side, now + Duration::from_secs(seconds));
+        let due = |last, side, seconds| {
+            refusals.is_due(peer(last), side, now + Duration::from_secs(seconds))
+        };
         assert!(due(1, Side::Them, 0));
         assert!(!due(1, Side::Them, 1));
         assert!(due(1, Side::Us, 1));
@@ -77,7 +79,8 @@ mod tests {
     fn no_more_peers_are_remembered_than_there_is_room_for() {
         let refusals = Refusals::default();
         let now = Instant::now();
-        let peer = |number: usize| IpAddr::from(u32::try_from(number).expect("an address").to_be_bytes());
+        let peer =
+            |number: usize| IpAddr::from(u32::try_from(number).expect("an address").to_be_bytes());
         for number in 0..MAX_REMEMBERED {
             assert!(refusals.is_due(peer(number), Side::Them, now));
         }

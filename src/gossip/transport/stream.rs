@@ -112,7 +112,10 @@ impl<'a> MessageReader<'a> {
         Self { decoder: Some(decoder), shared, share: None }
     }
 
-    async fn read(&mut self, connection: &mut (impl AsyncRead + Unpin)) -> Result<StreamMessage, ReadError> {
+    async fn read(
+        &mut self,
+        connection: &mut (impl AsyncRead + Unpin),
+    ) -> Result<StreamMessage, ReadError> {
         let mut buffer = vec![0; READ_BUFFER];
         loop {
             let len = connection.read(&mut buffer).await?;

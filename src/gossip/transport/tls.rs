@@ -90,11 +90,19 @@ impl Tls {
     }
 
     pub(super) fn acceptor(&self) -> Acceptor {
-        Acceptor { tls: self.tls.clone(), counts: self.counts.clone(), refusals: self.refusals.clone() }
+        Acceptor {
+            tls: self.tls.clone(),
+            counts: self.counts.clone(),
+            refusals: self.refusals.clone(),
+        }
     }
 
     pub(super) fn connector(&self) -> Connector {
-        Connector { tls: self.tls.clone(), counts: self.counts.clone(), refusals: self.refusals.clone() }
+        Connector {
+            tls: self.tls.clone(),
+            counts: self.counts.clone(),
+            refusals: self.refusals.clone(),
+        }
     }
 
     pub(super) fn counters(&self) -> TlsCounters {
@@ -134,8 +142,11 @@ impl Tls {
 
     fn make_room(&mut self) {
         if self.connections.len() >= MAX_PACKET_CONNECTIONS
-            && let Some(oldest) =
-                self.connections.iter().min_by_key(|(_, connection)| connection.last_use).map(|(to, _)| *to)
+            && let Some(oldest) = self
+                .connections
+                .iter()
+                .min_by_key(|(_, connection)| connection.last_use)
+                .map(|(to, _)| *to)
         {
             self.connections.remove(&oldest);
         }
@@ -151,7 +162,9 @@ async fn send_packets(
 ) {
     let connect = async { connector.tls.connect(to.ip(), TcpStream::connect(to).await?).await };
     let outcome = match tokio::time::timeout(timeout, connect).await {
-        Ok(Ok(connection)) => write_frames(connection, &mut frames, &connector.counts, timeout).await,
+        Ok(Ok(connection)) => {
+            write_frames(connection, &mut frames, &connector.counts, timeout).await
+        }
         Ok(Err(err)) => Err(err),
         Err(_) => Err(io::ErrorKind::TimedOut.into()),
     };

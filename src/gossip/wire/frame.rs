@@ -65,7 +65,9 @@ impl FrameDecoder {
 
     /// The next frame, if it is whole. An error ends the connection.
     pub fn next_frame(&mut self) -> Result<Option<Frame>, WireError> {
-        let Some((length, body)) = self.buffer.split_first_chunk::<LENGTH>() else { return Ok(None) };
+        let Some((length, body)) = self.buffer.split_first_chunk::<LENGTH>() else {
+            return Ok(None);
+        };
         let length = u32::from_le_bytes(*length) as usize;
         if length > MAX_FRAME {
             return Err(WireError::Limit {

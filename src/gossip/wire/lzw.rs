@@ -20,8 +20,9 @@ pub fn compress(data: &[u8]) -> Vec<u8> {
 
 /// What was compressed to `data`: at most `limit` bytes, and only if the data says where it ends.
 pub fn decompress(data: &[u8], limit: usize) -> Result<Vec<u8>, WireError> {
-    let mut decoder =
-        decode::Configuration::new(BitOrder::Lsb, LITERAL_BITS).with_yield_on_full_buffer(true).build();
+    let mut decoder = decode::Configuration::new(BitOrder::Lsb, LITERAL_BITS)
+        .with_yield_on_full_buffer(true)
+        .build();
     // Most packets are small: no more is cleared than they are likely to need.
     let chunk = (4 * data.len()).clamp(MIN_CHUNK, MAX_CHUNK);
     let mut plain = Vec::new();

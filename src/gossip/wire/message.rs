@@ -152,7 +152,11 @@ pub fn addr_bytes(ip: IpAddr) -> Vec<u8> {
 fn name(reader: &mut Reader<'_>) -> Result<String, WireError> {
     let name = reader.string()?;
     if name.len() > MAX_NAME {
-        return Err(WireError::Limit { what: "name", found: name.len() as u64, limit: MAX_NAME as u64 });
+        return Err(WireError::Limit {
+            what: "name",
+            found: name.len() as u64,
+            limit: MAX_NAME as u64,
+        });
     }
     Ok(name)
 }
@@ -199,7 +203,8 @@ impl Source<'_> {
 
 impl Ping {
     pub(super) fn write(&self, writer: &mut Writer<'_>) {
-        let source = Source { addr: &self.source_addr, node: &self.source_node, port: self.source_port };
+        let source =
+            Source { addr: &self.source_addr, node: &self.source_node, port: self.source_port };
         writer.map(2 + source.fields());
         writer.raw(b"Node");
         writer.raw(self.node.as_bytes());
@@ -227,7 +232,8 @@ impl Ping {
 
 impl IndirectPing {
     fn write(&self, writer: &mut Writer<'_>) {
-        let source = Source { addr: &self.source_addr, node: &self.source_node, port: self.source_port };
+        let source =
+            Source { addr: &self.source_addr, node: &self.source_node, port: self.source_port };
         writer.map(5 + source.fields());
         writer.raw(b"Nack");
         writer.bool(self.nack);

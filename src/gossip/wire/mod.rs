@@ -16,10 +16,11 @@ mod tests;
 pub use error::WireError;
 pub use frame::{Frame, FrameDecoder};
 pub use message::{
-    Accusation, Ack, Alive, IndirectPing, MAX_NAME, Message, Ping, VERSIONS, Versions, addr_bytes, kind,
-    socket_addr,
+    Accusation, Ack, Alive, IndirectPing, MAX_NAME, Message, Ping, VERSIONS, Versions, addr_bytes,
+    kind, socket_addr,
 };
 pub use packet::{
-    COMPOUND_OVERHEAD, MAX_PACKET, PACKET_SIZE, PART_OVERHEAD, label_header, label_overhead, open, seal,
+    COMPOUND_OVERHEAD, MAX_PACKET, PACKET_SIZE, PART_OVERHEAD, label_header, label_overhead, open,
+    seal,
 };
 pub use stream::{NodeState, PushPull, SMALL_STREAM, StreamDecoder, StreamMessage};

@@ -95,7 +95,8 @@ impl<'a> Reader<'a> {
     /// The next `len` bytes as they are.
     pub fn take(&mut self, len: usize) -> Result<&'a [u8], WireError> {
         let end = self.position.saturating_add(len);
-        let bytes = self.bytes.get(self.position..end).ok_or(WireError::Truncated { needed: end })?;
+        let bytes =
+            self.bytes.get(self.position..end).ok_or(WireError::Truncated { needed: end })?;
         self.position = end;
         Ok(bytes)
     }
@@ -153,7 +154,11 @@ impl<'a> Reader<'a> {
     }
 
     /// A byte slice of at most `limit` bytes, also as an array of numbers; `None` is nil.
-    pub fn bytes(&mut self, what: &'static str, limit: usize) -> Result<Option<Vec<u8>>, WireError> {
+    pub fn bytes(
+        &mut self,
+        what: &'static str,
+        limit: usize,
+    ) -> Result<Option<Vec<u8>>, WireError> {
         let check = |len: usize| match len <= limit {
             true => Ok(len),
             false => Err(WireError::Limit { what, found: len as u64, limit: limit as u64 }),
@@ -312,7 +317,10 @@ mod tests {
         }
         assert_eq!(Reader::new(&[0xff], 0).uint("n", 9), Err(WireError::Negative("n")));
         assert_eq!(Reader::new(&[0xd1, 0x80, 0], 0).uint("n", 9), Err(WireError::Negative("n")));
-        assert!(matches!(Reader::new(&[0xcc, 10], 0).uint("n", 9), Err(WireError::Limit { found: 10, .. })));
+        assert!(matches!(
+            Reader::new(&[0xcc, 10], 0).uint("n", 9),
+            Err(WireError::Limit { found: 10, .. })
+        ));
     }
 
     #[test]
@@ -332,7 +340,10 @@ mod tests {
             assert_eq!(Reader::new(bytes, 0).bytes("b", 2), Ok(Some(vec![1, 2])), "{bytes:x?}");
         }
         assert_eq!(Reader::new(&[0xc0], 0).bytes("b", 2), Ok(None));
-        assert!(matches!(Reader::new(&[0xa3, 1, 2, 3], 0).bytes("b", 2), Err(WireError::Limit { .. })));
+        assert!(matches!(
+            Reader::new(&[0xa3, 1, 2, 3], 0).bytes("b", 2),
+            Err(WireError::Limit { .. })
+        ));
         let huge = [0xdb, 0xff, 0xff, 0xff, 0xff, 0];
         assert!(matches!(Reader::new(&huge, 0).bytes("b", 2), Err(WireError::Limit { .. })));
     }

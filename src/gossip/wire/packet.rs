@@ -94,10 +94,12 @@ fn unwrap(bytes: &[u8], nesting: usize, budget: &mut usize, opened: &mut Opened)
                 unwrap(part, nesting, budget, opened);
             }
         }),
-        (Some(&kind::COMPRESS), Some(nesting)) => decompress(bytes, MAX_PACKET.min(*budget)).map(|plain| {
-            *budget -= plain.len();
-            unwrap(&plain, nesting, budget, opened);
-        }),
+        (Some(&kind::COMPRESS), Some(nesting)) => {
+            decompress(bytes, MAX_PACKET.min(*budget)).map(|plain| {
+                *budget -= plain.len();
+                unwrap(&plain, nesting, budget, opened);
+            })
+        }
         _ => Message::decode(bytes).map(|message| opened.messages.push(message)),
     };
     if let Err(err) = inner {
@@ -109,7 +111,8 @@ fn unwrap(bytes: &[u8], nesting: usize, budget: &mut usize, opened: &mut Opened)
 fn parts<'a>(bytes: &'a [u8], opened: &mut Opened) -> Result<Vec<&'a [u8]>, WireError> {
     let count = usize::from(*bytes.get(1).ok_or(WireError::Truncated { needed: 2 })?);
     let start = COMPOUND_OVERHEAD + PART_OVERHEAD * count;
-    let lengths = bytes.get(COMPOUND_OVERHEAD..start).ok_or(WireError::Truncated { needed: start })?;
+    let lengths =
+        bytes.get(COMPOUND_OVERHEAD..start).ok_or(WireError::Truncated { needed: start })?;
     let mut parts = Vec::with_capacity(count);
     let mut position = start;
     for length in lengths.chunks_exact(PART_OVERHEAD) {

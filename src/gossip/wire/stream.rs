@@ -278,7 +278,9 @@ impl Header {
             match key {
                 b"Join" => header.join = value.bool()?,
                 b"Nodes" => header.nodes = value.uint("Nodes", MAX_NODES)?,
-                b"UserStateLen" => header.user_state = value.uint("UserStateLen", limit as u64)? as usize,
+                b"UserStateLen" => {
+                    header.user_state = value.uint("UserStateLen", limit as u64)? as usize
+                }
                 _ => return Ok(false),
             }
             Ok(true)

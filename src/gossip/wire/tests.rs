@@ -81,7 +81,8 @@ fn the_first_packets_say_what_the_capture_says() {
     assert_eq!(opened("01-ping.bin"), [Message::Ping(ping)]);
     assert_eq!(opened("02-ack.bin"), [Message::Ack(Ack { payload: Some(vec![]), seq: 1 })]);
     assert_eq!(opened("13-nack.bin"), [Message::Nack(10)]);
-    let [Message::Alive(relayed), Message::Alive(own)] = &opened("03-gossip-compound-2alive-crc.bin")[..]
+    let [Message::Alive(relayed), Message::Alive(own)] =
+        &opened("03-gossip-compound-2alive-crc.bin")[..]
     else {
         panic!("two alive messages");
     };
@@ -123,7 +124,10 @@ fn streams_of_later_versions_differ_only_in_signed_lengths() {
         let plain = fixture(&format!("{name}.plain"));
         let message = streamed(&fixture(&format!("{name}.bin")));
         assert_eq!(streamed(&plain), message, "{name}");
-        let at = plain.windows(signed.len()).position(|window| window == signed).expect("a signed length");
+        let at = plain
+            .windows(signed.len())
+            .position(|window| window == signed)
+            .expect("a signed length");
         let expected = [&plain[..at], unsigned, &plain[at + signed.len()..]].concat();
         assert_eq!(message.encode(), expected, "{name}");
     }
@@ -131,7 +135,9 @@ fn streams_of_later_versions_differ_only_in_signed_lengths() {
 
 #[test]
 fn streams_are_read_however_their_bytes_arrive() {
-    for name in ["09-pushpull-full-state.bin", "09-pushpull-full-state.plain", "21-ml060-tcp-user.bin"] {
+    for name in
+        ["09-pushpull-full-state.bin", "09-pushpull-full-state.plain", "21-ml060-tcp-user.bin"]
+    {
         let bytes = fixture(name);
         let mut decoder = StreamDecoder::request("");
         for byte in &bytes[..bytes.len() - 1] {
@@ -150,9 +156,11 @@ fn alertmanagers_state_is_read_and_written_back_to_the_byte() {
         assert_eq!(part.encode_to_vec(), payload.to_vec(), "{name}");
         parts.push(part);
     }
-    for name in
-        ["07-pushpull-join-request.bin", "09-pushpull-full-state.bin", "20-ml060-pushpull-request.bin"]
-    {
+    for name in [
+        "07-pushpull-join-request.bin",
+        "09-pushpull-full-state.bin",
+        "20-ml060-pushpull-request.bin",
+    ] {
         let StreamMessage::PushPull(exchange) = streamed(&fixture(name)) else { panic!("{name}") };
         let state = FullState::decode(exchange.user_state.clone()).unwrap();
         assert_eq!(state.encode_to_vec(), exchange.user_state, "{name}");
@@ -184,7 +192,8 @@ fn alertmanagers_state_is_read_and_written_back_to_the_byte() {
 #[test]
 fn lzw_is_that_of_go() {
     for name in ["empty", "one", "r3832", "mix20k"] {
-        let (raw, packed) = (fixture(&format!("lzw/{name}.raw")), fixture(&format!("lzw/{name}.lzw")));
+        let (raw, packed) =
+            (fixture(&format!("lzw/{name}.raw")), fixture(&format!("lzw/{name}.lzw")));
         assert_eq!(lzw::decompress(&packed, raw.len()), Ok(raw.clone()), "{name}");
         let ours = lzw::compress(&raw);
         assert_eq!(lzw::decompress(&ours, raw.len()), Ok(raw.clone()), "{name}");
@@ -238,17 +247,27 @@ fn frames_of_the_tls_transport() {
 
 fn hex(text: &str) -> Vec<u8> {
     let digits: Vec<u8> = text.bytes().filter(u8::is_ascii_hexdigit).collect();
-    digits.chunks(2).map(|pair| u8::from_str_radix(str::from_utf8(pair).unwrap(), 16).unwrap()).collect()
+    digits
+        .chunks(2)
+        .map(|pair| u8::from_str_radix(str::from_utf8(pair).unwrap(), 16).unwrap())
+        .collect()
 }
 
 /// The variants of reference 1.2 that memberlist 0.6.0 takes, as ping messages.
 #[test]
 fn odd_forms_of_msgpack_are_read() {
-    let expected =
-        Message::Ping(Ping { node: "n".into(), seq: 1, source_addr: vec![1, 2, 3, 4], ..Default::default() });
+    let expected = Message::Ping(Ping {
+        node: "n".into(),
+        seq: 1,
+        source_addr: vec![1, 2, 3, 4],
+        ..Default::default()
+    });
     let variants = [
         ("plain", "00 83 a4 4e6f6465 a1 6e a5 5365714e6f 01 aa 536f7572636541646472 a4 01020304"),
-        ("permuted", "00 83 aa 536f7572636541646472 a4 01020304 a5 5365714e6f 01 a4 4e6f6465 a1 6e"),
+        (
+            "permuted",
+            "00 83 aa 536f7572636541646472 a4 01020304 a5 5365714e6f 01 a4 4e6f6465 a1 6e",
+        ),
         (
             "str8 value and key",
             "00 83 d9 04 4e6f6465 d9 01 6e a5 5365714e6f 01 aa 536f7572636541646472 a4 01020304",
@@ -257,7 +276,10 @@ fn odd_forms_of_msgpack_are_read() {
             "bin string and key",
             "00 83 c4 04 4e6f6465 c4 01 6e a5 5365714e6f 01 aa 536f7572636541646472 c4 04 01020304",
         ),
-        ("array for bytes", "00 83 a4 4e6f6465 a1 6e a5 5365714e6f 01 aa 536f7572636541646472 94 01020304"),
+        (
+            "array for bytes",
+            "00 83 a4 4e6f6465 a1 6e a5 5365714e6f 01 aa 536f7572636541646472 94 01020304",
+        ),
         (
             "signed number",
             "00 83 a4 4e6f6465 a1 6e a5 5365714e6f d3 0000000000000001 aa 536f7572636541646472 a4 01020304",
@@ -291,7 +313,10 @@ fn labels_keep_clusters_apart() {
     for byte in &labelled[..labelled.len() - 1] {
         assert_eq!(decoder.push(&[*byte]), Ok(None));
     }
-    assert!(matches!(decoder.push(&labelled[labelled.len() - 1..]), Ok(Some(StreamMessage::Ping(_)))));
+    assert!(matches!(
+        decoder.push(&labelled[labelled.len() - 1..]),
+        Ok(Some(StreamMessage::Ping(_)))
+    ));
     assert!(matches!(StreamDecoder::request("ours").push(&plain), Err(WireError::Label { .. })));
     assert!(matches!(StreamDecoder::request("").push(&labelled), Err(WireError::Label { .. })));
     assert!(matches!(StreamDecoder::reply().push(&labelled), Err(WireError::Type(244))));
@@ -344,7 +369,10 @@ fn compounds_are_read_as_far_as_they_go() {
     packet.extend_from_slice(&nack);
     let opened = open(&packet, "").unwrap();
     assert_eq!(opened.messages, [Message::Nack(1)]);
-    assert_eq!(opened.refused, [WireError::Truncated { needed: packet.len() + 1 }, WireError::Type(0xee)]);
+    assert_eq!(
+        opened.refused,
+        [WireError::Truncated { needed: packet.len() + 1 }, WireError::Type(0xee)]
+    );
 
     let many = vec![nack; 300];
     let packets = seal(&many, false, "");
@@ -354,7 +382,8 @@ fn compounds_are_read_as_far_as_they_go() {
 
 #[test]
 fn large_streams_wait_for_leave_to_be_large() {
-    let exchange = PushPull { join: true, user_state: vec![b'x'; 300_000].into(), ..Default::default() };
+    let exchange =
+        PushPull { join: true, user_state: vec![b'x'; 300_000].into(), ..Default::default() };
     let message = StreamMessage::PushPull(exchange);
     for bytes in [message.encode(), message.seal()] {
         let mut decoder = StreamDecoder::request("");
@@ -364,10 +393,15 @@ fn large_streams_wait_for_leave_to_be_large() {
         assert_eq!(decoder.push(&[]), Ok(Some(message.clone())));
     }
     let bomb =
-        [&hex("06 83 a4 4a6f696e c3 a5 4e6f646573 01 ac 5573657253746174654c656e ce ffffffff")[..]].concat();
+        [&hex("06 83 a4 4a6f696e c3 a5 4e6f646573 01 ac 5573657253746174654c656e ce ffffffff")[..]]
+            .concat();
     let mut decoder = StreamDecoder::request("");
     decoder.raise_limit();
     assert!(matches!(decoder.push(&bomb), Err(WireError::Limit { what: "UserStateLen", .. })));
-    let crowd = hex("06 83 a4 4a6f696e c3 a5 4e6f646573 ce 00100000 ac 5573657253746174654c656e 00");
-    assert!(matches!(StreamDecoder::request("").push(&crowd), Err(WireError::Limit { what: "Nodes", .. })));
+    let crowd =
+        hex("06 83 a4 4a6f696e c3 a5 4e6f646573 ce 00100000 ac 5573657253746174654c656e 00");
+    assert!(matches!(
+        StreamDecoder::request("").push(&crowd),
+        Err(WireError::Limit { what: "Nodes", .. })
+    ));
 }

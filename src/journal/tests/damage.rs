@@ -35,7 +35,11 @@ async fn a_segment_cut_anywhere_gives_the_records_before_and_goes_on() {
 
         let (contents, report) = recovered(&disk);
         assert_eq!(contents.records[expected..], ["next"], "cut at {length}");
-        assert_eq!((report.missing, report.cut_bytes, report.damaged), (0, 0, vec![]), "cut at {length}");
+        assert_eq!(
+            (report.missing, report.cut_bytes, report.damaged),
+            (0, 0, vec![]),
+            "cut at {length}"
+        );
     }
 }
 
@@ -134,7 +138,13 @@ async fn a_segment_behind_a_broken_end_goes_on_without_damage() {
     bytes.extend_from_slice(b"a commit that failed");
     disk.replace(FIRST, bytes);
     let mut second = file_header(FileKind::Log, 4).to_vec();
-    crate::journal::frame::push_frame(&mut second, 4, crate::journal::frame::FrameKind::Commit, 4, b"four");
+    crate::journal::frame::push_frame(
+        &mut second,
+        4,
+        crate::journal::frame::FrameKind::Commit,
+        4,
+        b"four",
+    );
     disk.replace("00000000000000000004.log", second);
     let (contents, report) = recovered(&disk);
     assert_eq!(contents.records, ["one", "two", "three", "four"]);
@@ -205,7 +215,8 @@ async fn a_journal_of_a_newer_format_is_set_aside_and_an_empty_one_begins() {
     repair(&journal, "state").await;
     append_synced(&journal, "alert").await;
     let aside = journal.stats().set_aside.unwrap();
-    let reason = "00000000000000000001.log was written by a newer version, in format 2; this one reads 1";
+    let reason =
+        "00000000000000000001.log was written by a newer version, in format 2; this one reads 1";
     assert_eq!(
         aside,
         format!(
@@ -220,9 +231,12 @@ async fn a_journal_of_a_newer_format_is_set_aside_and_an_empty_one_begins() {
 #[test]
 fn other_files_are_left_alone_and_temporary_ones_removed() {
     let disk = SimulatedDisk::new();
-    for name in
-        ["notes.txt", "1.log", "00000000000000000001.log.damaged", "00000000000000000009.snapshot.tmp"]
-    {
+    for name in [
+        "notes.txt",
+        "1.log",
+        "00000000000000000001.log.damaged",
+        "00000000000000000009.snapshot.tmp",
+    ] {
         disk.replace(name, b"something".to_vec());
     }
     let (_journal, contents, _) = open(disk.clone(), options());

@@ -152,7 +152,10 @@ async fn a_record_longer_than_the_buffer_is_covered_by_a_snapshot() {
     append_synced(&journal, "short").await;
     assert_eq!(
         recovered(&disk).0,
-        Contents { snapshot: Some("more than ten bytes".to_owned()), records: vec!["short".to_owned()] }
+        Contents {
+            snapshot: Some("more than ten bytes".to_owned()),
+            records: vec!["short".to_owned()]
+        }
     );
 }
 
@@ -168,7 +171,11 @@ async fn records_behind_a_repairing_snapshot_are_kept() {
     disk.hang_syncs(true);
     journal.snapshot(state("first"));
     let behind = append(&journal, "behind");
-    assert_eq!(soon(journal.durable(behind)).await, Durability::Memory, "not durable yet: nobody waits");
+    assert_eq!(
+        soon(journal.durable(behind)).await,
+        Durability::Memory,
+        "not durable yet: nobody waits"
+    );
     disk.hang_syncs(false);
     soon(journal.status_changes().wait_for(Status::is_durable)).await.unwrap();
     assert_eq!(soon(journal.durable(behind)).await, Durability::Synced);
@@ -281,6 +288,10 @@ async fn a_full_disk_gives_up_history_before_durability() {
     let kept: Vec<String> = kept(&disk);
     assert_eq!(
         kept,
-        ["00000000000000000003.snapshot", "00000000000000000004.log", "00000000000000000004.snapshot"]
+        [
+            "00000000000000000003.snapshot",
+            "00000000000000000004.log",
+            "00000000000000000004.snapshot"
+        ]
     );
 }

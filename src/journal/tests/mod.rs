@@ -13,7 +13,8 @@ use std::time::Duration;
 use crate::backoff::Backoff;
 
 use super::{
-    Disk, Durability, Files, Journal, Options, Position, Recovered, SimulatedDisk, Status, WriteSnapshot,
+    Disk, Durability, Files, Journal, Options, Position, Recovered, SimulatedDisk, Status,
+    WriteSnapshot,
 };
 
 /// What recovery gave: the snapshot and the records after it.

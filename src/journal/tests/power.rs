@@ -49,7 +49,8 @@ impl Owner {
                 let begun = round / 4 + 1;
                 until(&self.journal, |journal| {
                     let stats = journal.stats();
-                    stats.snapshots + stats.snapshot_failures >= begun || !journal.status().is_durable()
+                    stats.snapshots + stats.snapshot_failures >= begun
+                        || !journal.status().is_durable()
                 })
                 .await;
             }
@@ -77,7 +78,8 @@ fn read_back(disk: &SimulatedDisk) -> Vec<String> {
     if let Some(mut snapshot) = recovery.snapshot() {
         snapshot.read_to_string(&mut text).unwrap();
     }
-    let mut records: Vec<String> = text.split(',').filter(|r| !r.is_empty()).map(str::to_owned).collect();
+    let mut records: Vec<String> =
+        text.split(',').filter(|r| !r.is_empty()).map(str::to_owned).collect();
     while let Some((_, record)) = recovery.next_record() {
         records.push(String::from_utf8(record.to_vec()).unwrap());
     }
@@ -139,13 +141,17 @@ async fn faults_and_then_a_power_cut_lose_nothing_that_was_called_synced() {
                     owner.snapshot();
                 }
                 _ => {
-                    let group: Vec<Position> = (0..random.usize(1..4)).map(|_| owner.append()).collect();
+                    let group: Vec<Position> =
+                        (0..random.usize(1..4)).map(|_| owner.append()).collect();
                     owner.wait(&group).await;
                 }
             }
         }
         for torn in [0, 1, 7, 40, usize::MAX] {
-            owner.check(&disk.power_cut(torn)).map_err(|what| format!("seed {seed}: {what}")).unwrap();
+            owner
+                .check(&disk.power_cut(torn))
+                .map_err(|what| format!("seed {seed}: {what}"))
+                .unwrap();
         }
         disk.fail_writes(None);
         disk.fail_syncs(None);

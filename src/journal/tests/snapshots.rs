@@ -46,7 +46,10 @@ async fn commits_go_on_while_a_snapshot_is_written() {
         file.write_all(b"e")
     }));
     append_synced(&journal, "two").await;
-    assert_eq!(recovered(&disk).0, Contents { snapshot: None, records: vec!["one".into(), "two".into()] });
+    assert_eq!(
+        recovered(&disk).0,
+        Contents { snapshot: None, records: vec!["one".into(), "two".into()] }
+    );
     journal.snapshot(state("dropped: one at a time"));
     append_synced(&journal, "three").await;
     go_on.send(()).unwrap();
@@ -80,7 +83,11 @@ async fn a_snapshot_is_wanted_when_the_log_has_grown() {
     assert!(journal.status().is_durable());
 
     let (journal, ..) = open(disk.power_cut(0), Options { snapshot_log_bytes: 1_000, ..options() });
-    assert_eq!(journal.stats().log_bytes, 4_200 + 2 * 24, "the log behind the snapshot counts after a start");
+    assert_eq!(
+        journal.stats().log_bytes,
+        4_200 + 2 * 24,
+        "the log behind the snapshot counts after a start"
+    );
     soon(journal.snapshot_wanted()).await;
 }
 
@@ -150,7 +157,8 @@ async fn a_clean_stop_tries_a_disk_that_failed_before_once_more() {
 #[tokio::test]
 async fn history_goes_by_age() {
     let disk = SimulatedDisk::new();
-    let (journal, ..) = open(disk.clone(), Options { retention_age: Duration::from_secs(100), ..options() });
+    let (journal, ..) =
+        open(disk.clone(), Options { retention_age: Duration::from_secs(100), ..options() });
     for number in 1..=4 {
         disk.set_time(number * 50);
         append_synced(&journal, "record").await;
@@ -164,15 +172,23 @@ async fn history_goes_by_age() {
     until(&journal, |_| names(&disk).len() == 3).await;
     assert_eq!(
         names(&disk),
-        ["00000000000000000003.snapshot", "00000000000000000004.log", "00000000000000000004.snapshot"]
+        [
+            "00000000000000000003.snapshot",
+            "00000000000000000004.log",
+            "00000000000000000004.snapshot"
+        ]
     );
 }
 
 #[tokio::test]
 async fn the_directory_never_holds_more_than_the_retention() {
     let disk = SimulatedDisk::new();
-    let limits =
-        Options { segment_bytes: 5_000, snapshot_log_bytes: 10_000, retention_bytes: 60_000, ..options() };
+    let limits = Options {
+        segment_bytes: 5_000,
+        snapshot_log_bytes: 10_000,
+        retention_bytes: 60_000,
+        ..options()
+    };
     let (journal, ..) = open(disk.clone(), limits);
     let mut most = 0;
     for number in 0..400 {

@@ -6,7 +6,9 @@ use std::marker::PhantomData;
 use std::sync::Arc;
 use std::time::Duration;
 
-use serde::de::{DeserializeOwned, Deserializer, Error as _, IgnoredAny, MapAccess, SeqAccess, Visitor};
+use serde::de::{
+    DeserializeOwned, Deserializer, Error as _, IgnoredAny, MapAccess, SeqAccess, Visitor,
+};
 use serde::{Deserialize, Serialize};
 use url::Url;
 
@@ -67,12 +69,16 @@ impl RequestError {
 
 /// Reads the JSON value of a body, `what` it should be; `null` is `None`. What follows the value is ignored, as there. What
 /// is no valid Unicode becomes U+FFFD, as in Go: an alert is not lost for it.
-pub(super) fn decode<T: DeserializeOwned>(what: &str, body: &[u8]) -> Result<Option<T>, RequestError> {
+pub(super) fn decode<T: DeserializeOwned>(
+    what: &str,
+    body: &[u8],
+) -> Result<Option<T>, RequestError> {
     if body.trim_ascii().is_empty() {
         return Err(RequestError::required(what));
     }
     // Looked at once as a whole, and not text by text: that is a tenth of what an alert costs to receive.
-    let text = std::str::from_utf8(body).map_or_else(|_| String::from_utf8_lossy(body), Cow::Borrowed);
+    let text =
+        std::str::from_utf8(body).map_or_else(|_| String::from_utf8_lossy(body), Cow::Borrowed);
     let read = |text: &str| Option::deserialize(&mut serde_json::Deserializer::from_str(text));
     let value = read(&text).or_else(|error| match without_half_pairs(&text) {
         Some(text) => read(&text),
@@ -163,7 +169,10 @@ impl<'de> Deserialize<'de> for PostedAlerts {
                 f.write_str("a sequence")
             }
 
-            fn visit_seq<A: SeqAccess<'de>>(self, mut elements: A) -> Result<PostedAlerts, A::Error> {
+            fn visit_seq<A: SeqAccess<'de>>(
+                self,
+                mut elements: A,
+            ) -> Result<PostedAlerts, A::Error> {
                 let mut posted = PostedAlerts::default();
                 while posted.refusal.is_none()
                     && let Some(element) = elements.next_element()?
@@ -323,7 +332,9 @@ pub fn push_alert(alert: &Alert, json: &mut Vec<u8>) {
         json.push(b',');
     }
     json.extend_from_slice(br#""endsAt":""#);
-    json.extend_from_slice(&if alert.timeout { Timestamp::ZERO } else { alert.ends_at }.rfc3339_millis());
+    json.extend_from_slice(
+        &if alert.timeout { Timestamp::ZERO } else { alert.ends_at }.rfc3339_millis(),
+    );
     json.extend_from_slice(br#"","startsAt":""#);
     json.extend_from_slice(&alert.starts_at.rfc3339_millis());
     json.push(b'"');
@@ -454,7 +465,11 @@ impl PostedAlert {
             starts_at,
             ends_at,
             updated_at: now,
-            generator_url: if self.generator_url.len() > TEXTS_MAX { "".into() } else { self.generator_url },
+            generator_url: if self.generator_url.len() > TEXTS_MAX {
+                "".into()
+            } else {
+                self.generator_url
+            },
             timeout,
         })
     }

@@ -149,7 +149,11 @@ pub struct PostableSilence {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ends_at: Option<ApiTime>,
     /// Which alerts it silences.
-    #[serde(default, deserialize_with = "super::alerts::list", skip_serializing_if = "Option::is_none")]
+    #[serde(
+        default,
+        deserialize_with = "super::alerts::list",
+        skip_serializing_if = "Option::is_none"
+    )]
     pub matchers: Option<Vec<PostableMatcher>>,
     /// When it begins.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -184,7 +188,8 @@ impl From<&GettableSilence> for PostableSilence {
         });
         Self {
             id: Some(silence.id.clone()),
-            annotations: Some(silence.annotations.clone()).filter(|annotations| !annotations.is_empty()),
+            annotations: Some(silence.annotations.clone())
+                .filter(|annotations| !annotations.is_empty()),
             comment: Some(silence.comment.clone()),
             created_by: Some(silence.created_by.clone()),
             ends_at: Some(silence.ends_at),
@@ -248,7 +253,8 @@ impl From<GettableSilence> for Silence {
     fn from(silence: GettableSilence) -> Self {
         Self {
             id: SmolStr::new(silence.id),
-            matcher_sets: vec![silence.matchers.into_iter().map(SilenceMatcher::from).collect()].into(),
+            matcher_sets: vec![silence.matchers.into_iter().map(SilenceMatcher::from).collect()]
+                .into(),
             starts_at: silence.starts_at.at,
             ends_at: silence.ends_at.at,
             updated_at: silence.updated_at.at,
@@ -269,7 +275,10 @@ pub fn decode_silence(body: &[u8]) -> Result<Silence, RequestError> {
     let ends_at = posted.ends_at.ok_or_else(|| RequestError::required("endsAt"))?;
     let matchers = posted.matchers.ok_or_else(|| RequestError::required("matchers"))?;
     if matchers.is_empty() {
-        return Err(RequestError::invalid(612, "matchers in body should have at least 1 items".to_owned()));
+        return Err(RequestError::invalid(
+            612,
+            "matchers in body should have at least 1 items".to_owned(),
+        ));
     }
     let matchers = matchers.into_iter().enumerate().map(|(place, matcher)| {
         let missing = |member: &str| RequestError::required(&format!("matchers.{place}.{member}"));

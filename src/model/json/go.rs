@@ -9,7 +9,10 @@ use crate::model::LabelSet;
 
 /// Writes a value with Go's escapes and numbers. Members stand in the order of the fields, those of a map in the
 /// order of their names.
-pub fn write_json<T: Serialize + ?Sized>(value: &T, writer: impl io::Write) -> Result<(), serde_json::Error> {
+pub fn write_json<T: Serialize + ?Sized>(
+    value: &T,
+    writer: impl io::Write,
+) -> Result<(), serde_json::Error> {
     value.serialize(&mut Serializer::with_formatter(writer, Go))
 }
 
@@ -50,7 +53,10 @@ pub fn escaped_len(text: &str) -> usize {
 fn count_escaped(bytes: &[u8]) -> usize {
     let count = |bytes: &[u8]| {
         usize::from(
-            bytes.iter().map(|byte| u8::from(is_escaped_by_all(*byte) | is_escaped_by_go(*byte))).sum::<u8>(),
+            bytes
+                .iter()
+                .map(|byte| u8::from(is_escaped_by_all(*byte) | is_escaped_by_go(*byte)))
+                .sum::<u8>(),
         )
     };
     bytes.chunks(128).map(count).sum()
@@ -134,7 +140,10 @@ mod tests {
             push_json(&value, &mut json);
             String::from_utf8(json).unwrap()
         };
-        assert_eq!(json("<a&b>\u{2028}\u{7f}é".into()), "\"\\u003ca\\u0026b\\u003e\\u2028\u{7f}é\"");
+        assert_eq!(
+            json("<a&b>\u{2028}\u{7f}é".into()),
+            "\"\\u003ca\\u0026b\\u003e\\u2028\u{7f}é\""
+        );
         assert_eq!(json("\u{8}\u{c}\n\r\t\u{1}\"\\/".into()), r#""\b\f\n\r\t\u0001\"\\/""#);
         for (number, text) in [
             (1e30, "1e+30"),

@@ -75,14 +75,18 @@ impl<'a> Reader<'a> {
             (None, None, None, None, None);
         self.object(|reader| {
             let is_first = match reader.name()? {
-                "labels" => {
-                    labels.replace(reader.set(&mut before.labels, |value| !value.is_empty())?).is_none()
-                }
+                "labels" => labels
+                    .replace(reader.set(&mut before.labels, |value| !value.is_empty())?)
+                    .is_none(),
                 "annotations" => {
                     annotations.replace(reader.set(&mut before.annotations, |_| true)?).is_none()
                 }
-                "startsAt" => starts_at.replace(reader.like(&mut before.starts_at, Self::time)?).is_none(),
-                "endsAt" => ends_at.replace(reader.like(&mut before.ends_at, Self::time)?).is_none(),
+                "startsAt" => {
+                    starts_at.replace(reader.like(&mut before.starts_at, Self::time)?).is_none()
+                }
+                "endsAt" => {
+                    ends_at.replace(reader.like(&mut before.ends_at, Self::time)?).is_none()
+                }
                 "generatorURL" => url.replace(reader.like(&mut before.url, Self::url)?).is_none(),
                 _ => false,
             };
@@ -107,7 +111,8 @@ impl<'a> Reader<'a> {
                 *place = sorted.push_again(name, place.clone())?;
             } else {
                 let label = reader.written(|reader| {
-                    let (name, value) = (reader.name()?, reader.text().filter(|value| is_plain(value))?);
+                    let (name, value) =
+                        (reader.name()?, reader.text().filter(|value| is_plain(value))?);
                     Some((name, sorted.push(name, &value)?))
                 })?;
                 match labels.get_mut(count) {
@@ -244,7 +249,9 @@ mod tests {
         ];
         let mut read = 0;
         for (place, letter) in BODY.char_indices() {
-            for (piece, removed) in pieces.iter().flat_map(|piece| [(piece, 0), (piece, letter.len_utf8())]) {
+            for (piece, removed) in
+                pieces.iter().flat_map(|piece| [(piece, 0), (piece, letter.len_utf8())])
+            {
                 let body = [&BODY[..place], piece, &BODY[place + removed..]].concat();
                 if let Some(alerts) = decode(body.as_bytes()) {
                     assert_eq!(Ok(alerts), decode_any(body.as_bytes()), "{body}");

@@ -60,7 +60,9 @@ fn writes_what_prometheus_writes() {
 #[test]
 fn reads_what_it_writes() {
     let posted = decode_one(&pushed(&alert()));
-    let read = posted.validate(alert().updated_at, Duration::from_secs(300), MatcherMode::Fallback).unwrap();
+    let read = posted
+        .validate(alert().updated_at, Duration::from_secs(300), MatcherMode::Fallback)
+        .unwrap();
     let truncated = Alert {
         starts_at: time("2026-08-21T10:11:12.345Z"),
         ends_at: time("2026-08-21T10:15:12.345Z"),
@@ -95,12 +97,16 @@ fn reads_as_leniently_as_go() {
 
 #[test]
 fn refuses_what_the_framework_refuses() {
-    let because = |why: &str| format!("400 400 parsing alerts body from \"\" failed, because {why}");
+    let because =
+        |why: &str| format!("400 400 parsing alerts body from \"\" failed, because {why}");
     let cases = [
         ("", "422 602 alerts in body is required".to_owned()),
         (" \n", "422 602 alerts in body is required".to_owned()),
         ("[{}]", "422 602 0.labels in body is required".to_owned()),
-        (r#"[{"labels":{"a":"b"}},{"labels":null}]"#, "422 602 1.labels in body is required".to_owned()),
+        (
+            r#"[{"labels":{"a":"b"}},{"labels":null}]"#,
+            "422 602 1.labels in body is required".to_owned(),
+        ),
         ("[null]", "422 602 0 in body is required".to_owned()),
         (
             r#"[{"labels":{},"generatorURL":"foo"}]"#,
@@ -160,10 +166,18 @@ fn accepts_and_refuses_alerts_as_alertmanager_does() {
     let fallback = |body| accept(body, MatcherMode::Fallback);
 
     let open = fallback(r#"[{"labels":{"a":"b"}}]"#).unwrap();
-    assert_eq!((open.starts_at, open.ends_at, open.timeout), (now, time("2026-08-21T10:05:00Z"), true));
+    assert_eq!(
+        (open.starts_at, open.ends_at, open.timeout),
+        (now, time("2026-08-21T10:05:00Z"), true)
+    );
     let ended = fallback(r#"[{"labels":{"a":"b"},"endsAt":"2026-08-21T09:00:00Z"}]"#).unwrap();
-    assert_eq!((ended.starts_at, ended.ends_at, ended.timeout), (ended.ends_at, ended.ends_at, false));
-    assert!(!decode_one(r#"[{"labels":{"a":"b"},"endsAt":"2026-08-21T09:00:00Z"}]"#).is_firing_at(now));
+    assert_eq!(
+        (ended.starts_at, ended.ends_at, ended.timeout),
+        (ended.ends_at, ended.ends_at, false)
+    );
+    assert!(
+        !decode_one(r#"[{"labels":{"a":"b"},"endsAt":"2026-08-21T09:00:00Z"}]"#).is_firing_at(now)
+    );
     assert!(fallback(r#"[{"labels":{"a.b":"c"},"annotations":{"d.e":""}}]"#).is_ok());
 
     let cases = [
@@ -174,7 +188,11 @@ fn accepts_and_refuses_alerts_as_alertmanager_does() {
         ),
         (MatcherMode::Fallback, r#"[{"labels":{"a":""}}]"#, "at least one label pair required"),
         (MatcherMode::Fallback, r#"[{"labels":{"":"b"}}]"#, "invalid label set: invalid name \"\""),
-        (MatcherMode::Classic, r#"[{"labels":{"a.b":"c"}}]"#, "invalid label set: invalid name \"a.b\""),
+        (
+            MatcherMode::Classic,
+            r#"[{"labels":{"a.b":"c"}}]"#,
+            "invalid label set: invalid name \"a.b\"",
+        ),
         (
             MatcherMode::Classic,
             r#"[{"labels":{"a":"c"},"annotations":{"a-b":"c"}}]"#,
@@ -199,7 +217,8 @@ fn what_is_short_in_a_body_and_large_in_memory_is_refused() {
 #[test]
 fn labels_are_written_as_any_other_object() {
     let letters = ('\0'..='\u{80}').chain(['€', '\u{2028}', '\u{2029}']);
-    let sets = letters.map(|letter| LabelSet::from_iter([("a", "x".repeat(200)), ("b", letter.to_string())]));
+    let sets = letters
+        .map(|letter| LabelSet::from_iter([("a", "x".repeat(200)), ("b", letter.to_string())]));
     for labels in sets.chain([LabelSet::default()]) {
         let (mut quick, mut general) = (Vec::new(), Vec::new());
         push_labels(&labels, &mut quick);

@@ -107,7 +107,11 @@ mod tests {
     #[test]
     fn keeps_the_zone_and_truncates_to_milliseconds() {
         let cases = [
-            ("2026-11-21T10:00:00.123456Z", "2026-11-21T10:00:00.123Z", "2026-11-21T10:00:00.123456"),
+            (
+                "2026-11-21T10:00:00.123456Z",
+                "2026-11-21T10:00:00.123Z",
+                "2026-11-21T10:00:00.123456",
+            ),
             ("2026-11-21T10:00:00+02:00", "2026-11-21T10:00:00.000+02:00", "2026-11-21T10:00:00"),
             ("2026-01-01T00:30:00-0330", "2026-01-01T00:30:00.000-03:30", "2026-01-01T00:30:00"),
             ("2026-11-21T10:00:00+00:00", "2026-11-21T10:00:00.000Z", "2026-11-21T10:00:00"),
@@ -117,7 +121,11 @@ mod tests {
         ];
         for (text, printed, local) in cases {
             let time = ApiTime::parse(text).unwrap();
-            assert_eq!((time.to_string().as_str(), time.local().as_str()), (printed, local), "{text}");
+            assert_eq!(
+                (time.to_string().as_str(), time.local().as_str()),
+                (printed, local),
+                "{text}"
+            );
         }
         assert_eq!(ApiTime::parse("2026-11-21T10:00:00+00:00").unwrap().offset, Some(0));
         assert_eq!(ApiTime::parse("2026-11-21T10:00:00Z").unwrap().offset, None);
@@ -125,7 +133,9 @@ mod tests {
 
     #[test]
     fn reads_only_rfc_3339_where_go_does() {
-        for good in ["2026-11-21T10:00:00Z", "2026-11-21T10:00:00.5+02:00", "2026-11-21T10:00:00-00:30"] {
+        for good in
+            ["2026-11-21T10:00:00Z", "2026-11-21T10:00:00.5+02:00", "2026-11-21T10:00:00-00:30"]
+        {
             assert_eq!(ApiTime::parse_rfc3339(good), Ok(ApiTime::parse(good).unwrap()), "{good}");
         }
         let bad = [

@@ -37,8 +37,9 @@ pub(super) fn parse_list(input: &str) -> Result<Vec<Written>, MatcherError> {
 pub(super) fn parse_one(input: &str) -> Result<Written, MatcherError> {
     let (name, kind, raw) =
         split(input).ok_or_else(|| MatcherError(format!("bad matcher format: {input}")))?;
-    let value = unescape(raw)
-        .ok_or_else(|| MatcherError(format!("matcher value contains unescaped double quote: {raw}")))?;
+    let value = unescape(raw).ok_or_else(|| {
+        MatcherError(format!("matcher value contains unescaped double quote: {raw}"))
+    })?;
     Ok(Written { kind, name: name.to_owned(), value })
 }
 

@@ -246,7 +246,9 @@ impl Matchers {
     #[must_use]
     pub fn passes_written(&self, labels: &str) -> bool {
         let Ok(labels) = MatcherMode::default().parse_list(labels) else { return false };
-        self.passes_filter(&labels.value.iter().map(|label| (label.name(), label.value())).collect())
+        self.passes_filter(
+            &labels.value.iter().map(|label| (label.name(), label.value())).collect(),
+        )
     }
 
     /// Whether the label set passes all as filters of the API ([`Matcher::passes_filter`]).

@@ -64,8 +64,9 @@ impl MatcherMode {
         input: &str,
         allowance: &mut Allowance,
     ) -> Result<Parsed<Matchers>, MatcherError> {
-        let mut compile =
-            |written: &Written| Matcher::from_outside(written.kind, &written.name, &written.value, allowance);
+        let mut compile = |written: &Written| {
+            Matcher::from_outside(written.kind, &written.name, &written.value, allowance)
+        };
         self.parse_list_by(input, &mut compile)
     }
 
@@ -75,24 +76,41 @@ impl MatcherMode {
     }
 
     /// Reads one matcher of a request, whose expressions must not cost more than is left of `allowance`.
-    pub fn parse_filter(self, input: &str, allowance: &mut Allowance) -> Result<Matcher, MatcherError> {
-        let mut compile =
-            |written: &Written| Matcher::from_outside(written.kind, &written.name, &written.value, allowance);
+    pub fn parse_filter(
+        self,
+        input: &str,
+        allowance: &mut Allowance,
+    ) -> Result<Matcher, MatcherError> {
+        let mut compile = |written: &Written| {
+            Matcher::from_outside(written.kind, &written.name, &written.value, allowance)
+        };
         self.parse_one_by(input, &mut compile).map(|parsed| parsed.value)
     }
 
     /// Reads a list of matchers of a request, with or without braces, as [`Self::parse_filter`] reads one.
-    pub fn parse_filters(self, input: &str, allowance: &mut Allowance) -> Result<Matchers, MatcherError> {
+    pub fn parse_filters(
+        self,
+        input: &str,
+        allowance: &mut Allowance,
+    ) -> Result<Matchers, MatcherError> {
         self.parse_list_within(input, allowance).map(|parsed| parsed.value)
     }
 
-    fn parse_list_by(self, input: &str, compile: Compile<'_>) -> Result<Parsed<Matchers>, MatcherError> {
+    fn parse_list_by(
+        self,
+        input: &str,
+        compile: Compile<'_>,
+    ) -> Result<Parsed<Matchers>, MatcherError> {
         let read = (|| utf8::parse_list(input), || classic::parse_list(input));
         let parsed = self.choose(read.0, read.1, compile)?;
         Ok(Parsed { value: parsed.value.into(), notice: parsed.notice })
     }
 
-    fn parse_one_by(self, input: &str, compile: Compile<'_>) -> Result<Parsed<Matcher>, MatcherError> {
+    fn parse_one_by(
+        self,
+        input: &str,
+        compile: Compile<'_>,
+    ) -> Result<Parsed<Matcher>, MatcherError> {
         if self != Self::Classic && (input.starts_with('{') || input.ends_with('}')) {
             return Err(MatcherError(format!("unexpected open or close brace: {input}")));
         }
@@ -123,10 +141,13 @@ impl MatcherMode {
                     (Err(_), Err(error)) => Err(error),
                     (Err(error), Ok(value)) => {
                         let texts: Vec<String> = value.iter().map(ToString::to_string).collect();
-                        let notice = MatcherNotice::Incompatible { error, suggestion: texts.join(",") };
+                        let notice =
+                            MatcherNotice::Incompatible { error, suggestion: texts.join(",") };
                         Ok(Parsed { value, notice: Some(notice) })
                     }
-                    (Ok(_), Ok(value)) => Ok(Parsed { value, notice: Some(MatcherNotice::Disagreement) }),
+                    (Ok(_), Ok(value)) => {
+                        Ok(Parsed { value, notice: Some(MatcherNotice::Disagreement) })
+                    }
                     (Ok(value), Err(_)) => Ok(plain(value)),
                 }
             }
@@ -151,7 +172,11 @@ fn compile_freely(written: &Written) -> Result<Matcher, RegexError> {
 /// What the UTF-8 grammar says first of an expression that is none.
 const OF_UTF8: &str = "failed to create matcher: ";
 
-fn compiled(written: &[Written], prefix: &str, compile: Compile<'_>) -> Result<Vec<Matcher>, MatcherError> {
+fn compiled(
+    written: &[Written],
+    prefix: &str,
+    compile: Compile<'_>,
+) -> Result<Vec<Matcher>, MatcherError> {
     let matchers: Result<_, _> = written.iter().map(compile).collect();
     matchers.map_err(|error| MatcherError(format!("{prefix}{error}")))
 }

@@ -13,8 +13,9 @@ pub fn parse_selector(text: &str, may_be_name: bool) -> Result<Vec<Matcher>, Mat
     let is_name = |text: &str| !text.contains('=') && !text.contains("!~");
     let named = |name: &str| mode.parse_one(&format!("alertname={}", quote(name)));
     if let Some((name, rest)) = text.split_once('{').filter(|(name, _)| is_name(name)) {
-        let list =
-            rest.strip_suffix('}').ok_or_else(|| MatcherError("the closing brace is missing".to_owned()))?;
+        let list = rest
+            .strip_suffix('}')
+            .ok_or_else(|| MatcherError("the closing brace is missing".to_owned()))?;
         let mut matchers = Vec::new();
         if !name.trim().is_empty() {
             matchers.push(named(name.trim())?.value);

@@ -30,7 +30,11 @@ fn grammars_differ_as_documented() {
         (" foo != \"b,r\" , b=~x.* ", "foo!=\"b,r\" b=~\"x.*\"", "foo!=\"b,r\" b=~\"x.*\""),
         ("a:b=x", "a:b=\"x\"", "a:b=\"x\""),
         ("foo=", "foo=\"\"", "error: end of input: expected label value"),
-        ("foo=bar baz", "foo=\"bar baz\"", "error: 8:11: unexpected baz: expected a comma or close brace"),
+        (
+            "foo=bar baz",
+            "foo=\"bar baz\"",
+            "error: 8:11: unexpected baz: expected a comma or close brace",
+        ),
         ("foo=a=b", "foo=\"a=b\"", "error: 5:6: unexpected =: expected a comma or close brace"),
         ("foo=~~~", "foo=~\"~~\"", "error: 5:6: ~: invalid input: expected label value"),
         ("foo=!bar", "foo=\"!bar\"", "error: 4:5: !: expected one of '=~': expected label value"),
@@ -41,7 +45,11 @@ fn grammars_differ_as_documented() {
         ),
         ("foo='x'", "foo=\"'x'\"", "error: 4:5: ': invalid input: expected label value"),
         ("foo=`", "foo=\"`\"", "error: 4:5: `: invalid input: expected label value"),
-        ("foo=bar\\n", "foo=\"bar\\n\"", "error: 7:8: \\: invalid input: expected a comma or close brace"),
+        (
+            "foo=bar\\n",
+            "foo=\"bar\\n\"",
+            "error: 7:8: \\: invalid input: expected a comma or close brace",
+        ),
         ("foo=\"\\t\"", "foo=\"\\\\t\"", "foo=\"\\t\""),
         ("foo=\"\\x41\"", "foo=\"\\\\x41\"", "foo=\"A\""),
         ("foo=~\"\\d+\"", "foo=~\"\\\\d+\"", "error: 5:10: \"\\d+\": invalid input"),
@@ -88,13 +96,21 @@ fn grammars_differ_as_documented() {
             "error: 7:8: unexpected y: expected a comma or close brace",
         ),
         ("foo=\"a\\\"b\\\\c\"", "foo=\"a\\\"b\\\\c\"", "foo=\"a\\\"b\\\\c\""),
-        ("foo=bar\\", "foo=\"bar\\\\\"", "error: 7:8: \\: invalid input: expected a comma or close brace"),
+        (
+            "foo=bar\\",
+            "foo=\"bar\\\\\"",
+            "error: 7:8: \\: invalid input: expected a comma or close brace",
+        ),
         (
             "{foo=:\"bar\"}",
             "error: matcher value contains unescaped double quote: :\"bar\"",
             "error: 6:11: unexpected \"bar\": expected a comma or close brace",
         ),
-        ("foo=\"\\xf0\\x9f\"", "foo=\"\\\\xf0\\\\x9f\"", "error: 4:14: \"\\xf0\\x9f\": invalid input"),
+        (
+            "foo=\"\\xf0\\x9f\"",
+            "foo=\"\\\\xf0\\\\x9f\"",
+            "error: 4:14: \"\\xf0\\x9f\": invalid input",
+        ),
         (
             "foo=~\"(\"",
             "error: error parsing regexp: missing closing ): `^(?:()$`",
@@ -112,7 +128,11 @@ fn grammars_differ_as_documented() {
         assert_eq!(list(CLASSIC, input), classic, "classic: {input:?}");
         assert_eq!(list(UTF8, input), utf8, "UTF-8: {input:?}");
         let only_utf8 = classic.starts_with("error") && !utf8.starts_with("error");
-        assert_eq!(list(FALLBACK, input), if only_utf8 { utf8 } else { classic }, "fallback: {input:?}");
+        assert_eq!(
+            list(FALLBACK, input),
+            if only_utf8 { utf8 } else { classic },
+            "fallback: {input:?}"
+        );
     }
 }
 
@@ -141,7 +161,10 @@ fn single_matchers_have_no_braces_but_in_classic_mode() {
     for mode in [UTF8, FALLBACK] {
         assert_eq!(one(mode, "{foo=bar}"), "error: unexpected open or close brace: {foo=bar}");
         assert_eq!(one(mode, "foo=bar}"), "error: unexpected open or close brace: foo=bar}");
-        assert_eq!(one(mode, "foo=bar,"), if mode == UTF8 { "foo=\"bar\"" } else { "foo=\"bar,\"" });
+        assert_eq!(
+            one(mode, "foo=bar,"),
+            if mode == UTF8 { "foo=\"bar\"" } else { "foo=\"bar,\"" }
+        );
     }
     assert_eq!(one(CLASSIC, "{foo=bar}"), "error: bad matcher format: {foo=bar}");
     assert_eq!(one(CLASSIC, "foo=bar}"), "foo=\"bar}\"");

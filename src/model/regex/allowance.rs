@@ -53,8 +53,9 @@ impl Allowance {
             return Some(0);
         }
         let left = std::mem::take(&mut self.0);
-        let steps =
-            steps(&ParserBuilder::new().nest_limit(NEST_LIMIT).build().parse(&translated.pattern).ok()?);
+        let steps = steps(
+            &ParserBuilder::new().nest_limit(NEST_LIMIT).build().parse(&translated.pattern).ok()?,
+        );
         self.0 = left.checked_sub(steps.max(LEAST).saturating_sub(translated.effort))?;
         Some(steps)
     }
@@ -72,7 +73,8 @@ fn steps(expression: &Hir) -> u64 {
         HirKind::Empty | HirKind::Look(_) => 0,
         HirKind::Literal(literal) => literal.0.len() as u64,
         HirKind::Class(Class::Unicode(class)) => {
-            let sequences = class.iter().flat_map(|range| Utf8Sequences::new(range.start(), range.end()));
+            let sequences =
+                class.iter().flat_map(|range| Utf8Sequences::new(range.start(), range.end()));
             sequences.map(|sequence| sequence.len() as u64).sum()
         }
         HirKind::Class(Class::Bytes(class)) => class.ranges().len() as u64,
@@ -110,12 +112,16 @@ mod tests {
             let error = Regex::check(&slow, &mut Allowance::default()).unwrap_err();
             assert!(error.to_string().contains("expression too large"), "{error}");
         }
-        assert!(Regex::from_outside(r"(?i)[\s\S]*disk[^/]+\S\pL[\s\S]*", &mut Allowance::default()).is_ok());
+        assert!(
+            Regex::from_outside(r"(?i)[\s\S]*disk[^/]+\S\pL[\s\S]*", &mut Allowance::default())
+                .is_ok()
+        );
     }
 
     #[test]
     fn expressions_share_what_there_is() {
-        let hosts: Vec<String> = (0..500).map(|number| format!("host-{number}.example.org:9100")).collect();
+        let hosts: Vec<String> =
+            (0..500).map(|number| format!("host-{number}.example.org:9100")).collect();
         for fits in [&hosts.join("|"), ".*disk.*", r"(?i)[a-z\d]+-\w{1,50}", r"\pL{10}"] {
             assert!(Regex::from_outside(fits, &mut Allowance::default()).is_ok(), "{fits}");
         }
@@ -124,7 +130,9 @@ mod tests {
             assert!(error.to_string().contains("expression too large"), "{error}");
         }
         let mut allowance = Allowance::default();
-        let taken = (0..100).take_while(|_| Regex::from_outside(r"\pL{10}", &mut allowance).is_ok()).count();
+        let taken = (0..100)
+            .take_while(|_| Regex::from_outside(r"\pL{10}", &mut allowance).is_ok())
+            .count();
         assert!((1..10).contains(&taken), "{taken}");
     }
 }

@@ -22,8 +22,8 @@ const PERL: [(char, &str); 6] = [
 
 /// The names that may stand in `[:name:]` and `[:^name:]`.
 const POSIX: [&str; 14] = [
-    "alnum", "alpha", "ascii", "blank", "cntrl", "digit", "graph", "lower", "print", "punct", "space",
-    "upper", "word", "xdigit",
+    "alnum", "alpha", "ascii", "blank", "cntrl", "digit", "graph", "lower", "print", "punct",
+    "space", "upper", "word", "xdigit",
 ];
 
 /// Reads a bracket expression; the cursor stands at its `[`.
@@ -57,12 +57,14 @@ pub(super) fn parse_class(cursor: &mut Cursor<'_>) -> Result<String, RegexError>
 /// To ignore case, the crate goes through each character of a class, and of each class within it, before it negates them.
 pub(super) fn effort_of_folding(class: &str) -> usize {
     let positive = class.strip_prefix("[^").map(|rest| format!("[{rest}"));
-    let characters: usize =
-        match regex_syntax::parse(positive.as_deref().unwrap_or(class)).map(Hir::into_kind) {
-            Ok(HirKind::Class(Class::Unicode(class))) => class.iter().map(ClassUnicodeRange::len).sum(),
-            _ => 1,
-        };
-    (characters * (1 + class.matches(r"\p").count()) + char::MAX as usize * class.matches(r"\P").count())
+    let characters: usize = match regex_syntax::parse(positive.as_deref().unwrap_or(class))
+        .map(Hir::into_kind)
+    {
+        Ok(HirKind::Class(Class::Unicode(class))) => class.iter().map(ClassUnicodeRange::len).sum(),
+        _ => 1,
+    };
+    (characters * (1 + class.matches(r"\p").count())
+        + char::MAX as usize * class.matches(r"\P").count())
         / 100
 }
 
@@ -77,8 +79,10 @@ pub(super) fn parse_perl(cursor: &mut Cursor<'_>) -> Option<&'static str> {
 /// Reads `\pN`, `\p{Greek}`, `\P{^Greek}`, if that is what comes.
 pub(super) fn parse_unicode(cursor: &mut Cursor<'_>) -> Result<Option<String>, RegexError> {
     let start = cursor.rest();
-    let Some(mut negated) =
-        start.strip_prefix(r"\p").map(|_| false).or_else(|| start.strip_prefix(r"\P").map(|_| true))
+    let Some(mut negated) = start
+        .strip_prefix(r"\p")
+        .map(|_| false)
+        .or_else(|| start.strip_prefix(r"\P").map(|_| true))
     else {
         return Ok(None);
     };
@@ -104,7 +108,8 @@ pub(super) fn parse_unicode(cursor: &mut Cursor<'_>) -> Result<Option<String>, R
 
 /// The class of a general category or a script, by any of its names.
 fn unicode_class(name: &str, negated: bool) -> Option<String> {
-    let plain = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'-' | b' '));
+    let plain =
+        name.bytes().all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'-' | b' '));
     if name.is_empty() || !plain {
         return None;
     }

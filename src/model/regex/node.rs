@@ -31,7 +31,15 @@ pub(super) struct Node {
 
 impl Node {
     pub(super) fn leaf(text: String) -> Self {
-        Self { text, shape: Shape::Atom, height: 1, size: 1, copies: 1, texts: None, whole_texts: None }
+        Self {
+            text,
+            shape: Shape::Atom,
+            height: 1,
+            size: 1,
+            copies: 1,
+            texts: None,
+            whole_texts: None,
+        }
     }
 
     /// A character that means itself.
@@ -123,7 +131,13 @@ impl Node {
         }
     }
 
-    pub(super) fn repeated(self, operator: &str, min: u64, max: Option<u64>, reluctant: bool) -> Self {
+    pub(super) fn repeated(
+        self,
+        operator: &str,
+        min: u64,
+        max: Option<u64>,
+        reluctant: bool,
+    ) -> Self {
         let mut text = String::new();
         push_part(&mut text, &self, Shape::Atom);
         text.push_str(operator);

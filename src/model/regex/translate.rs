@@ -186,8 +186,10 @@ impl Translator<'_> {
         };
         let mut text = String::new();
         escape_into(&mut text, character);
-        let folds = self.flags.fold_case && (character.is_ascii_alphabetic() || !character.is_ascii());
-        let node = if folds { Node::leaf(format!("(?i:{text})")) } else { Node::text(text, character) };
+        let folds =
+            self.flags.fold_case && (character.is_ascii_alphabetic() || !character.is_ascii());
+        let node =
+            if folds { Node::leaf(format!("(?i:{text})")) } else { Node::text(text, character) };
         self.top.sequence.push(node);
     }
 
@@ -199,7 +201,10 @@ impl Translator<'_> {
             Some(b'b') => self.simple(2, r"(?-u:\b)"),
             Some(b'B') => self.simple(2, r"(?-u:\B)"),
             Some(b'C') => {
-                return Err(RegexError { code: "invalid escape sequence", part: rest[..2].to_owned() });
+                return Err(RegexError {
+                    code: "invalid escape sequence",
+                    part: rest[..2].to_owned(),
+                });
             }
             Some(b'Q') => {
                 let quoted = rest[2..].split(r"\E").next().unwrap_or_default();
@@ -227,7 +232,8 @@ impl Translator<'_> {
     /// `{n}`, `{n,}` and `{n,m}`; numbers that are too large come as `None` inside.
     fn repeat_counted(&mut self, text: &str, counts: Counts) -> Result<(), RegexError> {
         let bad = || RegexError { code: "invalid repeat count", part: text.to_owned() };
-        let bounded = |count: Option<u64>| count.filter(|count| *count <= MAX_REPEAT).ok_or_else(bad);
+        let bounded =
+            |count: Option<u64>| count.filter(|count| *count <= MAX_REPEAT).ok_or_else(bad);
         let min = bounded(counts.min)?;
         let max = counts.max.map(bounded).transpose()?;
         if max.is_some_and(|max| min > max) {
@@ -251,7 +257,10 @@ impl Translator<'_> {
         let node = operand.repeated(operator, min, max, reluctant != self.flags.swap_greed);
         let large_count = operator.starts_with('{') && max.unwrap_or(min).max(min) >= 2;
         if large_count && node.copies > MAX_REPEAT {
-            return Err(RegexError { code: "invalid repeat count", part: self.cursor.since(start) });
+            return Err(RegexError {
+                code: "invalid repeat count",
+                part: self.cursor.since(start),
+            });
         }
         self.check(&node)?;
         self.top.sequence.push(node);
@@ -295,7 +304,8 @@ impl Translator<'_> {
         let bad = |part: &str| RegexError { code: "invalid named capture", part: part.to_owned() };
         let end = rest.find('>').ok_or_else(|| bad(rest))?;
         let name = &rest[name_start..end];
-        let valid = !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_');
+        let valid = !name.is_empty()
+            && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_');
         if !valid {
             return Err(bad(&rest[..=end]));
         }
@@ -418,7 +428,10 @@ pub(super) fn parse_escape(cursor: &mut Cursor<'_>) -> Result<u32, RegexError> {
     let start = cursor.place;
     cursor.skip(1);
     let Some(letter) = cursor.next() else {
-        return Err(RegexError { code: "trailing backslash at end of expression", part: String::new() });
+        return Err(RegexError {
+            code: "trailing backslash at end of expression",
+            part: String::new(),
+        });
     };
     let octal_follows = cursor.rest().starts_with(|next: char| ('0'..='7').contains(&next));
     let code = match letter {

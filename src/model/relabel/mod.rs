@@ -192,13 +192,20 @@ impl RelabelConfig {
         Ok(RelabelRule::new(self, action, regex, names))
     }
 
-    fn check_target(&self, action: RelabelAction, names: NameValidation) -> Result<(), RelabelError> {
-        use RelabelAction::{DropEqual, HashMod, KeepEqual, LabelMap, Lowercase, Replace, Uppercase};
+    fn check_target(
+        &self,
+        action: RelabelAction,
+        names: NameValidation,
+    ) -> Result<(), RelabelError> {
+        use RelabelAction::{
+            DropEqual, HashMod, KeepEqual, LabelMap, Lowercase, Replace, Uppercase,
+        };
         if action == HashMod && self.modulus == 0 {
             return Err(RelabelError::NoModulus);
         }
         let target = self.target_label.as_str();
-        let targets = matches!(action, Replace | HashMod | Lowercase | Uppercase | KeepEqual | DropEqual);
+        let targets =
+            matches!(action, Replace | HashMod | Lowercase | Uppercase | KeepEqual | DropEqual);
         if targets && target.is_empty() {
             return Err(RelabelError::NoTarget(action));
         }
@@ -216,7 +223,10 @@ impl RelabelConfig {
             return Err(RelabelError::NeedlessReplacement(action));
         }
         if action == LabelMap && !is_name_template(replacement, names) {
-            return Err(RelabelError::BadReplacement { replacement: replacement.to_owned(), action });
+            return Err(RelabelError::BadReplacement {
+                replacement: replacement.to_owned(),
+                action,
+            });
         }
         Ok(())
     }
@@ -226,11 +236,15 @@ impl RelabelConfig {
             || self.separator != DEFAULT_SEPARATOR
             || self.replacement != DEFAULT_REPLACEMENT;
         match action {
-            RelabelAction::DropEqual | RelabelAction::KeepEqual if has_settings || self.regex.is_some() => {
+            RelabelAction::DropEqual | RelabelAction::KeepEqual
+                if has_settings || self.regex.is_some() =>
+            {
                 Err(RelabelError::OnlyLabels(action))
             }
             RelabelAction::LabelDrop | RelabelAction::LabelKeep
-                if has_settings || self.source_labels.is_some() || !self.target_label.is_empty() =>
+                if has_settings
+                    || self.source_labels.is_some()
+                    || !self.target_label.is_empty() =>
             {
                 Err(RelabelError::OnlyRegex(action))
             }

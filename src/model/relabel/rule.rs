@@ -86,25 +86,29 @@ impl RelabelRule {
         match self.action {
             RelabelAction::Drop => !self.with_value(labels, |value, _| self.regex.is_match(value)),
             RelabelAction::Keep => self.with_value(labels, |value, _| self.regex.is_match(value)),
-            RelabelAction::DropEqual => {
-                self.with_value(labels, |value, labels| labels.get(target).unwrap_or_default() != value)
-            }
-            RelabelAction::KeepEqual => {
-                self.with_value(labels, |value, labels| labels.get(target).unwrap_or_default() == value)
-            }
+            RelabelAction::DropEqual => self.with_value(labels, |value, labels| {
+                labels.get(target).unwrap_or_default() != value
+            }),
+            RelabelAction::KeepEqual => self.with_value(labels, |value, labels| {
+                labels.get(target).unwrap_or_default() == value
+            }),
             RelabelAction::Replace => {
-                if let Some((name, value)) = self.with_value(labels, |value, _| self.replaced(value)) {
+                if let Some((name, value)) =
+                    self.with_value(labels, |value, _| self.replaced(value))
+                {
                     labels.set(&name, &value);
                 }
                 true
             }
             RelabelAction::Lowercase => {
-                let lower = self.with_value(labels, |value, _| map_characters(value, lower_character));
+                let lower =
+                    self.with_value(labels, |value, _| map_characters(value, lower_character));
                 labels.set(target, &lower);
                 true
             }
             RelabelAction::Uppercase => {
-                let upper = self.with_value(labels, |value, _| map_characters(value, upper_character));
+                let upper =
+                    self.with_value(labels, |value, _| map_characters(value, upper_character));
                 labels.set(target, &upper);
                 true
             }
@@ -129,7 +133,11 @@ impl RelabelRule {
     }
 
     /// Calls `look` with the joined values of the source labels.
-    fn with_value<R>(&self, labels: &LabelSetBuilder, look: impl FnOnce(&str, &LabelSetBuilder) -> R) -> R {
+    fn with_value<R>(
+        &self,
+        labels: &LabelSetBuilder,
+        look: impl FnOnce(&str, &LabelSetBuilder) -> R,
+    ) -> R {
         match self.source_labels.as_slice() {
             [] => look("", labels),
             [single] => look(labels.get(single).unwrap_or_default(), labels),
@@ -149,7 +157,9 @@ impl RelabelRule {
     /// The label that `replace` sets; an empty value deletes. A target that comes out as no label name is passed
     /// over in silence.
     fn replaced(&self, value: &str) -> Option<(SmolStr, SmolStr)> {
-        if let (Some(name), Some(replacement)) = (self.target.constant(), self.replacement.constant()) {
+        if let (Some(name), Some(replacement)) =
+            (self.target.constant(), self.replacement.constant())
+        {
             let applies = self.regex.is_match(value) && self.names.is_label_name(name);
             return applies.then(|| (SmolStr::new(name), SmolStr::new(replacement)));
         }
@@ -180,8 +190,12 @@ impl RelabelRule {
     }
 
     fn remove_labels(&self, labels: &mut LabelSetBuilder, matches: impl Fn(&str) -> bool) {
-        let removed: Vec<SmolStr> =
-            labels.iter().map(|(name, _)| name).filter(|name| matches(name)).map(SmolStr::new).collect();
+        let removed: Vec<SmolStr> = labels
+            .iter()
+            .map(|(name, _)| name)
+            .filter(|name| matches(name))
+            .map(SmolStr::new)
+            .collect();
         for name in removed {
             labels.remove(&name);
         }

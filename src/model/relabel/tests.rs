@@ -16,7 +16,9 @@ fn config(text: &str) -> RelabelConfig {
     let mut config = RelabelConfig::default();
     for (key, value) in text.split(' ').filter_map(|field| field.split_once('=')) {
         match key {
-            "source_labels" => config.source_labels = Some(value.split(',').map(SmolStr::new).collect()),
+            "source_labels" => {
+                config.source_labels = Some(value.split(',').map(SmolStr::new).collect())
+            }
             "separator" => config.separator = value.to_owned(),
             "regex" => config.regex = Some(Regex::relabel(value).unwrap()),
             "modulus" => config.modulus = value.parse().unwrap(),
@@ -43,7 +45,9 @@ fn rules_do_what_prometheus_does() {
                 rules.clear();
             }
             "rule" => rules.push(config(rest).compile(NameValidation::Utf8).expect(&place)),
-            "is" => assert_eq!(relabel(&rules, &labels), Relabelled::Kept(label_set(rest)), "{place}"),
+            "is" => {
+                assert_eq!(relabel(&rules, &labels), Relabelled::Kept(label_set(rest)), "{place}")
+            }
             "drop" => {
                 let rule = rest.parse().unwrap();
                 assert_eq!(relabel(&rules, &labels), Relabelled::Dropped { rule }, "{place}");
@@ -100,7 +104,11 @@ fn checks_what_prometheus_checks() {
         (Legacy, "action=labelmap regex=a_(.+) replacement=$1", ""),
         (Legacy, "action=labelmap regex=a_(.+) replacement=${1}", ""),
         (Legacy, "action=labelmap", ""),
-        (Legacy, "action=labelmap replacement=a-$1", "\"a-$1\" is invalid 'replacement' for labelmap action"),
+        (
+            Legacy,
+            "action=labelmap replacement=a-$1",
+            "\"a-$1\" is invalid 'replacement' for labelmap action",
+        ),
         (Utf8, "action=labelmap replacement=", "\"\" is invalid 'replacement' for labelmap action"),
         (
             Utf8,
@@ -128,7 +136,11 @@ fn checks_what_prometheus_checks() {
             "action=labelkeep target_label=a",
             "labelkeep action requires only 'regex', and no other fields",
         ),
-        (Utf8, "action=labelkeep modulus=1", "labelkeep action requires only 'regex', and no other fields"),
+        (
+            Utf8,
+            "action=labelkeep modulus=1",
+            "labelkeep action requires only 'regex', and no other fields",
+        ),
         (Utf8, "action=labeldrop regex=a separator=;", ""),
         (Utf8, "action=keep", ""),
     ];

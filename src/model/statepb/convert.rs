@@ -11,8 +11,8 @@ use super::nflogpb::{DataValue, Entry, MeshEntry, Receiver, ReceiverDataValue};
 use super::silencepb::{self, MatcherSet, MatcherType, MeshSilence};
 use super::{EntriesError, WireTime, time_or_epoch};
 use crate::model::{
-    ACKNOWLEDGEMENT, IntegrationId, LogEntry, LogKey, MatchType, NotifiedBy, ReceiverData, ReceiverValue,
-    Silence, SilenceMatcher, Timestamp,
+    ACKNOWLEDGEMENT, IntegrationId, LogEntry, LogKey, MatchType, NotifiedBy, ReceiverData,
+    ReceiverValue, Silence, SilenceMatcher, Timestamp,
 };
 
 /// Why an entry says nothing that we can use.
@@ -54,7 +54,8 @@ const ONLY_FOR_TOCSIN: &str = "__tocsin_acknowledgement__";
 /// Reads a `MeshSilence`: the silence, and until when it is kept. Its bytes are kept with it if they hold what we do
 /// not know.
 pub fn decode_silence(bytes: &Bytes) -> Result<(Silence, Timestamp), StateError> {
-    let mesh = MeshSilence::decode(bytes.clone()).map_err(|error| StateError::Protobuf(error.to_string()))?;
+    let mesh = MeshSilence::decode(bytes.clone())
+        .map_err(|error| StateError::Protobuf(error.to_string()))?;
     let known = mesh.encoded_len();
     let expires_at = time_or_epoch(mesh.expires_at)?;
     let mut pb = mesh.silence.ok_or(StateError::Missing("silence"))?.upgraded();
@@ -88,7 +89,9 @@ pub fn encode_silence(silence: &Silence, expires_at: Timestamp) -> Bytes {
         return wire.clone();
     }
     let mesh = mesh_of(silence, expires_at);
-    MeshSilence { silence: mesh.silence.map(silencepb::Silence::for_the_wire), ..mesh }.encode_to_vec().into()
+    MeshSilence { silence: mesh.silence.map(silencepb::Silence::for_the_wire), ..mesh }
+        .encode_to_vec()
+        .into()
 }
 
 /// The bytes of a `MeshSilence`, as `--silences.max-silence-size-bytes` counts them: without the copy of the matchers
@@ -136,7 +139,8 @@ const LONGEST_PEER: usize = 320;
 
 /// Reads a `MeshEntry` of the notification log, of what was notified `by` somebody.
 pub fn decode_log_entry(bytes: &Bytes, by: NotifiedBy) -> Result<(LogKey, LogEntry), StateError> {
-    let mesh = MeshEntry::decode(bytes.clone()).map_err(|error| StateError::Protobuf(error.to_string()))?;
+    let mesh = MeshEntry::decode(bytes.clone())
+        .map_err(|error| StateError::Protobuf(error.to_string()))?;
     let pb = mesh.entry.ok_or(StateError::Missing("entry"))?;
     let receiver = pb.receiver.ok_or(StateError::Missing("receiver"))?;
     let group_key = String::from_utf8(pb.group_key).map_err(|_bytes| StateError::GroupKey)?;
@@ -144,10 +148,14 @@ pub fn decode_log_entry(bytes: &Bytes, by: NotifiedBy) -> Result<(LogKey, LogEnt
         Some(kind) => (kind.into(), NotifiedBy::Alertmanager),
         None => (receiver.integration.into(), by),
     };
-    let integration = IntegrationId { receiver: receiver.group_name.into(), kind, index: receiver.idx };
+    let integration =
+        IntegrationId { receiver: receiver.group_name.into(), kind, index: receiver.idx };
     let key = LogKey { group_key: group_key.into(), integration };
-    let data: ReceiverData =
-        pb.receiver_data.into_iter().filter_map(|(name, value)| Some((name, value_of(value)?))).collect();
+    let data: ReceiverData = pb
+        .receiver_data
+        .into_iter()
+        .filter_map(|(name, value)| Some((name, value_of(value)?)))
+        .collect();
     let entry = LogEntry {
         timestamp: time_or_epoch(pb.timestamp)?,
         expires_at: time_or_epoch(mesh.expires_at)?,
@@ -202,7 +210,11 @@ fn matcher_of(id: &str, matcher: &silencepb::Matcher) -> Result<SilenceMatcher, 
             return Err(StateError::MatcherType { id: id.to_owned(), number: matcher.r#type });
         }
     };
-    Ok(SilenceMatcher { kind, name: SmolStr::new(&matcher.name), value: SmolStr::new(&matcher.pattern) })
+    Ok(SilenceMatcher {
+        kind,
+        name: SmolStr::new(&matcher.name),
+        value: SmolStr::new(&matcher.pattern),
+    })
 }
 
 fn type_of(kind: MatchType) -> MatcherType {
@@ -289,8 +301,14 @@ mod tests {
             peer: Some("mon-2".into()),
         };
         let bytes = encode_log_entry(&key, &entry);
-        assert_eq!(decode_log_entry(&bytes, NotifiedBy::Peer).unwrap(), (key.clone(), entry.clone()));
-        assert_eq!(decode_log_entry(&Bytes::new(), NotifiedBy::Peer), Err(StateError::Missing("entry")));
+        assert_eq!(
+            decode_log_entry(&bytes, NotifiedBy::Peer).unwrap(),
+            (key.clone(), entry.clone())
+        );
+        assert_eq!(
+            decode_log_entry(&Bytes::new(), NotifiedBy::Peer),
+            Err(StateError::Missing("entry"))
+        );
         // What an Alertmanager must have notified is under another key for those who would believe that it was.
         let supposed = LogEntry { by: NotifiedBy::Alertmanager, ..entry };
         let bytes = encode_log_entry(&key, &supposed);
@@ -301,9 +319,11 @@ mod tests {
 
     #[test]
     fn an_acknowledgement_silences_nothing_at_an_alertmanager() {
-        let matcher = SilenceMatcher { kind: MatchType::Equal, name: "job".into(), value: "db".into() };
+        let matcher =
+            SilenceMatcher { kind: MatchType::Equal, name: "job".into(), value: "db".into() };
         let annotations = [(ACKNOWLEDGEMENT.to_owned(), "true".to_owned())].into();
-        let ours = Silence { matcher_sets: vec![vec![matcher]].into(), annotations, ..Silence::default() };
+        let ours =
+            Silence { matcher_sets: vec![vec![matcher]].into(), annotations, ..Silence::default() };
         let mut mesh = MeshSilence::decode(encode_silence(&ours, Timestamp::UNIX_EPOCH)).unwrap();
         let theirs = mesh.silence.as_mut().unwrap();
         assert_eq!(

@@ -128,7 +128,11 @@ mod tests {
         let matcher = Matcher { r#type: 0, name: "alertname".into(), pattern: "Foo".into() };
         let old = Silence {
             matchers: vec![matcher.clone()],
-            comments: vec![Comment { author: "alice".into(), comment: "why".into(), timestamp: None }],
+            comments: vec![Comment {
+                author: "alice".into(),
+                comment: "why".into(),
+                timestamp: None,
+            }],
             ..Default::default()
         };
         let new = old.upgraded();

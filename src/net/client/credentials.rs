@@ -17,7 +17,10 @@ pub(super) async fn read_file(what: &'static str, path: &Path) -> Result<String,
     })
 }
 
-pub(super) async fn secret(what: &'static str, source: &Source<Secret>) -> Result<Secret, SendError> {
+pub(super) async fn secret(
+    what: &'static str,
+    source: &Source<Secret>,
+) -> Result<Secret, SendError> {
     match source {
         Source::Inline(secret) => Ok(secret.clone()),
         Source::File(path) => Ok(Secret::new(&read_file(what, path).await?)),
@@ -54,15 +57,20 @@ pub(super) fn header_value(text: &str) -> Result<HeaderValue, SendError> {
 }
 
 /// The values of one of the `http_headers`, in their order.
-pub(super) async fn header_values(header: &HttpHeader) -> Result<Vec<(HeaderName, HeaderValue)>, SendError> {
-    let name = HeaderName::from_bytes(header.name.as_bytes())
-        .map_err(|_error| SendError::Request(format!("http_headers: {:?} is no header name", header.name)))?;
+pub(super) async fn header_values(
+    header: &HttpHeader,
+) -> Result<Vec<(HeaderName, HeaderValue)>, SendError> {
+    let name = HeaderName::from_bytes(header.name.as_bytes()).map_err(|_error| {
+        SendError::Request(format!("http_headers: {:?} is no header name", header.name))
+    })?;
     let mut values = Vec::with_capacity(header.values.len());
     for value in &header.values {
         let text = match value {
             config::HeaderValue::Plain(text) => Secret::new(text),
             config::HeaderValue::Secret(secret) => secret.clone(),
-            config::HeaderValue::File(path) => Secret::new(&read_file("http headers file", path).await?),
+            config::HeaderValue::File(path) => {
+                Secret::new(&read_file("http headers file", path).await?)
+            }
         };
         let is_secret = !matches!(value, config::HeaderValue::Plain(_));
         let mut value = HeaderValue::from_bytes(text.expose().as_bytes()).map_err(|_error| {

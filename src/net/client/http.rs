@@ -68,10 +68,16 @@ impl HttpClient {
             position: config.position.clone(),
             message: format!("{user_agent:?} cannot be a User-Agent"),
         })?;
-        let transport =
-            Transport::new(&config.tls_config, config.proxy.as_ref(), config.enable_http2, unix_socket)?;
+        let transport = Transport::new(
+            &config.tls_config,
+            config.proxy.as_ref(),
+            config.enable_http2,
+            unix_socket,
+        )?;
         let tokens = match &config.authentication {
-            Some(Authentication::Oauth2(oauth2)) => Some(TokenSource::new(oauth2, user_agent.clone())?),
+            Some(Authentication::Oauth2(oauth2)) => {
+                Some(TokenSource::new(oauth2, user_agent.clone())?)
+            }
             Some(Authentication::BasicAuth(_) | Authentication::Authorization(_)) | None => None,
         };
         let signer = sigv4.as_ref().map(Signer::new).transpose()?;
@@ -107,8 +113,8 @@ impl HttpClient {
     ) -> Result<Response, SendError> {
         let mut request = Request::new(Method::POST, url.clone(), timeout);
         request.body = body;
-        let content_type =
-            HeaderValue::from_str(content_type).map_err(|error| SendError::Request(error.to_string()))?;
+        let content_type = HeaderValue::from_str(content_type)
+            .map_err(|error| SendError::Request(error.to_string()))?;
         request.headers.insert(header::CONTENT_TYPE, content_type);
         self.send(request).await
     }
@@ -120,11 +126,13 @@ impl HttpClient {
     ///
     /// There is no answer, or not within the request's timeout.
     pub async fn send(&self, request: Request) -> Result<Response, SendError> {
-        let (timeout, max, status_suffices) = (request.timeout, request.max_answer, request.status_suffices);
+        let (timeout, max, status_suffices) =
+            (request.timeout, request.max_answer, request.status_suffices);
         let whole = async {
             let (began, answer) = (Instant::now(), self.0.follow(request).await?);
             let answer = if status_suffices {
-                read_within(answer, max, BODY_TIME.min(timeout.saturating_sub(began.elapsed()) / 2)).await
+                read_within(answer, max, BODY_TIME.min(timeout.saturating_sub(began.elapsed()) / 2))
+                    .await
             } else {
                 read(answer, max).await?
             };
@@ -134,7 +142,9 @@ impl HttpClient {
                 Box::pin(self.0.without_secrets(answer)).await
             })
         };
-        tokio::time::timeout(timeout, whole).await.map_err(|_elapsed| SendError::Timeout(timeout))?
+        tokio::time::timeout(timeout, whole)
+            .await
+            .map_err(|_elapsed| SendError::Timeout(timeout))?
     }
 
     /// Sends a request whose answer goes on for as long as the server has something to say. The request's timeout is
@@ -146,7 +156,11 @@ impl HttpClient {
     pub async fn stream(&self, request: Request) -> Result<Streamed, SendError> {
         let (timeout, max) = (request.timeout, request.max_answer);
         let answer = tokio::time::timeout(timeout, self.0.follow(request)).await;
-        Ok(Streamed { answer: answer.map_err(|_elapsed| SendError::Timeout(timeout))??, timeout, max })
+        Ok(Streamed {
+            answer: answer.map_err(|_elapsed| SendError::Timeout(timeout))??,
+            timeout,
+            max,
+        })
     }
 }
 
@@ -217,7 +231,11 @@ impl Inner {
     }
 
     /// One request and the head of its answer.
-    async fn exchange(&self, request: &mut Request, trusted: bool) -> Result<reqwest::Response, SendError> {
+    async fn exchange(
+        &self,
+        request: &mut Request,
+        trusted: bool,
+    ) -> Result<reqwest::Response, SendError> {
         let mut headers = request.headers.clone();
         headers.entry(header::USER_AGENT).or_insert_with(|| self.user_agent.clone());
         let mut token = None;
@@ -226,7 +244,8 @@ impl Inner {
         }
         if let Some(signer) = self.signer.as_ref().filter(|_| trusted) {
             // Boxed, as the token below: what they may have to fetch would take room in every request.
-            Box::pin(signer.sign(&request.method, &mut request.url, &mut headers, &request.body)).await?;
+            Box::pin(signer.sign(&request.method, &mut request.url, &mut headers, &request.body))
+                .await?;
         }
         for header in &self.config.http_headers {
             for (name, value) in credentials::header_values(header).await? {
@@ -236,7 +255,8 @@ impl Inner {
         if !trusted {
             redirect::strip_credentials(&mut headers);
         }
-        let sent = transmit(&self.transport, &request.method, &request.url, headers, request.body.clone());
+        let sent =
+            transmit(&self.transport, &request.method, &request.url, headers, request.body.clone());
         let answer = opening::run(request.opens, sent).await?;
         if answer.status() == StatusCode::UNAUTHORIZED
             && let (Some(tokens), Some(token)) = (&self.tokens, &token)
@@ -248,13 +268,20 @@ impl Inner {
     }
 
     /// Adds the `Authorization` header; returns the token in it when that was fetched.
-    async fn authenticate(&self, headers: &mut HeaderMap) -> Result<Option<HeaderValue>, SendError> {
+    async fn authenticate(
+        &self,
+        headers: &mut HeaderMap,
+    ) -> Result<Option<HeaderValue>, SendError> {
         let (value, fetched) = match (&self.config.authentication, &self.tokens) {
-            (Some(Authentication::BasicAuth(basic)), _) => (credentials::basic(basic).await?, false),
+            (Some(Authentication::BasicAuth(basic)), _) => {
+                (credentials::basic(basic).await?, false)
+            }
             (Some(Authentication::Authorization(fixed)), _) => {
                 (credentials::authorization(fixed).await?, false)
             }
-            (Some(Authentication::Oauth2(_)), Some(tokens)) => (Box::pin(tokens.header()).await?, true),
+            (Some(Authentication::Oauth2(_)), Some(tokens)) => {
+                (Box::pin(tokens.header()).await?, true)
+            }
             (Some(Authentication::Oauth2(_)) | None, _) => return Ok(None),
         };
         headers.insert(header::AUTHORIZATION, value.clone());
@@ -300,7 +327,10 @@ async fn read_within(answer: reqwest::Response, max: usize, time: Duration) -> R
 }
 
 /// Reads an answer: `max` bytes are kept, the rest is passed over.
-pub(in crate::net) async fn read(mut answer: reqwest::Response, max: usize) -> Result<Response, SendError> {
+pub(in crate::net) async fn read(
+    mut answer: reqwest::Response,
+    max: usize,
+) -> Result<Response, SendError> {
     let (status, headers) = (answer.status(), std::mem::take(answer.headers_mut()));
     let mut body = BytesMut::new();
     let mut beyond = 0_usize;

@@ -49,7 +49,8 @@ pub(super) fn assertion(
 
 fn claims(config: &OAuth2, jwt: &JwtBearer, now: Timestamp) -> Map<String, Value> {
     let issuer = if jwt.iss.is_empty() { &config.client_id } else { &jwt.iss };
-    let audience = if jwt.audience.is_empty() { config.token_url.as_written() } else { &jwt.audience };
+    let audience =
+        if jwt.audience.is_empty() { config.token_url.as_written() } else { &jwt.audience };
     let mut claims = Map::new();
     claims.insert("iss".to_owned(), issuer.as_str().into());
     claims.insert("sub".to_owned(), config.client_id.as_str().into());

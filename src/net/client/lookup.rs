@@ -33,7 +33,8 @@ impl Lookup {
         let host = host.to_owned();
         tokio::spawn(async move {
             let addresses = tokio::net::lookup_host((host.as_str(), 0)).await;
-            let result = addresses.map(Iterator::collect).map_err(|error| (error.kind(), error.to_string()));
+            let result =
+                addresses.map(Iterator::collect).map_err(|error| (error.kind(), error.to_string()));
             publish.send_replace(Some(result));
         });
         found
@@ -46,7 +47,8 @@ impl Resolve for Lookup {
         let mut under_way = self.under_way.lock().unwrap_or_else(PoisonError::into_inner);
         // Those that have ended say nothing of now.
         under_way.retain(|_, found| found.has_changed().is_ok());
-        let mut found = under_way.entry(host.to_owned()).or_insert_with(|| Self::start(host)).clone();
+        let mut found =
+            under_way.entry(host.to_owned()).or_insert_with(|| Self::start(host)).clone();
         drop(under_way);
         Box::pin(async move {
             let found = found.wait_for(Option::is_some).await?.clone();
@@ -71,7 +73,8 @@ mod tests {
         for found in asked {
             assert!(found.await.expect("addresses").all(|address| address.ip().is_loopback()));
         }
-        let mut again = lookup.resolve("localhost".parse().expect("a name")).await.expect("addresses");
+        let mut again =
+            lookup.resolve("localhost".parse().expect("a name")).await.expect("addresses");
         assert!(again.next().is_some());
     }
 }

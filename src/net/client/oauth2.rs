@@ -94,8 +94,8 @@ impl TokenSource {
     async fn fetch(&self, secret: &Secret) -> Result<(Token, Option<Duration>), SendError> {
         let granted = match &self.config.grant {
             Grant::JwtBearer(jwt) => {
-                let assertion =
-                    jwt::assertion(&self.config, jwt, secret, clock::now()).map_err(SendError::Token)?;
+                let assertion = jwt::assertion(&self.config, jwt, secret, clock::now())
+                    .map_err(SendError::Token)?;
                 let fields = [("grant_type", jwt::GRANT_TYPE), ("assertion", assertion.as_str())];
                 self.ask(&fields, None).await.and_then(granted)
             }
@@ -112,8 +112,11 @@ impl TokenSource {
             .as_ref()
             .and_then(seconds)
             .map(|lifetime| lifetime.saturating_sub(EXPIRES_EARLY));
-        let header =
-            credentials::header_value(&format!("{} {}", kind(&granted.token_type), granted.access_token))?;
+        let header = credentials::header_value(&format!(
+            "{} {}",
+            kind(&granted.token_type),
+            granted.access_token
+        ))?;
         Ok((Token { header, secret: secret.clone() }, lifetime))
     }
 
@@ -124,8 +127,10 @@ impl TokenSource {
         if self.in_form.load(Ordering::Relaxed) {
             return self.ask(&in_form, None).await.and_then(granted);
         }
-        let escaped = |text: &str| form_urlencoded::byte_serialize(text.as_bytes()).collect::<String>();
-        let header = credentials::basic_header(&escaped(id), &Secret::new(&escaped(secret.expose())))?;
+        let escaped =
+            |text: &str| form_urlencoded::byte_serialize(text.as_bytes()).collect::<String>();
+        let header =
+            credentials::basic_header(&escaped(id), &Secret::new(&escaped(secret.expose())))?;
         let refused = match self.ask(&[grant], Some(header)).await.map(granted)? {
             Ok(granted) => return Ok(granted),
             Err(refused) => refused,
@@ -148,7 +153,10 @@ impl TokenSource {
         let body = self.form(fields);
         let mut headers = HeaderMap::new();
         headers.insert(header::USER_AGENT, self.user_agent.clone());
-        headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("application/x-www-form-urlencoded"));
+        headers.insert(
+            header::CONTENT_TYPE,
+            HeaderValue::from_static("application/x-www-form-urlencoded"),
+        );
         if let Some(authorization) = authorization {
             headers.insert(header::AUTHORIZATION, authorization);
         }
@@ -164,7 +172,9 @@ impl TokenSource {
         if !scope.is_empty() {
             form.insert("scope", &scope);
         }
-        form.extend(self.config.endpoint_params.iter().map(|(name, value)| (name.as_str(), value.as_str())));
+        form.extend(
+            self.config.endpoint_params.iter().map(|(name, value)| (name.as_str(), value.as_str())),
+        );
         Bytes::from(form_urlencoded::Serializer::new(String::new()).extend_pairs(form).finish())
     }
 }
@@ -175,8 +185,11 @@ fn granted(answer: Response) -> Result<Granted, SendError> {
     if !answer.status.is_success() {
         return Err(SendError::Token(format!("{}: {}", answer.status_text(), text.trim())));
     }
-    let content_type =
-        answer.headers.get(header::CONTENT_TYPE).and_then(|value| value.to_str().ok()).unwrap_or("");
+    let content_type = answer
+        .headers
+        .get(header::CONTENT_TYPE)
+        .and_then(|value| value.to_str().ok())
+        .unwrap_or("");
     let kind = content_type.split(';').next().unwrap_or_default().trim();
     let granted = if matches!(kind, "application/x-www-form-urlencoded" | "text/plain") {
         let fields: BTreeMap<_, _> = form_urlencoded::parse(&answer.body).into_owned().collect();
@@ -210,10 +223,16 @@ fn seconds(value: &serde_json::Value) -> Option<Duration> {
         other => other.as_u64(),
     };
     // A century at most: later deadlines do not fit a clock.
-    seconds.filter(|seconds| *seconds > 0).map(|seconds: u64| Duration::from_secs(seconds.min(3_155_760_000)))
+    seconds
+        .filter(|seconds| *seconds > 0)
+        .map(|seconds: u64| Duration::from_secs(seconds.min(3_155_760_000)))
 }
 
 /// The scheme that a token is sent with.
 fn kind(token_type: &str) -> &str {
-    if token_type.is_empty() || token_type.eq_ignore_ascii_case("bearer") { "Bearer" } else { token_type }
+    if token_type.is_empty() || token_type.eq_ignore_ascii_case("bearer") {
+        "Bearer"
+    } else {
+        token_type
+    }
 }

@@ -33,25 +33,36 @@ enum Pattern {
 
 impl ProxyRule {
     /// The rule of a configuration; `env` looks up an environment variable.
-    pub(super) fn new(config: &Proxy, env: &dyn Fn(&str) -> Option<String>) -> Result<Self, String> {
+    pub(super) fn new(
+        config: &Proxy,
+        env: &dyn Fn(&str) -> Option<String>,
+    ) -> Result<Self, String> {
         let connect_header = connect_header(config)?;
         match &config.address {
             ProxyAddress::Url { proxy_url, no_proxy } => {
-                let proxy =
-                    checked(proxy_url.parsed().clone()).map_err(|error| format!("proxy_url: {error}"))?;
+                let proxy = checked(proxy_url.parsed().clone())
+                    .map_err(|error| format!("proxy_url: {error}"))?;
                 let exceptions = (!no_proxy.is_empty()).then(|| Exceptions::parse(no_proxy));
-                Ok(Self { http: Some(proxy.clone()), https: Some(proxy), exceptions, connect_header })
+                Ok(Self {
+                    http: Some(proxy.clone()),
+                    https: Some(proxy),
+                    exceptions,
+                    connect_header,
+                })
             }
             ProxyAddress::Environment => {
                 let any = |upper: &str| {
-                    env(upper).or_else(|| env(&upper.to_lowercase())).filter(|text| !text.is_empty())
+                    env(upper)
+                        .or_else(|| env(&upper.to_lowercase()))
+                        .filter(|text| !text.is_empty())
                 };
                 let proxy = |name: &str| {
                     any(name)
                         .map(|text| from_text(&text).map_err(|error| format!("{name}: {error}")))
                         .transpose()
                 };
-                let exceptions = any("NO_PROXY").map(|text| Exceptions::parse(&text)).unwrap_or_default();
+                let exceptions =
+                    any("NO_PROXY").map(|text| Exceptions::parse(&text)).unwrap_or_default();
                 Ok(Self {
                     http: proxy("HTTP_PROXY")?,
                     https: proxy("HTTPS_PROXY")?,
@@ -90,17 +101,18 @@ fn from_text(text: &str) -> Result<Url, String> {
 fn checked(url: Url) -> Result<Url, String> {
     match url.scheme() {
         "http" | "https" | "socks5" | "socks5h" => Ok(url),
-        other => {
-            Err(format!("a proxy of the kind {other:?} is not known: write http, https, socks5 or socks5h"))
-        }
+        other => Err(format!(
+            "a proxy of the kind {other:?} is not known: write http, https, socks5 or socks5h"
+        )),
     }
 }
 
 fn connect_header(config: &Proxy) -> Result<HeaderMap, String> {
     let mut headers = HeaderMap::new();
     for (name, values) in &config.connect_header {
-        let header = HeaderName::from_bytes(name.as_bytes())
-            .map_err(|_error| format!("proxy_connect_header: {name:?} is not a valid header name"))?;
+        let header = HeaderName::from_bytes(name.as_bytes()).map_err(|_error| {
+            format!("proxy_connect_header: {name:?} is not a valid header name")
+        })?;
         for value in values {
             let mut value = HeaderValue::from_str(value.expose()).map_err(|_error| {
                 format!("proxy_connect_header: the value of {name} is not a valid header value")
@@ -115,7 +127,9 @@ fn connect_header(config: &Proxy) -> Result<HeaderMap, String> {
 impl Exceptions {
     fn parse(text: &str) -> Self {
         let mut exceptions = Self::default();
-        for item in text.split(',').map(|item| item.trim().to_lowercase()).filter(|item| !item.is_empty()) {
+        for item in
+            text.split(',').map(|item| item.trim().to_lowercase()).filter(|item| !item.is_empty())
+        {
             if item == "*" {
                 return Self { everything: true, hosts: Vec::new() };
             }
@@ -141,7 +155,8 @@ impl Exceptions {
                 continue;
             }
             let host = host.strip_prefix('*').filter(|rest| rest.starts_with('.')).unwrap_or(host);
-            let (domain, itself) = host.strip_prefix('.').map_or((host, true), |domain| (domain, false));
+            let (domain, itself) =
+                host.strip_prefix('.').map_or((host, true), |domain| (domain, false));
             if !domain.is_empty() {
                 exceptions.hosts.push((Pattern::Domain(domain.to_owned(), itself), port));
             }
@@ -153,10 +168,9 @@ impl Exceptions {
         let port = url.port_or_known_default();
         let listed = |ip: Option<IpAddr>, name: Option<&str>| {
             self.everything
-                || self
-                    .hosts
-                    .iter()
-                    .any(|(pattern, only)| (only.is_none() || *only == port) && pattern.matches(ip, name))
+                || self.hosts.iter().any(|(pattern, only)| {
+                    (only.is_none() || *only == port) && pattern.matches(ip, name)
+                })
         };
         match url.host() {
             Some(Host::Ipv4(ip)) => ip.is_loopback() || listed(Some(IpAddr::V4(ip)), None),
@@ -176,7 +190,8 @@ impl Pattern {
             Self::Ip(wanted) => ip.is_some_and(|ip| ip.to_canonical() == wanted.to_canonical()),
             Self::Network(network, bits) => ip.is_some_and(|ip| contains(*network, *bits, ip)),
             Self::Domain(domain, itself) => name.is_some_and(|name| {
-                let below = name.strip_suffix(domain.as_str()).is_some_and(|rest| rest.ends_with('.'));
+                let below =
+                    name.strip_suffix(domain.as_str()).is_some_and(|rest| rest.ends_with('.'));
                 below || (*itself && name == domain)
             }),
         }
@@ -255,7 +270,8 @@ mod tests {
         };
         let config = Proxy { address: ProxyAddress::Environment, connect_header: BTreeMap::new() };
         let rule = ProxyRule::new(&config, &env).unwrap();
-        let select = |url: &str| rule.select(&Url::parse(url).unwrap()).map(|proxy| proxy.to_string());
+        let select =
+            |url: &str| rule.select(&Url::parse(url).unwrap()).map(|proxy| proxy.to_string());
         assert_eq!(select("http://am").as_deref(), Some("http://proxy:3128/"));
         assert_eq!(select("https://am").as_deref(), Some("https://secure:3129/"));
         assert_eq!(select("https://direct"), None);

@@ -21,7 +21,9 @@ pub(super) fn target(
         301..=303 => matches!(*method, Method::GET | Method::HEAD),
         _ => false,
     };
-    let Some(location) = headers.get(header::LOCATION).filter(|_| followed) else { return Ok(None) };
+    let Some(location) = headers.get(header::LOCATION).filter(|_| followed) else {
+        return Ok(None);
+    };
     let text = String::from_utf8_lossy(location.as_bytes()).into_owned();
     match at.join(&text) {
         Ok(url) if matches!(url.scheme(), "http" | "https") => Ok(Some(url)),
@@ -42,7 +44,8 @@ pub(super) fn is_trusted(url: &Url, origin: &Url) -> bool {
 
 /// Takes out what must not leave the origin's host: what Go's net/http keeps back, and every secret value.
 pub(super) fn strip_credentials(headers: &mut HeaderMap) {
-    let secret = headers.iter().filter(|(_, value)| value.is_sensitive()).map(|(name, _)| name.clone());
+    let secret =
+        headers.iter().filter(|(_, value)| value.is_sensitive()).map(|(name, _)| name.clone());
     for name in secret.collect::<Vec<_>>() {
         headers.remove(name);
     }

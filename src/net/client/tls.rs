@@ -29,7 +29,12 @@ pub(in crate::net) struct Unreadable {
 
 impl Unreadable {
     pub(super) fn at(self, position: &Position) -> NetError {
-        NetError::File { position: position.clone(), what: self.what, path: self.path, source: self.source }
+        NetError::File {
+            position: position.clone(),
+            what: self.what,
+            path: self.path,
+            source: self.source,
+        }
     }
 }
 
@@ -71,8 +76,9 @@ fn read<T>(
 pub(super) fn has_files(config: &TlsConfig) -> bool {
     let certificate = config.certificate.as_ref();
     matches!(config.ca, Some(Source::File(_)))
-        || certificate
-            .is_some_and(|pair| matches!(pair.cert, Source::File(_)) || matches!(pair.key, Source::File(_)))
+        || certificate.is_some_and(|pair| {
+            matches!(pair.cert, Source::File(_)) || matches!(pair.key, Source::File(_))
+        })
 }
 
 /// rustls' form of a `tls_config` with the material at hand.
@@ -91,8 +97,12 @@ pub(in crate::net) fn client_config(
     let name = config.server_name.as_deref().map(server_name).transpose()?;
     let verifier = match (&material.ca, config.insecure_skip_verify) {
         (Some(ca), skip) => {
-            let bad =
-                |error| format!("unable to use specified CA cert {}: {error}", described(config.ca.as_ref()));
+            let bad = |error| {
+                format!(
+                    "unable to use specified CA cert {}: {error}",
+                    described(config.ca.as_ref())
+                )
+            };
             let roots = pem::certificates(ca).map_err(bad)?;
             let verifier = Verifier::given(Arc::clone(&provider), name, roots).map_err(bad)?;
             if skip { Verifier::anybody(Arc::clone(&provider)) } else { verifier }
@@ -111,12 +121,16 @@ pub(in crate::net) fn client_config(
             let pair = config.certificate.as_ref();
             let cert_name = described(pair.map(|pair| &pair.cert));
             let key_name = described(pair.map(|pair| &pair.key));
-            let chain = pem::certificates(cert)
-                .map_err(|error| format!("unable to use specified client cert ({cert_name}): {error}"))?;
-            let key = pem::private_key(key)
-                .map_err(|error| format!("unable to use specified client key ({key_name}): {error}"))?;
+            let chain = pem::certificates(cert).map_err(|error| {
+                format!("unable to use specified client cert ({cert_name}): {error}")
+            })?;
+            let key = pem::private_key(key).map_err(|error| {
+                format!("unable to use specified client key ({key_name}): {error}")
+            })?;
             builder.with_client_auth_cert(chain, key).map_err(|error| {
-                format!("unable to use specified client cert ({cert_name}) & key ({key_name}): {error}")
+                format!(
+                    "unable to use specified client cert ({cert_name}) & key ({key_name}): {error}"
+                )
             })?
         }
     };
@@ -129,8 +143,9 @@ pub(in crate::net) fn client_config(
 }
 
 pub(super) fn server_name(name: &str) -> Result<ServerName<'static>, String> {
-    ServerName::try_from(name.to_owned())
-        .map_err(|_error| format!("tls_config: server_name {name:?} is neither a DNS name nor an IP address"))
+    ServerName::try_from(name.to_owned()).map_err(|_error| {
+        format!("tls_config: server_name {name:?} is neither a DNS name nor an IP address")
+    })
 }
 
 /// The file of a source for messages; an inline value has no name.

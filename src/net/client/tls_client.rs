@@ -33,9 +33,11 @@ struct Current {
 impl TlsClient {
     pub(in crate::net) fn new(config: &TlsConfig) -> Result<Self, NetError> {
         let setup = |message| NetError::Setup { position: config.position.clone(), message };
-        let material = Material::read(config).map_err(|unreadable| unreadable.at(&config.position))?;
+        let material =
+            Material::read(config).map_err(|unreadable| unreadable.at(&config.position))?;
         let client = client_config(config, &material).map_err(setup)?;
-        let server_name = config.server_name.as_deref().map(tls::server_name).transpose().map_err(setup)?;
+        let server_name =
+            config.server_name.as_deref().map(tls::server_name).transpose().map_err(setup)?;
         let current = Mutex::new(Current { material, client, fault: None });
         Ok(Self { config: config.clone(), server_name, current })
     }
@@ -60,7 +62,10 @@ impl TlsClient {
             Ok(Ok(material)) if material == current.material => None,
             Ok(Ok(material)) => match client_config(&self.config, &material) {
                 Ok(client) => {
-                    tracing::info!(component = "tls", "TLS files changed: new connections use them");
+                    tracing::info!(
+                        component = "tls",
+                        "TLS files changed: new connections use them"
+                    );
                     *current = Current { material, client, fault: None };
                     None
                 }

@@ -68,12 +68,23 @@ impl Transport {
     ) -> Result<Self, NetError> {
         let setup = |message| NetError::Setup { position: tls.position.clone(), message };
         let env = |name: &str| std::env::var(name).ok();
-        let proxy = proxy.map(|proxy| ProxyRule::new(proxy, &env)).transpose().map_err(setup)?.map(Arc::new);
+        let proxy = proxy
+            .map(|proxy| ProxyRule::new(proxy, &env))
+            .transpose()
+            .map_err(setup)?
+            .map(Arc::new);
         let material = Material::read(tls).map_err(|unreadable| unreadable.at(&tls.position))?;
-        let current =
-            Current::new(tls, material, http2, proxy.as_ref(), unix_socket.as_ref()).map_err(setup)?;
+        let current = Current::new(tls, material, http2, proxy.as_ref(), unix_socket.as_ref())
+            .map_err(setup)?;
         let has_files = tls::has_files(tls);
-        Ok(Self { tls: tls.clone(), proxy, http2, unix_socket, has_files, current: Mutex::new(current) })
+        Ok(Self {
+            tls: tls.clone(),
+            proxy,
+            http2,
+            unix_socket,
+            has_files,
+            current: Mutex::new(current),
+        })
     }
 
     /// The client for a request to `url`, after a look at the certificate files.
@@ -101,8 +112,8 @@ impl Transport {
     fn dialled_under_another_name(&self, url: &Url) -> Option<(String, String)> {
         let name = self.tls.server_name.as_deref()?;
         let host = url.host_str()?;
-        let direct =
-            self.unix_socket.is_none() && self.proxy.as_ref().is_none_or(|proxy| proxy.select(url).is_none());
+        let direct = self.unix_socket.is_none()
+            && self.proxy.as_ref().is_none_or(|proxy| proxy.select(url).is_none());
         let domain = matches!(Host::parse(name), Ok(Host::Domain(_)));
         (url.scheme() == "https" && direct && domain && host != name)
             .then(|| (host.to_owned(), name.to_owned()))
@@ -111,16 +122,22 @@ impl Transport {
     async fn refresh(&self) -> Result<(), SendError> {
         let tls = self.tls.clone();
         let read = tokio::task::spawn_blocking(move || Material::read(&tls)).await;
-        let material = read
-            .map_err(|error| SendError::Request(error.to_string()))?
-            .map_err(|file| SendError::AuthFile { what: file.what, path: file.path, source: file.source })?;
+        let material =
+            read.map_err(|error| SendError::Request(error.to_string()))?.map_err(|file| {
+                SendError::AuthFile { what: file.what, path: file.path, source: file.source }
+            })?;
         let mut current = self.current.lock().unwrap_or_else(PoisonError::into_inner);
         if current.material == material {
             return Ok(());
         }
-        *current =
-            Current::new(&self.tls, material, self.http2, self.proxy.as_ref(), self.unix_socket.as_ref())
-                .map_err(SendError::Tls)?;
+        *current = Current::new(
+            &self.tls,
+            material,
+            self.http2,
+            self.proxy.as_ref(),
+            self.unix_socket.as_ref(),
+        )
+        .map_err(SendError::Tls)?;
         drop(current);
         tracing::info!(component = "http_client", "TLS files changed: new connections use them");
         Ok(())
@@ -198,9 +215,13 @@ fn builder(rustls: rustls::ClientConfig, http2: bool) -> reqwest::ClientBuilder 
 fn proxies(rule: &Arc<ProxyRule>) -> [reqwest::Proxy; 2] {
     let (tunnelled, plain) = (Arc::clone(rule), Arc::clone(rule));
     let tunnelled =
-        reqwest::Proxy::custom(move |url| if url.scheme() == "https" { tunnelled.select(url) } else { None });
+        reqwest::Proxy::custom(
+            move |url| if url.scheme() == "https" { tunnelled.select(url) } else { None },
+        );
     let plain =
-        reqwest::Proxy::custom(move |url| if url.scheme() == "http" { plain.select(url) } else { None });
+        reqwest::Proxy::custom(
+            move |url| if url.scheme() == "http" { plain.select(url) } else { None },
+        );
     [tunnelled.headers(rule.connect_header().clone()), plain]
 }
 

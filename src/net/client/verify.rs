@@ -47,9 +47,10 @@ impl Verifier {
         for certificate in &certificates {
             roots.add(certificate.clone()).map_err(|error| error.to_string())?;
         }
-        let verifier = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), Arc::clone(&provider))
-            .build()
-            .map_err(|error| error.to_string())?;
+        let verifier =
+            WebPkiServerVerifier::builder_with_provider(Arc::new(roots), Arc::clone(&provider))
+                .build()
+                .map_err(|error| error.to_string())?;
         Ok(Self { trust: Trust::Given { verifier, roots: certificates }, name, provider })
     }
 
@@ -58,7 +59,9 @@ impl Verifier {
             rustls_platform_verifier::Verifier::new(Arc::clone(&self.provider))
                 .map_err(|error| error.to_string())
         });
-        loaded.as_ref().map_err(|error| Error::General(format!("no CA certificates of this system: {error}")))
+        loaded
+            .as_ref()
+            .map_err(|error| Error::General(format!("no CA certificates of this system: {error}")))
     }
 }
 
@@ -78,7 +81,8 @@ impl ServerCertVerifier for Verifier {
                 self.system_roots()?.verify_server_cert(end_entity, intermediates, name, ocsp, now)
             }
             Trust::Given { verifier, roots } => {
-                let verified = verifier.verify_server_cert(end_entity, intermediates, name, ocsp, now);
+                let verified =
+                    verifier.verify_server_cert(end_entity, intermediates, name, ocsp, now);
                 match verified {
                     // The dates were in order, or they would be the error. The name would have come next.
                     Err(error) if is_known_ca(&error, end_entity, roots) => {

@@ -28,13 +28,16 @@ impl FromStr for ListenAddress {
             // `unix:///run/x.sock` is the same path written as a URL.
             let path = path.strip_prefix("//").unwrap_or(path);
             if path.is_empty() {
-                return Err(bad("the path of the socket is missing: write unix:/run/tocsin/tocsin.sock"));
+                return Err(bad(
+                    "the path of the socket is missing: write unix:/run/tocsin/tocsin.sock",
+                ));
             }
             return Ok(Self::Unix(PathBuf::from(path)));
         }
         let (host, port) =
             text.rsplit_once(':').ok_or_else(|| bad("the port is missing: write host:port"))?;
-        let port = port.parse().map_err(|_error| bad("the port is not a number from 0 to 65535"))?;
+        let port =
+            port.parse().map_err(|_error| bad("the port is not a number from 0 to 65535"))?;
         let host = match host.strip_prefix('[') {
             Some(rest) => rest.strip_suffix(']').ok_or_else(|| bad("the bracket is not closed"))?,
             None if host.contains(':') => {

@@ -121,7 +121,8 @@ impl State {
 
     fn has_room(&self, listener: usize, most: usize) -> bool {
         let reserved = self.reserved(most);
-        let beyond: usize = self.listeners.iter().map(|share| share.open.saturating_sub(reserved)).sum();
+        let beyond: usize =
+            self.listeners.iter().map(|share| share.open.saturating_sub(reserved)).sum();
         self.listeners[listener].open < reserved || beyond < most - reserved * self.listeners.len()
     }
 
@@ -250,7 +251,11 @@ impl Activity {
     /// Whether a request has come at all.
     #[must_use]
     pub fn has_asked(&self) -> bool {
-        self.shared.lock().connections.get(&self.id).is_some_and(|open| open.heard == Heard::Request)
+        self.shared
+            .lock()
+            .connections
+            .get(&self.id)
+            .is_some_and(|open| open.heard == Heard::Request)
     }
 
     /// Whether so many connections are open that none should be kept for later.
@@ -265,7 +270,8 @@ impl Activity {
             self.wake.notified().await;
             tokio::time::sleep(LAST_CHANCE).await;
             let state = self.shared.lock();
-            if state.connections.get(&self.id).is_none_or(|open| open.unwanted == Some(open.since)) {
+            if state.connections.get(&self.id).is_none_or(|open| open.unwanted == Some(open.since))
+            {
                 return;
             }
         }

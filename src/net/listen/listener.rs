@@ -167,8 +167,11 @@ impl Socket {
             Self::Unix { listener, .. } => {
                 let (stream, _unnamed) = listener.accept().await?;
                 let credentials = stream.peer_cred()?;
-                let peer =
-                    Peer::Unix { pid: credentials.pid(), uid: credentials.uid(), gid: credentials.gid() };
+                let peer = Peer::Unix {
+                    pid: credentials.pid(),
+                    uid: credentials.uid(),
+                    gid: credentials.gid(),
+                };
                 Ok((Stream::Unix(stream), peer))
             }
         }
@@ -186,17 +189,25 @@ pub fn activated(limit: &ConnectionLimit) -> Result<Vec<Listener>, NetError> {
     (0..descriptors.len()).map(|index| take(&mut descriptors, index, limit)).collect()
 }
 
-fn take(descriptors: &mut ListenFd, index: usize, limit: &ConnectionLimit) -> Result<Listener, NetError> {
+fn take(
+    descriptors: &mut ListenFd,
+    index: usize,
+    limit: &ConnectionLimit,
+) -> Result<Listener, NetError> {
     let failed = |source| NetError::Activation { index, source };
     let missing = || failed(io::Error::other("already taken"));
     // A failed take leaves the descriptor where it was, so the other kind can be tried.
     if let Ok(unix) = descriptors.take_unix_listener(index) {
         let unix = unix.ok_or_else(missing)?;
         unix.set_nonblocking(true).map_err(failed)?;
-        let path =
-            unix.local_addr().ok().and_then(|address| address.as_pathname().map(|path| path.to_owned()));
-        let address = path.map_or_else(|| "unix:@".to_owned(), |path| format!("unix:{}", path.display()));
-        let socket = Socket::Unix { listener: UnixListener::from_std(unix).map_err(failed)?, _file: None };
+        let path = unix
+            .local_addr()
+            .ok()
+            .and_then(|address| address.as_pathname().map(|path| path.to_owned()));
+        let address =
+            path.map_or_else(|| "unix:@".to_owned(), |path| format!("unix:{}", path.display()));
+        let socket =
+            Socket::Unix { listener: UnixListener::from_std(unix).map_err(failed)?, _file: None };
         return Ok(Listener::new(socket, address, limit));
     }
     let tcp = descriptors.take_tcp_listener(index).map_err(failed)?.ok_or_else(missing)?;

@@ -38,7 +38,10 @@ fn addresses() {
         ("a b:80", "the host is neither a name nor an address"),
         ("unix:", "the path of the socket is missing: write unix:/run/tocsin/tocsin.sock"),
     ] {
-        assert_eq!(parse(text).unwrap_err().to_string(), format!("listen address {text:?}: {reason}"));
+        assert_eq!(
+            parse(text).unwrap_err().to_string(),
+            format!("listen address {text:?}: {reason}")
+        );
     }
 }
 
@@ -67,7 +70,9 @@ async fn a_crowd_waits_until_we_come_to_it() {
     for _ in 0..most.trim().parse().unwrap_or(300).min(300) {
         let connection = TcpStream::connect(listener.local_addr().unwrap());
         // The kernel tries a lost one again after a second, and then ever more rarely.
-        crowd.push(tokio::time::timeout(Duration::from_secs(10), connection).await.unwrap().unwrap());
+        crowd.push(
+            tokio::time::timeout(Duration::from_secs(10), connection).await.unwrap().unwrap(),
+        );
     }
 }
 
@@ -114,7 +119,10 @@ async fn a_stale_socket_is_replaced_and_a_live_one_is_not() {
     assert!(path.exists());
     let mut live = bind(&address).await.unwrap();
     let error = bind(&address).await.unwrap_err();
-    assert_eq!(error.to_string(), format!("cannot listen on {address}: another process is listening there"));
+    assert_eq!(
+        error.to_string(),
+        format!("cannot listen on {address}: another process is listening there")
+    );
     // Neither the knock nor the refusal has harmed the live one.
     let _knock = live.accept().await;
     let _client = UnixStream::connect(&path).await.unwrap();
@@ -199,8 +207,10 @@ async fn systemd_passes_a_unix_socket() {
     }
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("t.sock");
-    let mut child =
-        activate("systemd_passes_a_unix_socket", std::os::unix::net::UnixListener::bind(&path).unwrap());
+    let mut child = activate(
+        "systemd_passes_a_unix_socket",
+        std::os::unix::net::UnixListener::bind(&path).unwrap(),
+    );
     let mut text = String::new();
     UnixStream::connect(&path).await.unwrap().read_to_string(&mut text).await.unwrap();
     assert_eq!(text, format!("unix:{}", path.display()));

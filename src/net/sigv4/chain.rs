@@ -38,7 +38,10 @@ pub(super) fn resolve(config: &SigV4Config, env: Env<'_>) -> Result<(String, Ori
     };
     if let Some(keys) = &config.keys {
         let (access_key, secret_key) = (keys.access_key.clone(), keys.secret_key.clone());
-        return Ok((region, Origin::Fixed(Credentials { access_key, secret_key, session_token: None })));
+        return Ok((
+            region,
+            Origin::Fixed(Credentials { access_key, secret_key, session_token: None }),
+        ));
     }
     if config.profile.is_some() {
         return Ok((region, Origin::Fixed(files.credentials(&profile)?)));
@@ -51,7 +54,9 @@ pub(super) fn resolve(config: &SigV4Config, env: Env<'_>) -> Result<(String, Ori
         let secret_key = Secret::new(&secret_key);
         return Ok((region, Origin::Fixed(Credentials { access_key, secret_key, session_token })));
     }
-    if let (Some(token_file), Some(role_arn)) = (env("AWS_WEB_IDENTITY_TOKEN_FILE"), env("AWS_ROLE_ARN")) {
+    if let (Some(token_file), Some(role_arn)) =
+        (env("AWS_WEB_IDENTITY_TOKEN_FILE"), env("AWS_ROLE_ARN"))
+    {
         let session = env("AWS_ROLE_SESSION_NAME").unwrap_or_else(|| "tocsin".to_owned());
         return Ok((
             region,
@@ -80,7 +85,9 @@ struct SharedFiles {
 impl SharedFiles {
     fn locate(env: &dyn Fn(&str) -> Option<String>) -> Self {
         let aws = Path::new(&env("HOME").unwrap_or_default()).join(".aws");
-        let file = |variable: &str, name: &str| env(variable).map_or_else(|| aws.join(name), PathBuf::from);
+        let file = |variable: &str, name: &str| {
+            env(variable).map_or_else(|| aws.join(name), PathBuf::from)
+        };
         Self {
             credentials: file("AWS_SHARED_CREDENTIALS_FILE", "credentials"),
             config: file("AWS_CONFIG_FILE", "config"),
@@ -91,7 +98,8 @@ impl SharedFiles {
     /// empty one.
     fn profile(&self, name: &str) -> Result<HashMap<String, String>, String> {
         let named = format!("profile {name}");
-        let mut found = section(&read(&self.config)?, if name == "default" { name } else { &named });
+        let mut found =
+            section(&read(&self.config)?, if name == "default" { name } else { &named });
         if name == "default" {
             found.extend(section(&read(&self.config)?, &named));
         }
@@ -101,19 +109,32 @@ impl SharedFiles {
 
     fn credentials(&self, name: &str) -> Result<Credentials, String> {
         let mut profile = self.profile(name)?;
-        let place =
-            format!("profile {name:?} of {} and {}", self.credentials.display(), self.config.display());
+        let place = format!(
+            "profile {name:?} of {} and {}",
+            self.credentials.display(),
+            self.config.display()
+        );
         if profile.is_empty() {
             return Err(format!("failed to get shared config profile: {place} does not exist"));
         }
         if let (Some(access_key), Some(secret_key)) =
             (profile.remove("aws_access_key_id"), profile.remove("aws_secret_access_key"))
         {
-            let session_token = profile.remove("aws_session_token").map(|token| Secret::new(&token));
-            return Ok(Credentials { access_key, secret_key: Secret::new(&secret_key), session_token });
+            let session_token =
+                profile.remove("aws_session_token").map(|token| Secret::new(&token));
+            return Ok(Credentials {
+                access_key,
+                secret_key: Secret::new(&secret_key),
+                session_token,
+            });
         }
-        let unsupported =
-            ["role_arn", "credential_process", "sso_session", "sso_start_url", "web_identity_token_file"];
+        let unsupported = [
+            "role_arn",
+            "credential_process",
+            "sso_session",
+            "sso_start_url",
+            "web_identity_token_file",
+        ];
         match unsupported.iter().find(|key| profile.contains_key(**key)) {
             Some(key) => Err(format!(
                 "{place} uses {key}, which is not supported: write role_arn into sigv4, or keys into the profile"

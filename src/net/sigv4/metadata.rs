@@ -42,17 +42,27 @@ struct HandedOut {
 impl Metadata {
     /// The service that AWS's variables name, or else the machine's; `None` if it must not be asked.
     pub(super) fn locate(env: Env<'_>) -> Result<Option<Self>, String> {
-        let parse = |url: &str| Url::parse(url).map_err(|error| format!("metadata service {url:?}: {error}"));
+        let parse = |url: &str| {
+            Url::parse(url).map_err(|error| format!("metadata service {url:?}: {error}"))
+        };
         let container = env("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI")
             .map(|path| format!("http://169.254.170.2{path}"))
             .or_else(|| env("AWS_CONTAINER_CREDENTIALS_FULL_URI"));
         if let Some(url) = container {
-            let file = env("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE").map(PathBuf::from).map(Source::File);
-            let text =
-                || env("AWS_CONTAINER_AUTHORIZATION_TOKEN").map(|token| Source::Inline(Secret::new(&token)));
-            return Ok(Some(Self::Container { url: parse(&url)?, authorization: file.or_else(text) }));
+            let file =
+                env("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE").map(PathBuf::from).map(Source::File);
+            let text = || {
+                env("AWS_CONTAINER_AUTHORIZATION_TOKEN")
+                    .map(|token| Source::Inline(Secret::new(&token)))
+            };
+            return Ok(Some(Self::Container {
+                url: parse(&url)?,
+                authorization: file.or_else(text),
+            }));
         }
-        if env("AWS_EC2_METADATA_DISABLED").is_some_and(|disabled| disabled.eq_ignore_ascii_case("true")) {
+        if env("AWS_EC2_METADATA_DISABLED")
+            .is_some_and(|disabled| disabled.eq_ignore_ascii_case("true"))
+        {
             return Ok(None);
         }
         let endpoint = env("AWS_EC2_METADATA_SERVICE_ENDPOINT");
@@ -83,8 +93,9 @@ impl Metadata {
         let answer = answer.map_err(|error| {
             format!("could not get SigV4 credentials: none are configured, and the metadata service at {}: {error}", self.url())
         })?;
-        let keys: HandedOut = serde_json::from_slice(&answer)
-            .map_err(|_error| format!("the metadata service at {} sent no credentials", self.url()))?;
+        let keys: HandedOut = serde_json::from_slice(&answer).map_err(|_error| {
+            format!("the metadata service at {} sent no credentials", self.url())
+        })?;
         let credentials = Credentials {
             access_key: keys.access_key_id,
             secret_key: Secret::new(&keys.secret_access_key),
@@ -111,11 +122,17 @@ async fn instance(transport: &Transport, endpoint: &Url) -> Result<Bytes, String
     let roles = "/latest/meta-data/iam/security-credentials/";
     let role = get(transport, Method::GET, &at(roles)?, headers.clone()).await?;
     let role = String::from_utf8_lossy(&role);
-    let role = role.lines().next().filter(|role| !role.is_empty()).ok_or("the instance has no role")?;
+    let role =
+        role.lines().next().filter(|role| !role.is_empty()).ok_or("the instance has no role")?;
     get(transport, Method::GET, &at(&format!("{roles}{role}"))?, headers).await
 }
 
-async fn get(transport: &Transport, method: Method, url: &Url, headers: HeaderMap) -> Result<Bytes, String> {
+async fn get(
+    transport: &Transport,
+    method: Method,
+    url: &Url,
+    headers: HeaderMap,
+) -> Result<Bytes, String> {
     let answer = transmit(transport, &method, url, headers, Bytes::new()).await;
     let answer = read(answer.map_err(|error| error.to_string())?, MAX_ANSWER).await;
     let answer = answer.map_err(|error| error.to_string())?;
@@ -131,15 +148,16 @@ async fn revealed(secret: &Source<Secret>) -> Result<HeaderValue, String> {
         Source::Inline(secret) => secret_value(secret.expose().as_bytes()),
         Source::File(path) => {
             let text = tokio::fs::read_to_string(path).await;
-            let text = text.map_err(|error| format!("unable to read {}: {error}", path.display()))?;
+            let text =
+                text.map_err(|error| format!("unable to read {}: {error}", path.display()))?;
             secret_value(text.trim().as_bytes())
         }
     }
 }
 
 fn secret_value(secret: &[u8]) -> Result<HeaderValue, String> {
-    let mut value =
-        HeaderValue::from_bytes(secret).map_err(|_error| "a token that no header may hold".to_owned())?;
+    let mut value = HeaderValue::from_bytes(secret)
+        .map_err(|_error| "a token that no header may hold".to_owned())?;
     value.set_sensitive(true);
     Ok(value)
 }

@@ -57,16 +57,24 @@ pub(in crate::net) fn authorization(
     let hashed = hex(digest::digest(&digest::SHA256, canonical.as_bytes()).as_ref());
     let to_sign = format!("AWS4-HMAC-SHA256\n{time}\n{scope}\n{hashed}");
     let secret = format!("AWS4{}", credentials.secret_key.expose());
-    let key =
-        [day, region, service, "aws4_request"].iter().fold(secret.into_bytes(), |key, part| mac(&key, part));
+    let key = [day, region, service, "aws4_request"]
+        .iter()
+        .fold(secret.into_bytes(), |key, part| mac(&key, part));
     let signature = hex(&mac(&key, &to_sign));
     let access_key = &credentials.access_key;
-    format!("AWS4-HMAC-SHA256 Credential={access_key}/{scope}, SignedHeaders={names}, Signature={signature}")
+    format!(
+        "AWS4-HMAC-SHA256 Credential={access_key}/{scope}, SignedHeaders={names}, Signature={signature}"
+    )
 }
 
 /// A time as `x-amz-date` carries it: `20150830T123600Z`.
 pub(super) fn amz_date(now: Timestamp) -> String {
-    now.to_rfc3339_millis().chars().filter(|c| !matches!(c, '-' | ':')).take(15).chain(['Z']).collect()
+    now.to_rfc3339_millis()
+        .chars()
+        .filter(|c| !matches!(c, '-' | ':'))
+        .take(15)
+        .chain(['Z'])
+        .collect()
 }
 
 /// A path without `.`, `..` and doubled slashes (Go's `path.Clean`), which is also the path to send.

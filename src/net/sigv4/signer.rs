@@ -57,7 +57,10 @@ impl Signer {
             message: format!("sigv4: {message}"),
         };
         let (region, origin) = chain::resolve(config, env).map_err(setup)?;
-        let role = config.role_arn.clone().map(|arn| Role { arn, external_id: config.external_id.clone() });
+        let role = config
+            .role_arn
+            .clone()
+            .map(|arn| Role { arn, external_id: config.external_id.clone() });
         let needs_sts = role.is_some() || matches!(origin, Origin::WebIdentity { .. });
         let sts = needs_sts.then(|| Sts::new(&region, config, env)).transpose().map_err(setup)?;
         let service = config.service_name.clone();
@@ -108,8 +111,9 @@ impl Signer {
             (Origin::WebIdentity { token_file, role_arn, session }, Some(sts), _) => {
                 let fetch = async {
                     let token = tokio::fs::read_to_string(token_file).await;
-                    let token =
-                        token.map_err(|error| format!("unable to read {}: {error}", token_file.display()))?;
+                    let token = token.map_err(|error| {
+                        format!("unable to read {}: {error}", token_file.display())
+                    })?;
                     let fields = [
                         ("Action", "AssumeRoleWithWebIdentity"),
                         ("RoleArn", role_arn.as_str()),
@@ -146,7 +150,8 @@ impl Sts {
         // AWS's own tools take the environment's proxy, and so do theirs who set one for them.
         let proxy = Proxy { address: ProxyAddress::Environment, connect_header: BTreeMap::new() };
         let tls = TlsConfig { position: Position::clone(&config.position), ..TlsConfig::default() };
-        let transport = Transport::new(&tls, Some(&proxy), true, None).map_err(|error| error.to_string())?;
+        let transport =
+            Transport::new(&tls, Some(&proxy), true, None).map_err(|error| error.to_string())?;
         Ok(Self { endpoint, transport, identity: Fetched::new(), role: Fetched::new() })
     }
 
@@ -198,8 +203,16 @@ pub(super) fn headers_signed(
         token.set_sensitive(true);
         headers.insert(HeaderName::from_static("x-amz-security-token"), token);
     }
-    let mut authorization =
-        value(&sign::authorization(credentials, region, service, now, method, url, &headers, body))?;
+    let mut authorization = value(&sign::authorization(
+        credentials,
+        region,
+        service,
+        now,
+        method,
+        url,
+        &headers,
+        body,
+    ))?;
     authorization.set_sensitive(true);
     headers.insert(header::AUTHORIZATION, authorization);
     Ok(headers)

@@ -30,18 +30,34 @@ pub(super) async fn ask(
 ) -> Result<(Credentials, Option<Duration>), String> {
     let body = form(fields);
     let mut headers = HeaderMap::new();
-    headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("application/x-www-form-urlencoded"));
+    headers.insert(
+        header::CONTENT_TYPE,
+        HeaderValue::from_static("application/x-www-form-urlencoded"),
+    );
     if let Some(credentials) = signed_by {
-        headers = headers_signed(credentials, region, "sts", now, &Method::POST, endpoint, headers, &body)?;
+        headers = headers_signed(
+            credentials,
+            region,
+            "sts",
+            now,
+            &Method::POST,
+            endpoint,
+            headers,
+            &body,
+        )?;
     }
     let failed = |error: crate::net::SendError| format!("cannot reach STS at {endpoint}: {error}");
-    let answer = transmit(transport, &Method::POST, endpoint, headers, body).await.map_err(failed)?;
+    let answer =
+        transmit(transport, &Method::POST, endpoint, headers, body).await.map_err(failed)?;
     let answer = read(answer, MAX_ANSWER).await.map_err(failed)?;
     let text = String::from_utf8_lossy(&answer.body);
     if !answer.status.is_success() {
         let code = element(&text, "Code").unwrap_or_default();
         let message = element(&text, "Message").unwrap_or_default();
-        return Err(format!("STS at {endpoint} answered {}: {code} {message}", answer.status_text()));
+        return Err(format!(
+            "STS at {endpoint} answered {}: {code} {message}",
+            answer.status_text()
+        ));
     }
     handed_out(&text, now).ok_or_else(|| format!("STS at {endpoint} sent no credentials"))
 }

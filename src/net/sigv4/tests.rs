@@ -43,8 +43,7 @@ fn signature(
 
 #[test]
 fn published_vectors() {
-    let prefix =
-        "AWS4-HMAC-SHA256 Credential=AKIDEXAMPLE/20150830/us-east-1/service/aws4_request, SignedHeaders=";
+    let prefix = "AWS4-HMAC-SHA256 Credential=AKIDEXAMPLE/20150830/us-east-1/service/aws4_request, SignedHeaders=";
     for (name, method, url, headers, body, rest) in [
         (
             "get-vanilla",
@@ -79,7 +78,11 @@ fn published_vectors() {
             "content-type;host;x-amz-date, Signature=ff11897932ad3f4e8b18135d722051e5ac45fc38421b1da7b9d196a0fe09473a",
         ),
     ] {
-        assert_eq!(signature("service", method, url, headers, body), format!("{prefix}{rest}"), "{name}");
+        assert_eq!(
+            signature("service", method, url, headers, body),
+            format!("{prefix}{rest}"),
+            "{name}"
+        );
     }
 }
 
@@ -117,7 +120,8 @@ fn config() -> SigV4Config {
 }
 
 fn resolved(config: &SigV4Config, env: &[(&str, &str)]) -> Result<(String, Origin), String> {
-    let env: HashMap<String, String> = env.iter().map(|(k, v)| ((*k).to_owned(), (*v).to_owned())).collect();
+    let env: HashMap<String, String> =
+        env.iter().map(|(k, v)| ((*k).to_owned(), (*v).to_owned())).collect();
     resolve(config, &|name| env.get(name).cloned())
 }
 
@@ -131,7 +135,11 @@ fn fixed(access_key: &str, secret_key: &str, token: Option<&str>) -> Origin {
 
 #[test]
 fn keys_come_from_the_configuration_then_the_environment() {
-    let env = [("AWS_ACCESS_KEY_ID", "id"), ("AWS_SECRET_ACCESS_KEY", "key"), ("AWS_SESSION_TOKEN", "token")];
+    let env = [
+        ("AWS_ACCESS_KEY_ID", "id"),
+        ("AWS_SECRET_ACCESS_KEY", "key"),
+        ("AWS_SESSION_TOKEN", "token"),
+    ];
     assert_eq!(
         resolved(&config(), &env).unwrap(),
         ("eu-west-1".to_owned(), fixed("id", "key", Some("token")))
@@ -163,7 +171,10 @@ fn keys_and_region_come_from_the_shared_files() {
     let profile = SigV4Config { profile: Some("other".to_owned()), ..without_region() };
     let expected = ("r2".to_owned(), fixed("c", "d = e", Some("t")));
     assert_eq!(resolved(&profile, &[("HOME", home)]).unwrap(), expected);
-    assert_eq!(resolved(&without_region(), &[("HOME", home), ("AWS_PROFILE", "other")]).unwrap(), expected);
+    assert_eq!(
+        resolved(&without_region(), &[("HOME", home), ("AWS_PROFILE", "other")]).unwrap(),
+        expected
+    );
     let missing = SigV4Config { profile: Some("gone".to_owned()), ..config() };
     let error = resolved(&missing, &[("HOME", home)]).unwrap_err();
     assert!(error.starts_with("failed to get shared config profile: profile \"gone\""), "{error}");
@@ -177,7 +188,10 @@ fn what_is_missing_is_said() {
     let error = resolved(&config(), &[("AWS_EC2_METADATA_DISABLED", "true")]).unwrap_err();
     assert!(error.starts_with("could not get SigV4 credentials: none in sigv4"), "{error}");
     let error = resolved(&SigV4Config { region: None, ..config() }, &[]).unwrap_err();
-    assert!(error.starts_with("region not configured in sigv4 or in default credentials chain"), "{error}");
+    assert!(
+        error.starts_with("region not configured in sigv4 or in default credentials chain"),
+        "{error}"
+    );
 }
 
 const HANDED_OUT: &str = "<AssumeRoleResponse><AssumeRoleResult><Credentials><AccessKeyId>ASIA</AccessKeyId>\
@@ -255,7 +269,8 @@ async fn the_role_of_a_machine_or_a_container_has_keys() {
         ),
     ] {
         let env: HashMap<&str, &str> = env.into_iter().collect();
-        let signer = Signer::with_env(&config(), &|name| env.get(name).map(ToString::to_string)).unwrap();
+        let signer =
+            Signer::with_env(&config(), &|name| env.get(name).map(ToString::to_string)).unwrap();
         let before = server.seen().len();
         for _ in 0..2 {
             let (mut headers, mut url) = (HeaderMap::new(), Url::parse("https://aps/x").unwrap());
@@ -267,26 +282,30 @@ async fn the_role_of_a_machine_or_a_container_has_keys() {
     let env = |name: &str| (name == "AWS_CONTAINER_CREDENTIALS_FULL_URI").then(|| pod.clone());
     let signer = Signer::with_env(&config(), &env).unwrap();
     let (mut headers, mut url) = (HeaderMap::new(), Url::parse("https://aps/x").unwrap());
-    let error = signer.sign(&Method::POST, &mut url, &mut headers, b"[]").await.unwrap_err().to_string();
+    let error =
+        signer.sign(&Method::POST, &mut url, &mut headers, b"[]").await.unwrap_err().to_string();
     assert!(error.contains("/pod sent no credentials"), "{error}");
 }
 
 /// STS's answer to the `number`th request: keys for a quarter of an hour.
 fn handed_out(number: usize) -> String {
     let end = Timestamp::from_unix(clock::now().unix_seconds() + 900, 0);
-    let numbered =
-        HANDED_OUT.replace("ASIA", &format!("ASIA{number}")).replace("tok", &format!("tok{number}"));
+    let numbered = HANDED_OUT
+        .replace("ASIA", &format!("ASIA{number}"))
+        .replace("tok", &format!("tok{number}"));
     numbered.replace("2999-01-01T00:00:00Z", &end.to_string())
 }
 
 #[tokio::test]
 async fn a_role_is_assumed_anew_before_its_keys_end() {
     let asked = AtomicUsize::new(0);
-    let server = Server::start(move |_| ok(&handed_out(asked.fetch_add(1, Ordering::Relaxed) + 1))).await;
+    let server =
+        Server::start(move |_| ok(&handed_out(asked.fetch_add(1, Ordering::Relaxed) + 1))).await;
     let endpoint = server.url("/").to_string();
     let env = |name: &str| (name == "AWS_ENDPOINT_URL_STS").then(|| endpoint.clone());
     let keys = Some(AwsKeys { access_key: "mine".to_owned(), secret_key: Secret::new("own") });
-    let config = SigV4Config { role_arn: Some("arn:aws:iam::1:role/x".to_owned()), keys, ..config() };
+    let config =
+        SigV4Config { role_arn: Some("arn:aws:iam::1:role/x".to_owned()), keys, ..config() };
     let signer = Signer::with_env(&config, &env).unwrap();
     for (minutes, number) in [(0, 1), (5, 1), (5, 1), (4, 2), (10, 2), (60, 3)] {
         // Only between requests: while one waits for its answer, paused time would run to its end.
@@ -298,9 +317,14 @@ async fn a_role_is_assumed_anew_before_its_keys_end() {
         assert_eq!(headers["x-amz-security-token"], format!("tok{number}").as_str(), "{minutes}");
         let authorization = headers["authorization"].to_str().unwrap();
         assert!(authorization.contains(&format!("Credential=ASIA{number}/")), "{authorization}");
-        assert!(authorization.contains(";x-amz-security-token,"), "the token is signed: {authorization}");
+        assert!(
+            authorization.contains(";x-amz-security-token,"),
+            "the token is signed: {authorization}"
+        );
     }
     let seen = server.seen();
     assert_eq!(seen.len(), 3);
-    assert!(seen.iter().all(|seen| seen.header("authorization").unwrap().contains("Credential=mine/")));
+    assert!(
+        seen.iter().all(|seen| seen.header("authorization").unwrap().contains("Credential=mine/"))
+    );
 }

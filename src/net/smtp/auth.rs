@@ -14,16 +14,23 @@ pub(super) enum Mechanism<'a> {
 }
 
 /// The first of the mechanisms that the server offers for which we have what it needs; else why there is none.
-pub(super) fn choose<'a>(offered: &str, credentials: &'a Credentials) -> Result<Mechanism<'a>, String> {
+pub(super) fn choose<'a>(
+    offered: &str,
+    credentials: &'a Credentials,
+) -> Result<Mechanism<'a>, String> {
     let Credentials { username, password, secret, identity } = credentials;
     let mut problems = Vec::new();
     for mechanism in offered.split_ascii_whitespace() {
         let problem = match (mechanism, password, secret) {
             ("CRAM-MD5", _, Some(secret)) => return Ok(Mechanism::CramMd5 { username, secret }),
             ("CRAM-MD5", _, None) => "missing secret for CRAM-MD5 auth mechanism".to_owned(),
-            ("PLAIN", Some(password), _) => return Ok(Mechanism::Plain { identity, username, password }),
+            ("PLAIN", Some(password), _) => {
+                return Ok(Mechanism::Plain { identity, username, password });
+            }
             ("LOGIN", Some(password), _) => return Ok(Mechanism::Login { username, password }),
-            ("PLAIN" | "LOGIN", None, _) => format!("missing password for {mechanism} auth mechanism"),
+            ("PLAIN" | "LOGIN", None, _) => {
+                format!("missing password for {mechanism} auth mechanism")
+            }
             (unknown, ..) => format!("unknown auth mechanism: {unknown}"),
         };
         problems.push(problem);
@@ -43,7 +50,9 @@ impl Mechanism<'_> {
     /// The AUTH command. PLAIN is for TLS and for this machine only, as in Go.
     pub(super) fn start(&self, host: &str, is_tls: bool) -> Result<String, SmtpError> {
         let name = self.name();
-        let Self::Plain { identity, username, password } = self else { return Ok(format!("AUTH {name}")) };
+        let Self::Plain { identity, username, password } = self else {
+            return Ok(format!("AUTH {name}"));
+        };
         if !is_tls && !matches!(host, "localhost" | "127.0.0.1" | "::1") {
             return Err(SmtpError::Auth { mechanism: name, problem: "unencrypted connection" });
         }
@@ -54,8 +63,9 @@ impl Mechanism<'_> {
     pub(super) fn answer(&mut self, challenge: &str) -> Result<String, SmtpError> {
         let mechanism = self.name();
         let problem = |problem| SmtpError::Auth { mechanism, problem };
-        let challenge =
-            STANDARD.decode(challenge.trim()).map_err(|_error| problem("the challenge is not base64"))?;
+        let challenge = STANDARD
+            .decode(challenge.trim())
+            .map_err(|_error| problem("the challenge is not base64"))?;
         let response = match self {
             Self::Plain { .. } => return Err(problem("unexpected server challenge")),
             Self::Login { username, password } => match challenge.to_ascii_lowercase() {
@@ -111,7 +121,8 @@ mod tests {
         assert_eq!(chosen("CRAM-MD5 XOAUTH2 PLAIN", true, false), Ok("PLAIN"));
         assert_eq!(
             chosen("XOAUTH2 LOGIN", false, true),
-            Err("unknown auth mechanism: XOAUTH2; missing password for LOGIN auth mechanism".to_owned())
+            Err("unknown auth mechanism: XOAUTH2; missing password for LOGIN auth mechanism"
+                .to_owned())
         );
         assert!(chosen("", true, true).is_err());
     }
@@ -119,10 +130,15 @@ mod tests {
     /// The example of RFC 2195, and a key longer than a block (RFC 2202, case 6).
     #[test]
     fn cram_md5() {
-        let mut mechanism = Mechanism::CramMd5 { username: "tim", secret: &Secret::new("tanstaaftanstaaf") };
+        let mut mechanism =
+            Mechanism::CramMd5 { username: "tim", secret: &Secret::new("tanstaaftanstaaf") };
         let challenge = "PDE4OTYuNjk3MTcwOTUyQHBvc3RvZmZpY2UucmVzdG9uLm1jaS5uZXQ+";
-        assert_eq!(mechanism.answer(challenge).unwrap(), "dGltIGI5MTNhNjAyYzdlZGE3YTQ5NWI0ZTZlNzMzNGQzODkw");
-        let digest = hmac_md5(&[0xaa; 80], b"Test Using Larger Than Block-Size Key - Hash Key First");
+        assert_eq!(
+            mechanism.answer(challenge).unwrap(),
+            "dGltIGI5MTNhNjAyYzdlZGE3YTQ5NWI0ZTZlNzMzNGQzODkw"
+        );
+        let digest =
+            hmac_md5(&[0xaa; 80], b"Test Using Larger Than Block-Size Key - Hash Key First");
         assert_eq!(format!("{digest:x}"), "6b1ab7fe4bd7bf8f0b62e6ce61b9d0cd");
     }
 
@@ -132,6 +148,9 @@ mod tests {
         let plain = choose("PLAIN", &credentials).unwrap();
         assert_eq!(plain.start("127.0.0.1", false).unwrap(), "AUTH PLAIN aWQAdGltAGh1bnRlcjI=");
         assert_eq!(plain.start("mail", true).unwrap(), "AUTH PLAIN aWQAdGltAGh1bnRlcjI=");
-        assert_eq!(plain.start("mail", false).unwrap_err().to_string(), "PLAIN auth: unencrypted connection");
+        assert_eq!(
+            plain.start("mail", false).unwrap_err().to_string(),
+            "PLAIN auth: unencrypted connection"
+        );
     }
 }

@@ -52,7 +52,9 @@ impl Dialogue {
         if server.require_tls && !server.implicit_tls {
             self.start_tls(server).await?;
         }
-        if let (Some(credentials), Some(offered)) = (credentials, self.extension("AUTH").map(str::to_owned)) {
+        if let (Some(credentials), Some(offered)) =
+            (credentials, self.extension("AUTH").map(str::to_owned))
+        {
             let mechanism = auth::choose(&offered, credentials).map_err(SmtpError::NoMechanism)?;
             self.authenticate(server, mechanism).await?;
         }
@@ -64,7 +66,10 @@ impl Dialogue {
     }
 
     fn extension(&self, keyword: &str) -> Option<&str> {
-        self.extensions.iter().find(|(offered, _)| offered == keyword).map(|(_, value)| value.as_str())
+        self.extensions
+            .iter()
+            .find(|(offered, _)| offered == keyword)
+            .map(|(_, value)| value.as_str())
     }
 
     async fn hello(&mut self, server: &SmtpServer) -> Result<(), SmtpError> {
@@ -120,7 +125,9 @@ impl Dialogue {
                         return Err(error);
                     }
                 },
-                code => return Err(SmtpError::Refused { command: AUTH, code, text: answer.text() }),
+                code => {
+                    return Err(SmtpError::Refused { command: AUTH, code, text: answer.text() });
+                }
             }
         }
     }
@@ -144,7 +151,12 @@ impl Dialogue {
     }
 
     /// Says a line and wants an answer with `code`: all of it, or its first digits.
-    async fn command(&mut self, line: &str, command: &'static str, code: u16) -> Result<Answer, SmtpError> {
+    async fn command(
+        &mut self,
+        line: &str,
+        command: &'static str,
+        code: u16,
+    ) -> Result<Answer, SmtpError> {
         self.write(format!("{line}\r\n").as_bytes(), command).await?;
         self.expect(command, code).await
     }
@@ -177,8 +189,10 @@ impl Dialogue {
         let Some(stream) = &mut self.stream else { return Err(closed(command)) };
         let mut lines = Vec::new();
         while lines.len() < MOST_LINES {
-            let line = stream.read_line().await.map_err(|error| SmtpError::Io { command, error })?;
-            let code = line.get(..3).filter(|code| code.bytes().all(|digit| digit.is_ascii_digit()));
+            let line =
+                stream.read_line().await.map_err(|error| SmtpError::Io { command, error })?;
+            let code =
+                line.get(..3).filter(|code| code.bytes().all(|digit| digit.is_ascii_digit()));
             let Some(code) = code.and_then(|code| code.parse().ok()) else {
                 return Err(SmtpError::Protocol { command, problem: "the answer has no code" });
             };

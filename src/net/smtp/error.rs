@@ -37,7 +37,9 @@ pub enum SmtpError {
         text: String,
     },
     /// TLS is required and not offered.
-    #[error("'require_tls' is true (default) but {host:?} does not advertise the STARTTLS extension")]
+    #[error(
+        "'require_tls' is true (default) but {host:?} does not advertise the STARTTLS extension"
+    )]
     NoStartTls { host: String },
     /// No way to authenticate that the server offers can be used.
     #[error("find auth mechanism: {0}")]

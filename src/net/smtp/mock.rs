@@ -61,13 +61,17 @@ impl MailServer {
     pub(crate) fn mails(&self) -> Vec<Vec<String>> {
         let heard = self.heard();
         let begins = heard.split(|line| line == "DATA").skip(1);
-        let whole =
-            begins.filter_map(|lines| lines.split_at_checked(lines.iter().position(|line| line == ".")?));
+        let whole = begins
+            .filter_map(|lines| lines.split_at_checked(lines.iter().position(|line| line == ".")?));
         whole.map(|(mail, _)| mail.to_vec()).collect()
     }
 }
 
-async fn connection(stream: TcpStream, behaviour: Behaviour, heard: Arc<Mutex<Vec<String>>>) -> Option<()> {
+async fn connection(
+    stream: TcpStream,
+    behaviour: Behaviour,
+    heard: Arc<Mutex<Vec<String>>>,
+) -> Option<()> {
     let acceptor = behaviour.tls.clone().map(TlsAcceptor::from);
     if behaviour.implicit_tls {
         let tls = acceptor?.accept(stream).await.ok()?;
@@ -90,8 +94,9 @@ async fn converse<S: AsyncRead + AsyncWrite + Unpin>(
     heard: &Mutex<Vec<String>>,
     encrypted: bool,
 ) -> Option<bool> {
-    let answer =
-        |word: &str, default: &str| behaviour.answers.get(word).copied().unwrap_or(default).to_owned();
+    let answer = |word: &str, default: &str| {
+        behaviour.answers.get(word).copied().unwrap_or(default).to_owned()
+    };
     if behaviour.implicit_tls || !encrypted {
         say(stream, &answer("greeting", "220 mock ESMTP")).await?;
     }
@@ -142,7 +147,8 @@ async fn converse<S: AsyncRead + AsyncWrite + Unpin>(
 }
 
 fn ehlo(behaviour: &Behaviour, encrypted: bool) -> String {
-    let extensions = behaviour.extensions.iter().filter(|line| !(encrypted && **line == "STARTTLS"));
+    let extensions =
+        behaviour.extensions.iter().filter(|line| !(encrypted && **line == "STARTTLS"));
     let mut lines: Vec<&str> = std::iter::once("mock").chain(extensions.copied()).collect();
     let last = lines.pop().unwrap_or_default();
     let mut reply: String = lines.iter().map(|line| format!("250-{line}\r\n")).collect();
@@ -151,7 +157,10 @@ fn ehlo(behaviour: &Behaviour, encrypted: bool) -> String {
     reply
 }
 
-async fn say<S: AsyncRead + AsyncWrite + Unpin>(stream: &mut BufReader<S>, text: &str) -> Option<()> {
+async fn say<S: AsyncRead + AsyncWrite + Unpin>(
+    stream: &mut BufReader<S>,
+    text: &str,
+) -> Option<()> {
     stream.write_all(format!("{text}\r\n").as_bytes()).await.ok()?;
     stream.flush().await.ok()
 }

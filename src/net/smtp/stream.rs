@@ -68,7 +68,8 @@ impl Stream {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
         if line.pop_if(|last| *last == b'\n').is_none() {
-            let problem = if line.len() as u64 == MOST_LINE { "line too long" } else { "unexpected end" };
+            let problem =
+                if line.len() as u64 == MOST_LINE { "line too long" } else { "unexpected end" };
             return Err(io::Error::new(io::ErrorKind::InvalidData, problem));
         }
         line.pop_if(|last| *last == b'\r');
@@ -86,7 +87,12 @@ async fn tls_config(server: &SmtpServer) -> Result<ClientConfig, SmtpError> {
     let tls = server.tls.clone();
     let made = tokio::task::spawn_blocking(move || {
         let material = Material::read(&tls).map_err(|unreadable| {
-            format!("unable to read {} {}: {}", unreadable.what, unreadable.path.display(), unreadable.source)
+            format!(
+                "unable to read {} {}: {}",
+                unreadable.what,
+                unreadable.path.display(),
+                unreadable.source
+            )
         })?;
         client_config(&tls, &material, false)
     });

@@ -32,7 +32,10 @@ fn certified() -> (Arc<rustls::ServerConfig>, TlsConfig) {
             pem::private_key(pair.key.as_bytes()).unwrap(),
         )
         .unwrap();
-    (Arc::new(config), TlsConfig { ca: Some(Source::Inline(authority.pem)), ..TlsConfig::default() })
+    (
+        Arc::new(config),
+        TlsConfig { ca: Some(Source::Inline(authority.pem)), ..TlsConfig::default() },
+    )
 }
 
 fn credentials() -> Credentials {
@@ -48,7 +51,8 @@ const MESSAGE: &[u8] = b"Subject: x\r\n\r\n.dots\r\n..\r\nend";
 
 async fn send(server: &SmtpServer, credentials: Option<&Credentials>) -> Result<String, SmtpError> {
     let to = ["a@example.org".to_owned(), "b@example.org".to_owned()];
-    deliver(server, credentials, Envelope { from: "us@example.org", to: &to, message: MESSAGE }).await
+    deliver(server, credentials, Envelope { from: "us@example.org", to: &to, message: MESSAGE })
+        .await
 }
 
 #[tokio::test]
@@ -80,7 +84,10 @@ async fn an_old_server_is_greeted_in_the_old_way() {
     let mail = MailServer::start(behaviour).await;
     let server = SmtpServer { hello: String::new(), ..server(&mail) };
     send(&server, None).await.unwrap();
-    assert_eq!(&mail.heard()[..3], ["EHLO localhost", "HELO localhost", "MAIL FROM:<us@example.org>"]);
+    assert_eq!(
+        &mail.heard()[..3],
+        ["EHLO localhost", "HELO localhost", "MAIL FROM:<us@example.org>"]
+    );
 }
 
 #[tokio::test]
@@ -111,8 +118,9 @@ async fn tls_is_begun_where_it_is_required_and_only_there() {
     let mail = MailServer::start(behaviour).await;
     let untrusted =
         TlsConfig { ca: Some(Source::Inline(Authority::new("other").pem)), ..TlsConfig::default() };
-    let error =
-        send(&SmtpServer { require_tls: true, tls: untrusted, ..server(&mail) }, None).await.unwrap_err();
+    let error = send(&SmtpServer { require_tls: true, tls: untrusted, ..server(&mail) }, None)
+        .await
+        .unwrap_err();
     assert!(matches!(error, SmtpError::Handshake { .. }), "{error}");
     assert!(!error.is_lasting());
 }
@@ -136,7 +144,8 @@ async fn implicit_tls_needs_no_starttls() {
     let server = SmtpServer { implicit_tls: true, require_tls: true, tls: trust, ..server(&mail) };
     send(&server, None).await.unwrap();
     assert_eq!(&mail.heard()[..3], ["[TLS]", "EHLO us.example", "MAIL FROM:<us@example.org>"]);
-    let no_ca = TlsConfig { ca: Some(Source::File("/nowhere/ca.pem".into())), ..TlsConfig::default() };
+    let no_ca =
+        TlsConfig { ca: Some(Source::File("/nowhere/ca.pem".into())), ..TlsConfig::default() };
     let error = send(&SmtpServer { tls: no_ca, ..server }, None).await.unwrap_err();
     assert!(error.is_lasting() && error.to_string().contains("/nowhere/ca.pem"), "{error}");
 }
@@ -154,7 +163,8 @@ async fn authentication() {
             vec!["AUTH CRAM-MD5", "dGltIDgwNjE5OGZhODFlOWY0NDFlYTQ4MzBkMDU3NGJhN2Fj"],
         ),
     ] {
-        let behaviour = Behaviour { extensions: vec![extension], challenges, ..Behaviour::default() };
+        let behaviour =
+            Behaviour { extensions: vec![extension], challenges, ..Behaviour::default() };
         let mail = MailServer::start(behaviour).await;
         send(&server(&mail), Some(&credentials())).await.unwrap();
         assert_eq!(&mail.heard()[1..=said.len()], said, "{extension}");
@@ -165,8 +175,11 @@ async fn authentication() {
     let error = send(&server(&mail), Some(&credentials())).await.unwrap_err();
     assert_eq!(error.to_string(), "find auth mechanism: unknown auth mechanism: XOAUTH2");
     // A challenge that LOGIN does not know.
-    let behaviour =
-        Behaviour { extensions: vec!["AUTH LOGIN"], challenges: vec![challenge], ..Behaviour::default() };
+    let behaviour = Behaviour {
+        extensions: vec!["AUTH LOGIN"],
+        challenges: vec![challenge],
+        ..Behaviour::default()
+    };
     let mail = MailServer::start(behaviour).await;
     let error = send(&server(&mail), Some(&credentials())).await.unwrap_err();
     assert_eq!(error.to_string(), "LOGIN auth: unexpected server challenge");

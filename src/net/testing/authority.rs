@@ -1,12 +1,15 @@
 //! A certificate authority for tests, those from outside too.
 
-use rcgen::{BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair};
+use rcgen::{
+    BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
+};
 
 /// A certificate for these names that vouches for itself and is a CA, as `openssl req -x509` makes it. One that is over is
 /// from another time.
 pub(crate) fn self_signed(names: &[&str], is_over: bool) -> Pair {
-    let mut params = CertificateParams::new(names.iter().map(|&name| name.to_owned()).collect::<Vec<_>>())
-        .expect("parameters");
+    let mut params =
+        CertificateParams::new(names.iter().map(|&name| name.to_owned()).collect::<Vec<_>>())
+            .expect("parameters");
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     if is_over {
         params.not_after = rcgen::date_time_ymd(2001, 1, 1);

@@ -72,7 +72,11 @@ impl WebAuth {
     /// # Errors
     ///
     /// Users are configured, and this is none of them.
-    pub async fn check(&self, authorization: Option<&HeaderValue>, from: &str) -> Result<(), Unauthorized> {
+    pub async fn check(
+        &self,
+        authorization: Option<&HeaderValue>,
+        from: &str,
+    ) -> Result<(), Unauthorized> {
         if !self.is_required() {
             return Ok(());
         }
@@ -80,13 +84,17 @@ impl WebAuth {
         let (user, password) = authorization.and_then(credentials).ok_or(Unauthorized)?;
         // For a user that does not exist somebody else's password is compared: it takes as long.
         let name_hash = usize::try_from(inner.hasher.hash_one(&user) >> 1).unwrap_or(0);
-        let hash = inner.users.get(&user).or_else(|| inner.users.values().nth(name_hash % inner.users.len()));
+        let hash = inner
+            .users
+            .get(&user)
+            .or_else(|| inner.users.values().nth(name_hash % inner.users.len()));
         let hash = hash.ok_or(Unauthorized)?.expose();
         let key = cache_key(&user, hash, password.expose());
         if let Some(known) = inner.known(&user, &key) {
             return known;
         }
-        let queue = usize::try_from(inner.hasher.hash_one((&user, from)) >> 1).unwrap_or(0) % QUEUES;
+        let queue =
+            usize::try_from(inner.hasher.hash_one((&user, from)) >> 1).unwrap_or(0) % QUEUES;
         let place = Arc::clone(&inner.queues[queue]).acquire_owned().await;
         let turn = Arc::clone(&inner.turn).acquire_owned().await;
         // Somebody before us may have asked the same.
@@ -102,7 +110,11 @@ impl WebAuth {
             inner.remember(user, key, fits);
             fits
         };
-        if tokio::task::spawn_blocking(compare).await.unwrap_or(false) { Ok(()) } else { Err(Unauthorized) }
+        if tokio::task::spawn_blocking(compare).await.unwrap_or(false) {
+            Ok(())
+        } else {
+            Err(Unauthorized)
+        }
     }
 }
 
@@ -159,7 +171,8 @@ mod tests {
     use super::*;
 
     fn header(user: &str, password: &str) -> HeaderValue {
-        HeaderValue::from_str(&format!("Basic {}", STANDARD.encode(format!("{user}:{password}")))).unwrap()
+        HeaderValue::from_str(&format!("Basic {}", STANDARD.encode(format!("{user}:{password}"))))
+            .unwrap()
     }
 
     #[tokio::test]
@@ -171,7 +184,10 @@ mod tests {
         for _cached in 0..2 {
             assert_eq!(auth.check(Some(&header("me", "pass:word")), "here").await, Ok(()));
             assert_eq!(auth.check(Some(&header("me", "wrong")), "here").await, Err(Unauthorized));
-            assert_eq!(auth.check(Some(&header("you", "pass:word")), "here").await, Err(Unauthorized));
+            assert_eq!(
+                auth.check(Some(&header("you", "pass:word")), "here").await,
+                Err(Unauthorized)
+            );
         }
         for bad in ["Basic", "Basic !", "Bearer x", "Basic bWU="] {
             assert_eq!(
@@ -192,10 +208,17 @@ mod tests {
         let auth = WebAuth::new(&WebConfig { users, ..WebConfig::default() });
         assert_eq!(auth.check(Some(&header("me", "right")), "here").await, Ok(()));
         for guess in 0..2 * WRONG_MAX {
-            assert_eq!(auth.check(Some(&header("me", &guess.to_string())), "there").await, Err(Unauthorized));
+            assert_eq!(
+                auth.check(Some(&header("me", &guess.to_string())), "there").await,
+                Err(Unauthorized)
+            );
         }
         let _comparing = auth.0.turn.acquire().await;
-        assert_eq!(auth.check(Some(&header("me", "right")), "here").await, Ok(()), "no comparison is needed");
+        assert_eq!(
+            auth.check(Some(&header("me", "right")), "here").await,
+            Ok(()),
+            "no comparison is needed"
+        );
         for user in ["me", "nobody"] {
             let (header, patience) = (header(user, "new"), std::time::Duration::from_millis(20));
             let guess = tokio::time::timeout(patience, auth.check(Some(&header), "there"));

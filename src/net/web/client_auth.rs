@@ -5,7 +5,8 @@ use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::server::WebPkiClientVerifier;
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::{
-    CertificateError, DigitallySignedStruct, DistinguishedName, Error, RootCertStore, SignatureScheme,
+    CertificateError, DigitallySignedStruct, DistinguishedName, Error, RootCertStore,
+    SignatureScheme,
 };
 
 use super::certificate::alternative_names;
@@ -28,7 +29,10 @@ pub(super) fn verifier(
         for root in &roots {
             store.add(root.clone()).map_err(|error| error.to_string())?;
         }
-        Ok::<_, String>(WebPkiClientVerifier::builder_with_provider(Arc::new(store), Arc::clone(provider)))
+        Ok::<_, String>(WebPkiClientVerifier::builder_with_provider(
+            Arc::new(store),
+            Arc::clone(provider),
+        ))
     };
     let any = |mandatory| -> Arc<dyn ClientCertVerifier> {
         Arc::new(Anybody { mandatory, provider: Arc::clone(provider) })
@@ -120,11 +124,14 @@ impl ClientCertVerifier for Allowed {
         now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
         let verified = match self.inner.verify_client_cert(end_entity, intermediates, now) {
-            Err(error) if is_known_ca(&error, end_entity, &self.roots) => ClientCertVerified::assertion(),
+            Err(error) if is_known_ca(&error, end_entity, &self.roots) => {
+                ClientCertVerified::assertion()
+            }
             verified => verified?,
         };
-        let is_allowed =
-            |names: &Vec<String>| alternative_names(end_entity).iter().any(|name| names.contains(name));
+        let is_allowed = |names: &Vec<String>| {
+            alternative_names(end_entity).iter().any(|name| names.contains(name))
+        };
         if self.names.as_ref().is_none_or(is_allowed) {
             Ok(verified)
         } else {

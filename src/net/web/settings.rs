@@ -50,7 +50,10 @@ impl WebSettings {
             tls: config.tls.as_ref().map(|tls| TlsServer::new(tls, config.http2)).transpose()?,
             limiter: config.rate_limit.map(|limit| RateLimiter::new(limit, Instant::now())),
             auth: WebAuth::new(&config),
-            asks_for_certificates: config.tls.as_ref().is_some_and(|tls| tls.client_auth != ClientAuth::None),
+            asks_for_certificates: config
+                .tls
+                .as_ref()
+                .is_some_and(|tls| tls.client_auth != ClientAuth::None),
             headers: response_headers(&config),
         })
     }

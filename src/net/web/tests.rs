@@ -7,8 +7,8 @@ use super::headers::response_headers;
 use super::rate_limit::RateLimiter;
 use super::*;
 use crate::config::{
-    ClientAuth, ClientCertificate, HttpClientConfig, RateLimit, Secret, ServerTls, Source, TlsConfig,
-    TlsVersion, WebConfig,
+    ClientAuth, ClientCertificate, HttpClientConfig, RateLimit, Secret, ServerTls, Source,
+    TlsConfig, TlsVersion, WebConfig,
 };
 use crate::net::testing::{Authority, Pair, Server, ok, self_signed, server_tls};
 use crate::net::{ClientOptions, HttpClient, Request};
@@ -30,7 +30,8 @@ async fn gets_in(server: &Server, ca: &Authority, pair: Option<&Pair>) -> bool {
         ClientOptions::default(),
     );
     let url = url::Url::parse(&format!("https://localhost:{}/", server.address.port())).unwrap();
-    let answer = client.unwrap().send(Request::new(::http::Method::GET, url, Duration::from_secs(20))).await;
+    let answer =
+        client.unwrap().send(Request::new(::http::Method::GET, url, Duration::from_secs(20))).await;
     answer.is_ok_and(|answer| answer.body == "in")
 }
 
@@ -38,7 +39,8 @@ async fn gets_in(server: &Server, ca: &Authority, pair: Option<&Pair>) -> bool {
 async fn client_auth_types() {
     let (ca, clients) = (Authority::new("server"), Authority::new("clients"));
     let pair = ca.issue(&["localhost"]);
-    let (known, unknown) = (clients.issue(&["client"]), Authority::new("others").issue(&["client"]));
+    let (known, unknown) =
+        (clients.issue(&["client"]), Authority::new("others").issue(&["client"]));
     // Who gets in: without a certificate, with an unknown one, with a known one.
     for (kind, expected) in [
         (ClientAuth::None, [true, true, true]),
@@ -172,7 +174,9 @@ fn what_cannot_work_is_said() {
         assert_eq!(error(config), format!("(built in):1:1: {text}"));
     }
     let missing = ServerTls { cert: Source::File("/no/such.crt".into()), ..server_tls(&pair) };
-    assert!(error(missing).starts_with("(built in):1:1: unable to read certificate /no/such.crt: "));
+    assert!(
+        error(missing).starts_with("(built in):1:1: unable to read certificate /no/such.crt: ")
+    );
     let chosen = ServerTls {
         max_version: TlsVersion::Tls12,
         cipher_suites: vec![ECDHE_ECDSA_WITH_AES_128_GCM, RSA_WITH_AES_128_CBC],

@@ -88,7 +88,8 @@ impl TlsServer {
     pub async fn handshake(&self, connection: Connection) -> Result<Connection, HandshakeError> {
         let server = self.current().await;
         let Connection { stream, peer, place } = connection;
-        let handshake = tokio::time::timeout(HANDSHAKE, TlsAcceptor::from(server).accept(stream)).await;
+        let handshake =
+            tokio::time::timeout(HANDSHAKE, TlsAcceptor::from(server).accept(stream)).await;
         let stream = handshake.map_err(|_elapsed| HandshakeError::Timeout)??;
         Ok(Connection { stream: crate::net::listen::Stream::Tls(Box::new(stream)), peer, place })
     }
@@ -170,21 +171,29 @@ fn server_config(
         }
         Unsupported::Crossed => "tls_server_config: max_version is below min_version".to_owned(),
     })?;
-    let needs_ca = matches!(config.client_auth, ClientAuth::VerifyIfGiven | ClientAuth::RequireAndVerify);
+    let needs_ca =
+        matches!(config.client_auth, ClientAuth::VerifyIfGiven | ClientAuth::RequireAndVerify);
     let roots = match &material.client_ca {
         Some(_) if config.client_auth == ClientAuth::None => {
             return Err("client CA's have been configured without a Client Auth Policy".to_owned());
         }
         Some(pem) => pem::certificates(pem).map_err(|error| format!("client CA: {error}"))?,
         None if needs_ca => {
-            return Err("client_auth_type verifies certificates: it needs client_ca_file".to_owned());
+            return Err(
+                "client_auth_type verifies certificates: it needs client_ca_file".to_owned()
+            );
         }
         None => Vec::new(),
     };
-    let verifier =
-        client_auth::verifier(config.client_auth, roots, config.client_allowed_sans.as_deref(), &provider)
-            .map_err(|error| format!("client CA: {error}"))?;
-    let chain = pem::certificates(&material.cert).map_err(|error| format!("certificate: {error}"))?;
+    let verifier = client_auth::verifier(
+        config.client_auth,
+        roots,
+        config.client_allowed_sans.as_deref(),
+        &provider,
+    )
+    .map_err(|error| format!("client CA: {error}"))?;
+    let chain =
+        pem::certificates(&material.cert).map_err(|error| format!("certificate: {error}"))?;
     let key = pem::private_key(&material.key).map_err(|error| format!("key: {error}"))?;
     let builder = ServerConfig::builder_with_provider(provider)
         .with_protocol_versions(&versions)
@@ -193,8 +202,9 @@ fn server_config(
         Some(verifier) => builder.with_client_cert_verifier(verifier),
         None => builder.with_no_client_auth(),
     };
-    let mut server =
-        builder.with_single_cert(chain, key).map_err(|error| format!("certificate and key: {error}"))?;
+    let mut server = builder
+        .with_single_cert(chain, key)
+        .map_err(|error| format!("certificate and key: {error}"))?;
     server.ignore_client_order = config.prefer_server_cipher_suites;
     server.alpn_protocols = protocols.iter().map(|protocol| protocol.to_vec()).collect();
     Ok(Arc::new(server))
@@ -221,11 +231,13 @@ fn provider(config: &ServerTls) -> Result<CryptoProvider, String> {
     }
     if !config.curve_preferences.is_empty() {
         let known = aws_lc_rs::ALL_KX_GROUPS;
-        let find = |curve: &u16| known.iter().copied().find(|group| u16::from(group.name()) == *curve);
+        let find =
+            |curve: &u16| known.iter().copied().find(|group| u16::from(group.name()) == *curve);
         provider.kx_groups = config.curve_preferences.iter().filter_map(find).collect();
         if provider.kx_groups.is_empty() {
             return Err(
-                "none of the curve_preferences is supported: write CurveP256, CurveP384 or X25519".to_owned()
+                "none of the curve_preferences is supported: write CurveP256, CurveP384 or X25519"
+                    .to_owned(),
             );
         }
     }

@@ -112,11 +112,16 @@ impl<'a> Parser<'a> {
             let end = self.rest.find(']').ok_or("unclosed domain-literal")?;
             let (literal, rest) = self.rest.split_at(end + 1);
             self.rest = rest;
-            let fits = literal.chars().skip(1).all(|c| c.is_ascii_graphic() && c != '[' && c != '\\');
+            let fits =
+                literal.chars().skip(1).all(|c| c.is_ascii_graphic() && c != '[' && c != '\\');
             return if fits { Ok(format!("{local}@{literal}")) } else { Err("bad domain-literal") };
         }
         let domain = self.atom(".");
-        if is_dot_atom(domain) { Ok(format!("{local}@{domain}")) } else { Err("no domain after '@'") }
+        if is_dot_atom(domain) {
+            Ok(format!("{local}@{domain}"))
+        } else {
+            Err("no domain after '@'")
+        }
     }
 
     /// The longest run of characters that need no quotes, and of those in `also`.
@@ -187,7 +192,10 @@ mod tests {
         for (text, addresses) in [
             ("a@example.org", &["a@example.org"][..]),
             ("a@example.org, \"B Ö\" <b@example.org>", &["a@example.org", "b@example.org"]),
-            ("On-Call Team <on.call+x@example.org> (the team, all of it)", &["on.call+x@example.org"]),
+            (
+                "On-Call Team <on.call+x@example.org> (the team, all of it)",
+                &["on.call+x@example.org"],
+            ),
             ("J. Doe <j@example.org>", &["j@example.org"]),
             ("team: a@x.org, B <b@x.org>;, c@x.org", &["a@x.org", "b@x.org", "c@x.org"]),
             ("\"odd name\"@example.org", &["\"odd name\"@example.org"]),

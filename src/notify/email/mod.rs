@@ -51,8 +51,8 @@ impl Email {
             tls: config.tls_config.clone(),
         };
         let headers = config.headers.iter();
-        let headers =
-            headers.map(|(name, value)| (name.clone(), build.text(&format!("headers.{name}"), value)));
+        let headers = headers
+            .map(|(name, value)| (name.clone(), build.text(&format!("headers.{name}"), value)));
         let headers = headers.collect();
         let hostname = host_name();
         let hostname = hostname.as_deref().unwrap_or(NO_HOSTNAME);
@@ -63,7 +63,10 @@ impl Email {
                 .auth_password
                 .as_ref()
                 .map(|source| SecretField::literal("auth_password", source)),
-            secret: config.auth_secret.as_ref().map(|source| SecretField::literal("auth_secret", source)),
+            secret: config
+                .auth_secret
+                .as_ref()
+                .map(|source| SecretField::literal("auth_secret", source)),
             identity: config.auth_identity.clone(),
             from: build.text("from", &config.from),
             to: build.text("to", &config.to),
@@ -115,7 +118,10 @@ impl Email {
             None => format!("<pre>{}</pre>", plain::escape_html(&attempt.plain())),
             Some(html) if attempt.faults().is_empty() || html.is_empty() => html,
             Some(html) => {
-                format!("{html}\n<pre>{}</pre>", plain::escape_html(&plain::faults(attempt.faults())))
+                format!(
+                    "{html}\n<pre>{}</pre>",
+                    plain::escape_html(&plain::faults(attempt.faults()))
+                )
             }
         };
         let mut message = head;
@@ -123,7 +129,8 @@ impl Email {
             if !part.is_empty() {
                 message.push_str("--");
                 message.push_str(&boundary);
-                message.push_str("\r\nContent-Transfer-Encoding: quoted-printable\r\nContent-Type: ");
+                message
+                    .push_str("\r\nContent-Transfer-Encoding: quoted-printable\r\nContent-Type: ");
                 message.push_str(kind);
                 message.push_str("; charset=UTF-8\r\n\r\n");
                 message.push_str(&mime::quoted_printable(&part));
@@ -147,16 +154,19 @@ impl Email {
             head.push_str("\r\n");
         };
         for (name, field) in &self.headers {
-            let value = if name == "Subject" { attempt.headline(field) } else { attempt.field(field) };
+            let value =
+                if name == "Subject" { attempt.headline(field) } else { attempt.field(field) };
             push(name, &mime::header_value(&value));
         }
         if !self.headers.iter().any(|(name, _)| name == "Message-Id") {
             let now = attempt.now();
-            let nanos = i128::from(now.unix_seconds()) * 1_000_000_000 + i128::from(now.subsec_nanos());
+            let nanos =
+                i128::from(now.unix_seconds()) * 1_000_000_000 + i128::from(now.subsec_nanos());
             push("Message-Id", &format!("<{nanos}.{}@{}>", fastrand::u64(..), self.hostname));
         }
         let now = attempt.environment().now.with_zone(attempt.environment().local.clone());
-        let written = |layout: &str| String::from_utf8_lossy(&now.format(layout.as_bytes())).into_owned();
+        let written =
+            |layout: &str| String::from_utf8_lossy(&now.format(layout.as_bytes())).into_owned();
         if let Some(by_date) = self.threading {
             let date = match by_date {
                 ThreadByDate::None => String::new(),
@@ -177,8 +187,9 @@ impl Email {
 
 /// The addresses in a rendered field.
 fn addresses(name: &str, text: &str) -> Result<Vec<String>, Failure> {
-    address::parse_list(text)
-        .map_err(|problem| Failure::lasting(format!("parse '{name}' addresses {text:?}: {problem}")))
+    address::parse_list(text).map_err(|problem| {
+        Failure::lasting(format!("parse '{name}' addresses {text:?}: {problem}"))
+    })
 }
 
 impl Notifier for Email {
@@ -188,7 +199,8 @@ impl Notifier for Email {
             let from = match &addresses("from", &from)?[..] {
                 [one] => one.clone(),
                 several => {
-                    let error = format!("must be exactly one 'from' address (got: {})", several.len());
+                    let error =
+                        format!("must be exactly one 'from' address (got: {})", several.len());
                     return Err(Failure::lasting(error));
                 }
             };
@@ -199,7 +211,9 @@ impl Notifier for Email {
             match deliver(&self.server, credentials.as_ref(), envelope).await {
                 Ok(answer) => Ok(Delivered::with_body(answer)),
                 Err(error) if error.is_lasting() => Err(Failure::lasting(error.to_string())),
-                Err(error) if error.is_unconfirmed() => Err(Failure::retry(error.to_string()).unconfirmed()),
+                Err(error) if error.is_unconfirmed() => {
+                    Err(Failure::retry(error.to_string()).unconfirmed())
+                }
                 Err(error) => Err(Failure::retry(error.to_string())),
             }
         })

@@ -46,8 +46,9 @@ async fn a_mail_with_everything() {
         ]
     );
     let lines = mail.mails().remove(0);
-    let boundary =
-        lines.iter().find_map(|line| line.strip_prefix("Content-Type: multipart/alternative;  boundary="));
+    let boundary = lines
+        .iter()
+        .find_map(|line| line.strip_prefix("Content-Type: multipart/alternative;  boundary="));
     let boundary = boundary.unwrap();
     assert_eq!((boundary.len(), boundary.bytes().all(|byte| byte.is_ascii_hexdigit())), (60, true));
     let text = lines.join("\n").replace(boundary, "BOUNDARY");
@@ -70,15 +71,20 @@ async fn a_mail_with_everything() {
 #[tokio::test]
 async fn what_is_left_out_has_defaults() {
     let mail = MailServer::start(Behaviour::default()).await;
-    let config = yaml(mail.address, "to: a@example.org\nthreading: {enabled: true, thread_by_date: none}");
+    let config =
+        yaml(mail.address, "to: a@example.org\nthreading: {enabled: true, thread_by_date: none}");
     attempt(&integration(&config), mixed()).await.unwrap();
     let lines = mail.mails().remove(0);
-    let header =
-        |name: &str| lines.iter().find_map(|line| line.strip_prefix(name)).unwrap_or_default().to_owned();
+    let header = |name: &str| {
+        lines.iter().find_map(|line| line.strip_prefix(name)).unwrap_or_default().to_owned()
+    };
     assert_eq!(header("Subject: "), "[FIRING:1] HighCPU ()".replace(" ()", " "));
     assert_eq!(header("References: "), "<alert-9f2a099adf99adbf-@alertmanager>");
     let id = header("Message-Id: ");
-    assert!(id.starts_with("<1795269610000000000.") && id.contains('@') && id.ends_with('>'), "{id}");
+    assert!(
+        id.starts_with("<1795269610000000000.") && id.contains('@') && id.ends_with('>'),
+        "{id}"
+    );
     assert_eq!(lines.iter().filter(|line| line.starts_with("Content-Type: text/")).count(), 1);
     assert!(lines.iter().all(|line| line.len() <= 76 || line.contains(": ")), "{lines:?}");
 }
@@ -86,13 +92,17 @@ async fn what_is_left_out_has_defaults() {
 #[tokio::test]
 async fn a_template_that_fails_still_notifies() {
     let mail = MailServer::start(Behaviour::default()).await;
-    let config =
-        yaml(mail.address, "to: a@example.org\nheaders: {subject: '{{ .Nope }}'}\nhtml: '{{ .No }}'");
+    let config = yaml(
+        mail.address,
+        "to: a@example.org\nheaders: {subject: '{{ .Nope }}'}\nhtml: '{{ .No }}'",
+    );
     attempt(&integration(&config), firing()).await.unwrap();
     let lines = mail.mails().remove(0).join("\n").replace("=\n", "");
     assert!(lines.contains("Subject: [FIRING:1] HighCPU\n"), "{lines}");
     assert!(
-        lines.contains("<pre>[FIRING:1] HighCPU\n\nfiring: alertname=3DHighCPU, cluster=3D&lt;eu&gt;"),
+        lines.contains(
+            "<pre>[FIRING:1] HighCPU\n\nfiring: alertname=3DHighCPU, cluster=3D&lt;eu&gt;"
+        ),
         "{lines}"
     );
     assert!(lines.contains("The template of headers.Subject failed: template: :1:3"), "{lines}");
@@ -126,7 +136,8 @@ async fn refusals_are_tried_again() {
                 answers.insert("HELO", answer);
             }
             let extensions = vec!["AUTH PLAIN", "STARTTLS"];
-            let mail = MailServer::start(Behaviour { extensions, answers, ..Behaviour::default() }).await;
+            let mail =
+                MailServer::start(Behaviour { extensions, answers, ..Behaviour::default() }).await;
             let config = yaml(mail.address, login);
             let config = match step {
                 "STARTTLS" => config.replace("require_tls: false", "require_tls: true"),
@@ -143,9 +154,13 @@ async fn refusals_are_tried_again() {
             assert_eq!(mail.heard().iter().any(|line| line == "."), step == ".", "{step}");
         }
     }
-    let failure =
-        attempt(&integration(&yaml("127.0.0.1:1", "to: a@example.org")), firing()).await.unwrap_err();
-    assert!(failure.retry && failure.error.starts_with("establish connection to server: "), "{failure:?}");
+    let failure = attempt(&integration(&yaml("127.0.0.1:1", "to: a@example.org")), firing())
+        .await
+        .unwrap_err();
+    assert!(
+        failure.retry && failure.error.starts_with("establish connection to server: "),
+        "{failure:?}"
+    );
 }
 
 #[tokio::test(start_paused = true)]
@@ -159,12 +174,17 @@ async fn a_server_that_says_nothing_is_out_of_time() {
 /// The port decides where the key is left out; port 465 here would need privileges, so the key says it.
 #[tokio::test]
 async fn port_465_is_tls_from_the_start() {
-    let server = |port: &str, more: &str| format!("{:?}", integration(&yaml(format!("mail:{port}"), more)));
+    let server =
+        |port: &str, more: &str| format!("{:?}", integration(&yaml(format!("mail:{port}"), more)));
     assert!(server("465", "to: a@x.org").contains("implicit_tls: true"));
-    assert!(server("465", "to: a@x.org\nforce_implicit_tls: false").contains("implicit_tls: false"));
+    assert!(
+        server("465", "to: a@x.org\nforce_implicit_tls: false").contains("implicit_tls: false")
+    );
     assert!(server("587", "to: a@x.org").contains("implicit_tls: false"));
     assert!(server("587", "to: a@x.org\nforce_implicit_tls: true").contains("implicit_tls: true"));
-    assert!(!server("587", "to: a@x.org\nauth_username: u\nauth_password: hunter2").contains("hunter2"));
+    assert!(
+        !server("587", "to: a@x.org\nauth_username: u\nauth_password: hunter2").contains("hunter2")
+    );
 }
 
 /// A server that repeats what it heard brings no secret into an error, in base64 neither.
@@ -175,13 +195,18 @@ async fn a_server_that_repeats_secrets() {
         ("AUTH LOGIN", "535 hunter2, aHVudGVyMg=="),
     ] {
         let answers = BTreeMap::from([("AUTH", said)]);
-        let mail =
-            MailServer::start(Behaviour { extensions: vec![mechanism], answers, ..Behaviour::default() })
-                .await;
-        let config = yaml(mail.address, "to: a@example.org\nauth_username: tim\nauth_password: hunter2");
+        let mail = MailServer::start(Behaviour {
+            extensions: vec![mechanism],
+            answers,
+            ..Behaviour::default()
+        })
+        .await;
+        let config =
+            yaml(mail.address, "to: a@example.org\nauth_username: tim\nauth_password: hunter2");
         let failure = attempt(&integration(&config), firing()).await.unwrap_err();
         let shown = said.replace("hunter2", "<redacted>");
-        let shown = shown.replace("AHRpbQBodW50ZXIy", "<redacted>").replace("aHVudGVyMg==", "<redacted>");
+        let shown =
+            shown.replace("AHRpbQBodW50ZXIy", "<redacted>").replace("aHVudGVyMg==", "<redacted>");
         assert!(failure.error.ends_with(&shown), "{failure:?}");
     }
 }
@@ -211,7 +236,8 @@ impl RealServer {
         let directory = tempfile::tempdir().unwrap();
         let authority = Authority::new("mail");
         let pair = authority.issue(&["127.0.0.1"]);
-        for (name, content) in [("cert.pem", &pair.cert), ("key.pem", &pair.key), ("ca.pem", &authority.pem)]
+        for (name, content) in
+            [("cert.pem", &pair.cert), ("key.pem", &pair.key), ("ca.pem", &authority.pem)]
         {
             std::fs::write(directory.path().join(name), content).unwrap();
         }
@@ -224,7 +250,8 @@ impl RealServer {
             .spawn()
             .ok()?;
         let mut lines = BufReader::new(process.stdout.take()?).lines();
-        let first = tokio::time::timeout(Duration::from_secs(60), lines.next_line()).await.ok()?.ok()??;
+        let first =
+            tokio::time::timeout(Duration::from_secs(60), lines.next_line()).await.ok()?.ok()??;
         let port = first.strip_prefix("port ")?.to_owned();
         let ca = directory.path().join("ca.pem").display().to_string();
         Some(Self { _process: process, lines, port, _directory: directory, ca })
@@ -282,7 +309,8 @@ async fn a_real_server() {
         ("auth-login", "auth_username: tim\nauth_password: wrong", "authentication failed: 535"),
     ] {
         let server = RealServer::start(mode).await;
-        let config = yaml(format!("127.0.0.1:{}", server.port), &format!("to: a@example.org\n{keys}"));
+        let config =
+            yaml(format!("127.0.0.1:{}", server.port), &format!("to: a@example.org\n{keys}"));
         let config = match keys.contains("require_tls") {
             true => config.replace("  require_tls: false\n", ""),
             false => config,

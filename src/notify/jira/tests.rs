@@ -4,8 +4,7 @@ use crate::model::{FailureReason, Notification};
 use crate::net::testing::{Answer, Seen, ok};
 use crate::notify::testing::{self, Sent, firing, resolved, wordy};
 
-const PLAIN: &str =
-    "jira_configs: [{api_url: '$URL/rest/api/2', project: OPS, issue_type: Bug, description: 'on fire'}]";
+const PLAIN: &str = "jira_configs: [{api_url: '$URL/rest/api/2', project: OPS, issue_type: Bug, description: 'on fire'}]";
 /// Stands for the hash of the group's key.
 const HASH: &str = "HASH";
 
@@ -159,8 +158,12 @@ async fn the_cloud_searches_elsewhere() {
         assert_eq!(sent.seen[0].uri, wanted);
         assert_eq!(sent.seen[1].uri, "/rest/api/2/issue");
     }
-    let at = |api_url: &str| super::search_url(&url::Url::parse(api_url).unwrap(), "auto").to_string();
-    assert_eq!(at("https://x.atlassian.net/rest/api/2"), "https://x.atlassian.net/rest/api/3/search/jql");
+    let at =
+        |api_url: &str| super::search_url(&url::Url::parse(api_url).unwrap(), "auto").to_string();
+    assert_eq!(
+        at("https://x.atlassian.net/rest/api/2"),
+        "https://x.atlassian.net/rest/api/3/search/jql"
+    );
     assert_eq!(at("https://jira.example/rest/api/3/"), "https://jira.example/rest/api/3/search");
 }
 
@@ -175,8 +178,7 @@ async fn version_3_takes_a_document() {
 "#;
     let posted = sent(yaml, firing(), None).await;
     let body = String::from_utf8(posted.seen[1].body.to_vec()).unwrap();
-    let document =
-        r#""description":{"version": 1, "type": "doc", "content": [{"text": "<firing>", "b": " \" "}]},"#;
+    let document = r#""description":{"version": 1, "type": "doc", "content": [{"text": "<firing>", "b": " \" "}]},"#;
     assert!(body.contains(document), "{body}");
     let broken = yaml.replace(r#"{"version""#, r#"oops {"version""#);
     let failure = sent(&broken, firing(), None).await.result.unwrap_err();
@@ -185,7 +187,10 @@ async fn version_3_takes_a_document() {
     let body: serde_json::Value =
         serde_json::from_slice(&sent(&yaml, firing(), None).await.seen[1].body).unwrap();
     let text = body["fields"]["description"]["content"][0]["content"][0]["text"].as_str().unwrap();
-    assert!(text.starts_with("[FIRING:1] HighCPU\n") && text.contains("description failed"), "{text}");
+    assert!(
+        text.starts_with("[FIRING:1] HighCPU\n") && text.contains("description failed"),
+        "{text}"
+    );
 }
 
 #[tokio::test]
@@ -217,8 +222,10 @@ async fn templates_that_fail() {
 #[tokio::test]
 async fn statuses_and_secrets() {
     testing::verdicts(PLAIN, &[], true).await;
-    let yaml =
-        PLAIN.replace("project:", "http_config: {basic_auth: {username: u, password: hunter2}}, project:");
+    let yaml = PLAIN.replace(
+        "project:",
+        "http_config: {basic_auth: {username: u, password: hunter2}}, project:",
+    );
     testing::redacts(&yaml, &["hunter2", "dTpodW50ZXIy"]).await;
     // The search may work and the rest fail.
     let answer = |seen: &Seen| match seen.uri.path() {
@@ -228,6 +235,7 @@ async fn statuses_and_secrets() {
     let failure = testing::send_answered(PLAIN, firing(), answer).await.result.unwrap_err();
     assert_eq!((failure.retry, failure.reason), (true, FailureReason::RateLimited));
     assert_eq!(failure.error, "failed to create the issue: unexpected status code 429: slow down");
-    let failure = testing::send_answered(PLAIN, firing(), |_| ok("<html>")).await.result.unwrap_err();
+    let failure =
+        testing::send_answered(PLAIN, firing(), |_| ok("<html>")).await.result.unwrap_err();
     assert!(!failure.retry && failure.error.contains("unexpected answer"), "{failure:?}");
 }

@@ -53,7 +53,8 @@ async fn every_key() {
     let sent = testing::send(yaml, firing()).await;
     assert_eq!(
         sent.body(),
-        r#"{"channel":"firing","username":"u","icon_url":"i","icon_emoji":"e","attachments":[{"#.to_owned()
+        r#"{"channel":"firing","username":"u","icon_url":"i","icon_emoji":"e","attachments":[{"#
+            .to_owned()
             + r#""fallback":"f","color":"c","pretext":"p","text":"t","author_name":"an","author_link":"al","#
             + r#""author_icon":"ai","title":"ti","title_link":"tl","#
             + r#""fields":[{"title":"a","value":"firing","short":false},{"title":"b","value":"c"}],"#
@@ -103,12 +104,14 @@ async fn long_texts_are_cut() {
 
 #[tokio::test]
 async fn a_template_that_fails_still_notifies() {
-    let yaml = PLAIN.replace("webhook_url:", "title: '{{ .Nope }}', text: '{{ .Nope }}', webhook_url:");
+    let yaml =
+        PLAIN.replace("webhook_url:", "title: '{{ .Nope }}', text: '{{ .Nope }}', webhook_url:");
     let body = testing::send(&yaml, firing()).await.json();
     assert_eq!(body["attachments"][0]["title"], "[FIRING:1] HighCPU");
     let text = body["attachments"][0]["text"].as_str().unwrap();
     assert!(text.contains("title failed") && text.contains("text failed"), "{text}");
-    let own = PLAIN.replace("webhook_url:", "text: x, attachments: [{text: '{{ .Nope }}'}], webhook_url:");
+    let own = PLAIN
+        .replace("webhook_url:", "text: x, attachments: [{text: '{{ .Nope }}'}], webhook_url:");
     let text = testing::send(&own, firing()).await.json()["text"].as_str().unwrap().to_owned();
     assert!(text.starts_with("x\n\nThe template of attachments[0].text failed"), "{text}");
 }
@@ -118,6 +121,7 @@ async fn statuses_and_secrets() {
     testing::verdicts(PLAIN, &[], true).await;
     testing::redacts(PLAIN, &["hunter2"]).await;
     let yaml = PLAIN.replace("webhook_url:", "channel: ops, webhook_url:");
-    let sent = testing::send_answered(&yaml, firing(), |_| (404, Vec::new(), "gone".to_owned())).await;
+    let sent =
+        testing::send_answered(&yaml, firing(), |_| (404, Vec::new(), "gone".to_owned())).await;
     assert_eq!(sent.result.unwrap_err().error, "channel \"ops\": unexpected status code 404: gone");
 }

@@ -42,8 +42,7 @@ mod tests {
     use crate::net::testing::ok;
     use crate::notify::testing::{self, firing, wordy};
 
-    const PLAIN: &str =
-        "webhook_configs: [{preset: dingtalk, url: '$URL/robot/send?access_token=hunter2-hunter2'}]";
+    const PLAIN: &str = "webhook_configs: [{preset: dingtalk, url: '$URL/robot/send?access_token=hunter2-hunter2'}]";
     const OK: &str = r#"{"errcode":0,"errmsg":"ok"}"#;
 
     #[tokio::test]
@@ -52,7 +51,8 @@ mod tests {
         sent.post("/robot/send?access_token=hunter2-hunter2", "application/json");
         assert_eq!(
             sent.body(),
-            r####"{"markdown":{"text":"### [FIRING:1] HighCPU (\u003ceu\u003e critical)\n\n"####.to_owned()
+            r####"{"markdown":{"text":"### [FIRING:1] HighCPU (\u003ceu\u003e critical)\n\n"####
+                .to_owned()
                 + r#"**FIRING** HighCPU \u003ceu\u003e critical\n\n\u003e summary: CPU ☃ is \"hot\"\n\n"#
                 + r#"[Source](http://prom/graph?g0.expr=a\u0026b)\n\n","title":"[FIRING:1] HighCPU (\u003ceu\u003e critical)"},"#
                 + "\"msgtype\":\"markdown\"}\n"
@@ -72,7 +72,8 @@ mod tests {
         );
         assert_eq!(
             sent.body(),
-            r#"{"at":{"atMobiles":["critical"],"isAtAll":true},"markdown":{"text":"firing","#.to_owned()
+            r#"{"at":{"atMobiles":["critical"],"isAtAll":true},"markdown":{"text":"firing","#
+                .to_owned()
                 + "\"title\":\"[FIRING:1] HighCPU (\\u003ceu\\u003e critical)\"},\"msgtype\":\"markdown\"}\n"
         );
     }
@@ -92,8 +93,10 @@ mod tests {
             ),
             ("<html>", true, "unexpected answer: <html>"),
         ] {
-            let failure =
-                testing::send_answered(PLAIN, firing(), move |_| ok(body)).await.result.unwrap_err();
+            let failure = testing::send_answered(PLAIN, firing(), move |_| ok(body))
+                .await
+                .result
+                .unwrap_err();
             assert_eq!((failure.retry, failure.error.as_str()), (retry, error));
         }
     }
@@ -101,13 +104,15 @@ mod tests {
     #[tokio::test]
     async fn long_texts_are_cut() {
         let text = "payload: {markdown: {text: 'x{{ .CommonAnnotations.text }}'}}, url:";
-        let sent = testing::send_answered(&PLAIN.replace("url:", text), wordy(6000), |_| ok(OK)).await;
+        let sent =
+            testing::send_answered(&PLAIN.replace("url:", text), wordy(6000), |_| ok(OK)).await;
         assert_eq!(sent.json()["markdown"]["text"], format!("x{}…", "汉".repeat(5998)));
     }
 
     #[tokio::test]
     async fn statuses_and_secrets() {
         testing::verdicts(PLAIN, &[], true).await;
-        testing::redacts(&PLAIN.replace("url:", "secret: SECabc, url:"), &["hunter2", "SECabc"]).await;
+        testing::redacts(&PLAIN.replace("url:", "secret: SECabc, url:"), &["hunter2", "SECabc"])
+            .await;
     }
 }

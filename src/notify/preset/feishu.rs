@@ -26,7 +26,10 @@ impl Preset for Feishu {
 
     /// With all around it a request may have 20 KiB.
     fn limits(&self) -> &'static [(&'static str, Limit)] {
-        &[("/card/elements/0/content", Limit::Bytes(18_000)), ("/content/text", Limit::Bytes(18_000))]
+        &[
+            ("/card/elements/0/content", Limit::Bytes(18_000)),
+            ("/content/text", Limit::Bytes(18_000)),
+        ]
     }
 
     /// The time in seconds, and the signature: time and secret are the key, and nothing is the text.
@@ -53,7 +56,8 @@ mod tests {
     use crate::net::testing::ok;
     use crate::notify::testing::{self, firing, wordy};
 
-    const PLAIN: &str = "webhook_configs: [{preset: feishu, url: '$URL/open-apis/bot/v2/hook/hunter2'}]";
+    const PLAIN: &str =
+        "webhook_configs: [{preset: feishu, url: '$URL/open-apis/bot/v2/hook/hunter2'}]";
     const OK: &str = r#"{"code":0,"data":{},"msg":"success"}"#;
 
     #[tokio::test]
@@ -62,7 +66,8 @@ mod tests {
         sent.post("/open-apis/bot/v2/hook/hunter2", "application/json");
         assert_eq!(
             sent.body(),
-            r#"{"card":{"elements":[{"content":"**FIRING** HighCPU \u003ceu\u003e critical\n\n"#.to_owned()
+            r#"{"card":{"elements":[{"content":"**FIRING** HighCPU \u003ceu\u003e critical\n\n"#
+                .to_owned()
                 + r#"\u003e summary: CPU ☃ is \"hot\"\n\n[Source](http://prom/graph?g0.expr=a\u0026b)\n\n","#
                 + r#""tag":"markdown"}],"header":{"template":"red","title":{"#
                 + r#""content":"[FIRING:1] HighCPU (\u003ceu\u003e critical)","tag":"plain_text"}}},"#
@@ -74,10 +79,10 @@ mod tests {
     /// The signature is what Python's `hmac` gives for the same key and no text.
     #[tokio::test]
     async fn requests_are_signed_and_the_body_may_be_another() {
-        let keys =
-            "secret: abcd, payload: {msg_type: text, card: [], content: {text: '{{ .Status }}'}}, url:";
+        let keys = "secret: abcd, payload: {msg_type: text, card: [], content: {text: '{{ .Status }}'}}, url:";
         let answer = r#"{"StatusCode":0,"StatusMessage":"success"}"#;
-        let sent = testing::send_answered(&PLAIN.replace("url:", keys), firing(), |_| ok(answer)).await;
+        let sent =
+            testing::send_answered(&PLAIN.replace("url:", keys), firing(), |_| ok(answer)).await;
         assert_eq!(
             sent.body(),
             r#"{"card":[],"content":{"text":"firing"},"msg_type":"text","#.to_owned()
@@ -89,13 +94,23 @@ mod tests {
     #[tokio::test]
     async fn refusals_come_with_status_200() {
         for (body, retry, error) in [
-            (r#"{"code":19021,"msg":"sign match fail"}"#, false, "refused with code 19021: sign match fail"),
-            (r#"{"code":9499,"msg":"too many request"}"#, true, "refused with code 9499: too many request"),
+            (
+                r#"{"code":19021,"msg":"sign match fail"}"#,
+                false,
+                "refused with code 19021: sign match fail",
+            ),
+            (
+                r#"{"code":9499,"msg":"too many request"}"#,
+                true,
+                "refused with code 9499: too many request",
+            ),
             (r#"{"StatusCode":1,"StatusMessage":"no"}"#, false, "refused with code 1: no"),
             ("", true, "unexpected answer: "),
         ] {
-            let failure =
-                testing::send_answered(PLAIN, firing(), move |_| ok(body)).await.result.unwrap_err();
+            let failure = testing::send_answered(PLAIN, firing(), move |_| ok(body))
+                .await
+                .result
+                .unwrap_err();
             assert_eq!((failure.retry, failure.error.as_str()), (retry, error));
         }
     }
@@ -106,7 +121,8 @@ mod tests {
         for (code, retry) in [(11232, true), (19001, false)] {
             let body = format!(r#"{{"code":{code},"msg":"no"}}"#);
             let sent =
-                testing::send_answered(PLAIN, firing(), move |_| (400, Vec::new(), body.clone())).await;
+                testing::send_answered(PLAIN, firing(), move |_| (400, Vec::new(), body.clone()))
+                    .await;
             let failure = sent.result.unwrap_err();
             assert_eq!(failure.retry, retry);
             assert!(failure.error.starts_with("unexpected status code 400: {"), "{failure:?}");
@@ -115,10 +131,13 @@ mod tests {
 
     #[tokio::test]
     async fn long_texts_are_cut() {
-        let text =
-            "payload: {card: {elements: [{tag: markdown, content: 'x{{ .CommonAnnotations.text }}'}]}}, url:";
-        let sent = testing::send_answered(&PLAIN.replace("url:", text), wordy(6000), |_| ok(OK)).await;
-        assert_eq!(sent.json()["card"]["elements"][0]["content"], format!("x{}…", "汉".repeat(5998)));
+        let text = "payload: {card: {elements: [{tag: markdown, content: 'x{{ .CommonAnnotations.text }}'}]}}, url:";
+        let sent =
+            testing::send_answered(&PLAIN.replace("url:", text), wordy(6000), |_| ok(OK)).await;
+        assert_eq!(
+            sent.json()["card"]["elements"][0]["content"],
+            format!("x{}…", "汉".repeat(5998))
+        );
     }
 
     #[tokio::test]

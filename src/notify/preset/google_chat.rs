@@ -76,7 +76,8 @@ mod tests {
 
     #[tokio::test]
     async fn long_texts_are_cut() {
-        let yaml = PLAIN.replace("preset:", "payload: {text: 'x{{ .CommonAnnotations.text }}'}, preset:");
+        let yaml =
+            PLAIN.replace("preset:", "payload: {text: 'x{{ .CommonAnnotations.text }}'}, preset:");
         let body = testing::send(&yaml, wordy(10_000)).await.json();
         assert_eq!(body["text"], format!("x{}…", "汉".repeat(9998)));
     }

@@ -31,8 +31,7 @@ impl Preset for Gotify {
 mod tests {
     use crate::notify::testing::{self, firing, wordy};
 
-    const PLAIN: &str =
-        "webhook_configs: [{preset: gotify, url: '$URL/message', headers: {X-Gotify-Key: hunter2}}]";
+    const PLAIN: &str = "webhook_configs: [{preset: gotify, url: '$URL/message', headers: {X-Gotify-Key: hunter2}}]";
 
     #[tokio::test]
     async fn posts_a_message() {
@@ -61,7 +60,8 @@ mod tests {
 
     #[tokio::test]
     async fn long_texts_are_cut() {
-        let yaml = PLAIN.replace("url:", "payload: {message: '{{ .CommonAnnotations.text }}'}, url:");
+        let yaml =
+            PLAIN.replace("url:", "payload: {message: '{{ .CommonAnnotations.text }}'}, url:");
         let body = testing::send(&yaml, wordy(30_000)).await.json();
         assert_eq!(body["message"], format!("{}…", "汉".repeat(21_844)));
     }

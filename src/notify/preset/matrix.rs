@@ -127,7 +127,8 @@ mod tests {
         let integration = testing::integration(&PLAIN.replace("$URL", &bench.url()));
         let mut notification = firing();
         testing::attempt(&integration, notification.clone()).await.unwrap();
-        (notification.attempt, notification.deadline) = (2, notification.deadline + Duration::from_secs(9));
+        (notification.attempt, notification.deadline) =
+            (2, notification.deadline + Duration::from_secs(9));
         testing::attempt(&integration, notification.clone()).await.unwrap();
         notification.delivery = DeliveryId(2);
         testing::attempt(&integration, notification).await.unwrap();
@@ -139,9 +140,13 @@ mod tests {
     #[tokio::test]
     async fn members_may_be_others() {
         let keys = "payload: {msgtype: m.notice, body: '{{ .Status }}', formatted_body: ''}, url: '$URL/base/%23{{ .Status }}/'";
-        let sent = testing::send(&PLAIN.replace("url: '$URL/!r:example.org'", keys), firing()).await;
+        let sent =
+            testing::send(&PLAIN.replace("url: '$URL/!r:example.org'", keys), firing()).await;
         let path = sent.seen[0].uri.path();
-        assert!(path.starts_with("/base/_matrix/client/v3/rooms/%23firing/send/m.room.message/"), "{path}");
+        assert!(
+            path.starts_with("/base/_matrix/client/v3/rooms/%23firing/send/m.room.message/"),
+            "{path}"
+        );
         assert_eq!(sent.body(), "{\"body\":\"firing\",\"msgtype\":\"m.notice\"}\n");
     }
 

@@ -137,7 +137,8 @@ pub(super) fn of(preset: WebhookPreset) -> &'static dyn Preset {
 /// Checks that the configuration gives what it has to.
 pub(super) fn demand(preset: &dyn Preset, is_given: impl Fn(&str) -> bool) -> Result<(), String> {
     let key = if preset.is_form() { "form" } else { "payload" };
-    let missing: Vec<&str> = preset.demanded().iter().copied().filter(|name| !is_given(name)).collect();
+    let missing: Vec<&str> =
+        preset.demanded().iter().copied().filter(|name| !is_given(name)).collect();
     match missing[..] {
         [] => Ok(()),
         _ => Err(format!("the preset needs {} in {key}", missing.join(" and "))),
@@ -231,7 +232,10 @@ mod tests {
         let sent = testing::send(yaml, firing()).await;
         let seen = &sent.seen[0];
         assert_eq!((seen.method.as_str(), seen.uri.to_string().as_str()), ("PUT", "/x?token=t"));
-        assert_eq!((seen.header("x-a"), seen.header("content-type")), (Some("firing"), Some("text/x")));
+        assert_eq!(
+            (seen.header("x-a"), seen.header("content-type")),
+            (Some("firing"), Some("text/x"))
+        );
         assert_eq!(sent.body(), "hello");
         let yaml = "webhook_configs: [{url: '$URL/x', preset: gotify, form: {a: b}}]";
         assert_eq!(testing::send(yaml, firing()).await.body(), "a=b");
@@ -246,8 +250,10 @@ mod tests {
 
     #[tokio::test]
     async fn a_template_that_fails_still_notifies() {
-        let yaml = "webhook_configs: [{url: '$URL/x', preset: gotify, payload: {message: '{{ .Nope }}'}}]";
-        let text = testing::send(yaml, firing()).await.json()["message"].as_str().unwrap().to_owned();
+        let yaml =
+            "webhook_configs: [{url: '$URL/x', preset: gotify, payload: {message: '{{ .Nope }}'}}]";
+        let text =
+            testing::send(yaml, firing()).await.json()["message"].as_str().unwrap().to_owned();
         assert!(
             text.starts_with("[FIRING:1] HighCPU\n") && text.contains("payload.message failed"),
             "{text}"

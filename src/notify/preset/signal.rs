@@ -47,13 +47,15 @@ mod tests {
     async fn a_recipient_is_needed() {
         let yaml = "webhook_configs: [{preset: signal, url: 'http://x/', payload: {message: x}}]";
         let receiver = testing::receiver(yaml);
-        let built = Integration::new("team", &receiver.integrations[0], &testing::context()).unwrap();
+        let built =
+            Integration::new("team", &receiver.integrations[0], &testing::context()).unwrap();
         assert_eq!(built.broken(), Some("the preset needs number and recipients in payload"));
     }
 
     #[tokio::test]
     async fn long_texts_are_cut() {
-        let yaml = PLAIN.replace("payload: {", "payload: {message: '{{ .CommonAnnotations.text }}', ");
+        let yaml =
+            PLAIN.replace("payload: {", "payload: {message: '{{ .CommonAnnotations.text }}', ");
         let body = testing::send(&yaml, wordy(30_000)).await.json();
         assert_eq!(body["message"], format!("{}…", "汉".repeat(21_844)));
     }

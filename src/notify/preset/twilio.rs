@@ -70,11 +70,15 @@ mod tests {
 
     #[tokio::test]
     async fn fields_may_be_others() {
-        let form = "form: {MessagingServiceSid: MG1, To: '+{{ len .Alerts }}', Body: '{{ .Status }}'}";
-        let sent = testing::send(&PLAIN.replace("form: {From: '+100', To: '+200'}", form), firing()).await;
+        let form =
+            "form: {MessagingServiceSid: MG1, To: '+{{ len .Alerts }}', Body: '{{ .Status }}'}";
+        let sent =
+            testing::send(&PLAIN.replace("form: {From: '+100', To: '+200'}", form), firing()).await;
         assert_eq!(sent.body(), "Body=firing&MessagingServiceSid=MG1&To=%2B1");
-        let receiver = testing::receiver(&PLAIN.replace("$URL", "http://x").replace(", To: '+200'", ""));
-        let built = Integration::new("team", &receiver.integrations[0], &testing::context()).unwrap();
+        let receiver =
+            testing::receiver(&PLAIN.replace("$URL", "http://x").replace(", To: '+200'", ""));
+        let built =
+            Integration::new("team", &receiver.integrations[0], &testing::context()).unwrap();
         assert_eq!(built.broken(), Some("the preset needs To in form"));
     }
 
@@ -100,6 +104,9 @@ mod tests {
         let sent = testing::send_answered(PLAIN, firing(), |_| {
             (400, Vec::new(), r#"{"code":21211,"message":"not a number","status":400}"#.to_owned())
         });
-        assert_eq!(sent.await.result.unwrap_err().error, "unexpected status code 400: not a number (21211)");
+        assert_eq!(
+            sent.await.result.unwrap_err().error,
+            "unexpected status code 400: not a number (21211)"
+        );
     }
 }

@@ -37,7 +37,8 @@ mod tests {
         sent.post("/cgi-bin/webhook/send?key=hunter2-hunter2", "application/json");
         assert_eq!(
             sent.body(),
-            r####"{"markdown":{"content":"### [FIRING:1] HighCPU (\u003ceu\u003e critical)\n"####.to_owned()
+            r####"{"markdown":{"content":"### [FIRING:1] HighCPU (\u003ceu\u003e critical)\n"####
+                .to_owned()
                 + r#"**FIRING** HighCPU \u003ceu\u003e critical\n\n\u003e summary: CPU ☃ is \"hot\"\n\n"#
                 + "[Source](http://prom/graph?g0.expr=a\\u0026b)\\n\\n\"},\"msgtype\":\"markdown\"}\n"
         );
@@ -50,15 +51,21 @@ mod tests {
             let body = format!(r#"{{"errcode":{code},"errmsg":"no"}}"#);
             let sent = testing::send_answered(PLAIN, firing(), move |_| ok(&body)).await;
             let failure = sent.result.unwrap_err();
-            assert_eq!((failure.retry, failure.error), (retry, format!("refused with code {code}: no")));
+            assert_eq!(
+                (failure.retry, failure.error),
+                (retry, format!("refused with code {code}: no"))
+            );
         }
     }
 
     #[tokio::test]
     async fn long_texts_are_cut() {
-        let yaml =
-            PLAIN.replace("url:", "payload: {markdown: {content: '{{ .CommonAnnotations.text }}'}}, url:");
-        for (characters, wanted) in [(1366, format!("{}…", "汉".repeat(1364))), (1365, "汉".repeat(1365))]
+        let yaml = PLAIN.replace(
+            "url:",
+            "payload: {markdown: {content: '{{ .CommonAnnotations.text }}'}}, url:",
+        );
+        for (characters, wanted) in
+            [(1366, format!("{}…", "汉".repeat(1364))), (1365, "汉".repeat(1365))]
         {
             let sent = testing::send_answered(&yaml, wordy(characters), |_| ok(OK)).await;
             assert_eq!(sent.json()["markdown"]["content"], wanted);

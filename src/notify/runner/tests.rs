@@ -43,7 +43,10 @@ async fn an_integration_that_is_not_there() {
     let (delivery, outcome, _) = runner.next().await.unwrap();
     assert_eq!(delivery, DeliveryId(7));
     let error = "there is no integration team/webhook/0".to_owned();
-    assert_eq!(outcome, DeliveryOutcome::Failed { error, reason: FailureReason::Other, unconfirmed: false });
+    assert_eq!(
+        outcome,
+        DeliveryOutcome::Failed { error, reason: FailureReason::Other, unconfirmed: false }
+    );
     assert!(runner.next().await.is_none());
 }
 
@@ -68,7 +71,9 @@ async fn attempts_end_when_cancelled_and_by_their_deadline() {
     runner.cancel(DeliveryId(99));
     let mut ended = Vec::new();
     while let Some((delivery, outcome, _)) = runner.next().await {
-        let DeliveryOutcome::Retry { reason, unconfirmed: true, .. } = outcome else { panic!("{outcome:?}") };
+        let DeliveryOutcome::Retry { reason, unconfirmed: true, .. } = outcome else {
+            panic!("{outcome:?}")
+        };
         assert_eq!(reason, FailureReason::ContextDeadlineExceeded);
         ended.push(delivery.0);
     }
@@ -85,7 +90,8 @@ async fn a_dead_service_holds_up_nobody_else() {
     let bench = Bench::start().await;
     let dead = format!("webhook_configs: [{{url: 'http://{}'}}]", silence.local_addr().unwrap());
     let dead = Arc::new(testing::integration(&dead));
-    let alive = format!("webhook_configs: [{{url: 'http://127.0.0.1:1'}}, {{url: '{}'}}]", bench.url());
+    let alive =
+        format!("webhook_configs: [{{url: 'http://127.0.0.1:1'}}, {{url: '{}'}}]", bench.url());
     let receiver = testing::receiver(&alive);
     let alive = Integration::new("team", &receiver.integrations[1], &testing::context()).unwrap();
     let alive = Arc::new(alive);
@@ -109,7 +115,9 @@ async fn a_service_that_hangs_does_not_hold_up_the_right_one() {
     let silence = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = silence.local_addr().unwrap();
     let of = |extra: &str| {
-        Arc::new(testing::integration(&format!("webhook_configs: [{{url: 'http://{address}/{extra}}}]")))
+        Arc::new(testing::integration(&format!(
+            "webhook_configs: [{{url: 'http://{address}/{extra}}}]"
+        )))
     };
     for (new, lasts) in [("'", 20), ("right'", 5), ("', send_resolved: false", 20)] {
         let mut runner = runner();
@@ -149,20 +157,31 @@ async fn thousands_that_hang_hold_up_the_next_for_less_than_a_second() {
         attempts.spawn(async move { beginning.in_turn(|| Box::pin(sleep(takes))).await });
     }
     attempts.join_next().await;
-    assert!((BEGINNING..Duration::from_secs(1)).contains(&began.elapsed()), "{:?}", began.elapsed());
+    assert!(
+        (BEGINNING..Duration::from_secs(1)).contains(&began.elapsed()),
+        "{:?}",
+        began.elapsed()
+    );
 }
 
 #[tokio::test]
 async fn the_answer_of_a_service_does_not_count_for_the_one_in_its_place() {
     let bench = Bench::start().await;
     let at = |path| {
-        Arc::new(testing::integration(&format!("webhook_configs: [{{url: '{}/{path}'}}]", bench.url())))
+        Arc::new(testing::integration(&format!(
+            "webhook_configs: [{{url: '{}/{path}'}}]",
+            bench.url()
+        )))
     };
     for (new, counts) in [("old", true), ("new", false)] {
         let mut runner = runner();
         runner.apply([at("old")], |_| false);
         runner.deliver(notification(0, &at("old")), ready(()));
         runner.apply([at(new)], |_| false);
-        assert_eq!(runner.next().await.unwrap().1 == DeliveryOutcome::Delivered(None), counts, "{new}");
+        assert_eq!(
+            runner.next().await.unwrap().1 == DeliveryOutcome::Delivered(None),
+            counts,
+            "{new}"
+        );
     }
 }

@@ -101,7 +101,11 @@ async fn replies() {
     let text = |text: &str| format!("channel \"#ops\": {text}");
     assert_eq!(
         failure(json("{\"ok\":false,\"error\":\"channel_not_found\"}")).await,
-        Err((false, FailureReason::ClientError, text("error response from Slack: channel_not_found")))
+        Err((
+            false,
+            FailureReason::ClientError,
+            text("error response from Slack: channel_not_found")
+        ))
     );
     assert_eq!(
         failure((200, Vec::new(), "no_text".to_owned())).await,
@@ -131,7 +135,10 @@ async fn verdicts_and_secrets() {
 async fn an_attempt_has_its_own_time_limit() {
     let yaml = "slack_configs: [{api_url: '$URL/', timeout: 1s}]";
     let failure = testing::send_to_silence(yaml, firing()).await.unwrap_err();
-    assert!(failure.retry && failure.error.ends_with("configured slack timeout reached (1s)"), "{failure:?}");
+    assert!(
+        failure.retry && failure.error.ends_with("configured slack timeout reached (1s)"),
+        "{failure:?}"
+    );
 }
 
 /// What replaces its message at a mock of Slack's API, by the paths `/post` and `/update`.
@@ -142,7 +149,8 @@ fn replacing(url: &str) -> Integration {
         let Settings::Slack(config) = settings else { panic!("Slack") };
         let made = Slack::new(config, build).unwrap();
         assert_eq!(made.update_url, "https://slack.com/api/chat.update");
-        let api_url = crate::config::Source::Inline(crate::config::Secret::new(&format!("{url}/post")));
+        let api_url =
+            crate::config::Source::Inline(crate::config::Secret::new(&format!("{url}/post")));
         let api_url = SecretField::literal("api_url", &api_url);
         Box::new(Slack { api_url, update_url: format!("{url}/update"), ..made })
     })
@@ -156,7 +164,8 @@ async fn a_message_that_cannot_be_changed_any_more_is_followed_by_a_new_one() {
     })
     .await;
     let text = |text: &str| ReceiverValue::Text(text.to_owned());
-    let kept = [("channelId".to_owned(), text("C024")), ("threadTs".to_owned(), text("17.5"))].into();
+    let kept =
+        [("channelId".to_owned(), text("C024")), ("threadTs".to_owned(), text("17.5"))].into();
     let later = Notification { receiver_data: Some(Arc::new(kept)), ..firing() };
     let again = testing::attempt(&replacing(&bench.url()), later).await.unwrap();
     assert_eq!(again.receiver_data.unwrap()["threadTs"], text("18.5"));
@@ -170,14 +179,20 @@ async fn a_later_notification_replaces_the_message() {
     let integration = replacing(&bench.url());
     let kept = testing::attempt(&integration, firing()).await.unwrap().receiver_data.unwrap();
     let text = |text: &str| ReceiverValue::Text(text.to_owned());
-    assert_eq!(kept, [("channelId".to_owned(), text("C024")), ("threadTs".to_owned(), text("17.5"))].into());
+    assert_eq!(
+        kept,
+        [("channelId".to_owned(), text("C024")), ("threadTs".to_owned(), text("17.5"))].into()
+    );
     let later = Notification { receiver_data: Some(Arc::new(kept.clone())), ..resolved() };
     let again = testing::attempt(&integration, later).await.unwrap();
     assert_eq!(again.receiver_data, Some(kept));
     let bodies: Vec<serde_json::Value> =
         bench.seen().iter().map(|seen| serde_json::from_slice(&seen.body).unwrap()).collect();
     assert_eq!((bench.seen()[0].uri.path(), bench.seen()[1].uri.path()), ("/post", "/update"));
-    assert_eq!((&bodies[0]["channel"], &bodies[0]["ts"]), (&"#ops".into(), &serde_json::Value::Null));
+    assert_eq!(
+        (&bodies[0]["channel"], &bodies[0]["ts"]),
+        (&"#ops".into(), &serde_json::Value::Null)
+    );
     assert_eq!((&bodies[1]["channel"], &bodies[1]["ts"]), (&"C024".into(), &"17.5".into()));
     // Half of what was kept is no use.
     let half = [("threadTs".to_owned(), text("17.5"))].into();

@@ -30,8 +30,9 @@ async fn publishes_to_a_topic() {
     let authorization = seen.header("authorization").unwrap();
     assert!(authorization.starts_with("AWS4-HMAC-SHA256 Credential=AKID/"), "{authorization}");
     assert!(
-        authorization
-            .contains("/us-east-1/sns/aws4_request, SignedHeaders=content-type;host;x-amz-date, Signature="),
+        authorization.contains(
+            "/us-east-1/sns/aws4_request, SignedHeaders=content-type;host;x-amz-date, Signature="
+        ),
         "{authorization}"
     );
     assert!(seen.header("x-amz-date").is_some());
@@ -60,7 +61,8 @@ async fn a_fifo_topic_gets_the_groups_hash() {
 async fn phones_and_other_targets_with_attributes() {
     let topic = "topic_arn: 'arn:aws:sns:us-east-1:1:ops'";
     let yaml = PLAIN.replace(topic, "phone_number: '+1{{ len .Alerts }}', message: m, subject: s");
-    let wanted = ["Action=Publish", "Message=m", "PhoneNumber=+12", "Subject=s", "Version=2010-03-31"];
+    let wanted =
+        ["Action=Publish", "Message=m", "PhoneNumber=+12", "Subject=s", "Version=2010-03-31"];
     assert_eq!(parameters(&testing::send(&yaml, mixed()).await), wanted);
     let yaml = PLAIN.replace(
         topic,
@@ -91,7 +93,8 @@ async fn long_messages_are_cut_between_characters() {
         ("topic_arn: t", 87_381, 262_143),
         ("target_arn: t", 87_381, 262_143),
     ] {
-        let yaml = PLAIN.replace("topic_arn: 'arn:aws:sns:us-east-1:1:ops'", &format!("{target}, {message}"));
+        let yaml = PLAIN
+            .replace("topic_arn: 'arn:aws:sns:us-east-1:1:ops'", &format!("{target}, {message}"));
         let sent = testing::send(&yaml, wordy(whole)).await;
         assert_eq!(parameters(&sent)[1].len(), "Message=".len() + whole * 3);
         let sent = testing::send(&yaml, wordy(whole + 1)).await;
@@ -104,9 +107,12 @@ async fn long_messages_are_cut_between_characters() {
 
 #[tokio::test]
 async fn templates_that_fail() {
-    let yaml = PLAIN.replace("api_url:", "subject: '{{ .Nope }}', attributes: {a: '{{ .Nope }}'}, api_url:");
+    let yaml = PLAIN
+        .replace("api_url:", "subject: '{{ .Nope }}', attributes: {a: '{{ .Nope }}'}, api_url:");
     let parameters = parameters(&testing::send(&yaml, firing()).await);
-    assert!(parameters[1].contains("subject failed") && parameters[1].contains("attributes.a failed"));
+    assert!(
+        parameters[1].contains("subject failed") && parameters[1].contains("attributes.a failed")
+    );
     assert_eq!(parameters[2], "Subject=[FIRING:1] HighCPU");
     let yaml = PLAIN.replace(":ops'", ":{{ .Nope }}'");
     assert!(!testing::send(&yaml, firing()).await.result.unwrap_err().retry);
@@ -127,7 +133,9 @@ async fn errors_are_aws_own() {
         (500, "InternalError", true, FailureReason::ServerError),
     ] {
         let body = error(code);
-        let sent = testing::send_answered(PLAIN, firing(), move |_| (status, Vec::new(), body.clone())).await;
+        let sent =
+            testing::send_answered(PLAIN, firing(), move |_| (status, Vec::new(), body.clone()))
+                .await;
         let failure = sent.result.unwrap_err();
         assert_eq!((failure.retry, failure.reason), (retry, reason), "{code}");
         assert_eq!(failure.error, format!("unexpected status code {status}: no <way>"));
@@ -143,7 +151,8 @@ async fn statuses_and_secrets() {
 #[test]
 fn of_the_client_aws_takes_tls_and_proxy() {
     let tls_config = TlsConfig { server_name: Some("x".to_owned()), ..TlsConfig::default() };
-    let http = HttpClientConfig { tls_config, follow_redirects: false, ..HttpClientConfig::default() };
+    let http =
+        HttpClientConfig { tls_config, follow_redirects: false, ..HttpClientConfig::default() };
     let made = super::as_aws_does(http, Some("/ca.pem".into()));
     assert!(made.follow_redirects);
     assert_eq!(made.tls_config.server_name.as_deref(), Some("x"));
@@ -154,7 +163,9 @@ fn of_the_client_aws_takes_tls_and_proxy() {
 #[test]
 fn the_region_has_an_address() {
     let config = testing::receiver(&PLAIN.replace("api_url: '$URL/', ", "")).integrations.remove(0);
-    let crate::config::alertmanager::Integration::Sns(settings) = &config.settings else { panic!() };
+    let crate::config::alertmanager::Integration::Sns(settings) = &config.settings else {
+        panic!()
+    };
     let options = crate::net::ClientOptions {
         sigv4: Some(settings.sigv4.clone()),
         ..crate::net::ClientOptions::default()

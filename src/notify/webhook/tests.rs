@@ -30,7 +30,8 @@ async fn posts_alertmanagers_json() {
 
 #[tokio::test]
 async fn the_message_begins_as_templates_write_its_data() {
-    let written = testing::send("webhook_configs: [{url: '$URL', body: '{{ toJson . }}'}]", mixed()).await;
+    let written =
+        testing::send("webhook_configs: [{url: '$URL', body: '{{ toJson . }}'}]", mixed()).await;
     let (written, message) = (written.body(), testing::send(PLAIN, mixed()).await);
     assert!(
         message.body().starts_with(&format!(r#"{},"version""#, &written[..written.len() - 1])),
@@ -43,7 +44,10 @@ async fn the_message_begins_as_templates_write_its_data() {
 async fn shows_the_first_alerts() {
     let sent = testing::send("webhook_configs: [{url: '$URL/hook', max_alerts: 1}]", mixed()).await;
     let body = sent.json();
-    assert_eq!((body["alerts"].as_array().unwrap().len(), &body["truncatedAlerts"]), (1, &1.into()));
+    assert_eq!(
+        (body["alerts"].as_array().unwrap().len(), &body["truncatedAlerts"]),
+        (1, &1.into())
+    );
     assert_eq!(body["status"], "firing");
     assert_eq!(body["commonLabels"]["instance"], "a:9100");
 }
@@ -74,12 +78,16 @@ async fn payload_and_url_are_templates() {
 
 #[tokio::test]
 async fn a_template_that_fails_still_notifies() {
-    let yaml = "webhook_configs: [{url: '$URL/', payload: {text: '{{ .Nope }}', other: '{{ .Status }}'}}]";
+    let yaml =
+        "webhook_configs: [{url: '$URL/', payload: {text: '{{ .Nope }}', other: '{{ .Status }}'}}]";
     let sent = testing::send(yaml, firing()).await;
     let body = sent.json();
     assert_eq!(body["other"], "firing");
     let text = body["text"].as_str().unwrap();
-    assert!(text.starts_with("[FIRING:1] HighCPU\n\nfiring: alertname=HighCPU, cluster=<eu>"), "{text}");
+    assert!(
+        text.starts_with("[FIRING:1] HighCPU\n\nfiring: alertname=HighCPU, cluster=<eu>"),
+        "{text}"
+    );
     assert!(text.contains("The template of payload.text failed: template: :1:3:"), "{text}");
     assert!(sent.result.is_ok());
 }
@@ -113,8 +121,11 @@ async fn the_url_may_stand_in_a_file() {
 #[tokio::test]
 async fn statuses_and_secrets() {
     testing::verdicts(PLAIN, &[], true).await;
-    testing::redacts("webhook_configs: [{url: '$URL/services/hunter2?key=k3y-'}]", &["hunter2", "k3y-"])
-        .await;
+    testing::redacts(
+        "webhook_configs: [{url: '$URL/services/hunter2?key=k3y-'}]",
+        &["hunter2", "k3y-"],
+    )
+    .await;
 }
 
 /// A service that repeats the headers it got: basic authentication, a token, headers of one's own, and a login in the
@@ -138,7 +149,8 @@ async fn what_the_client_adds_is_hidden_too() {
         testing::redacts(&yaml, &["hunter2", encoded]).await;
     }
     let bench = Bench::answering(|seen| (400, Vec::new(), format!("{:?}", seen.headers))).await;
-    let yaml = format!("webhook_configs: [{{url: '{}'}}]", bench.url().replace("//", "//tim:hunter%32@"));
+    let yaml =
+        format!("webhook_configs: [{{url: '{}'}}]", bench.url().replace("//", "//tim:hunter%32@"));
     let failure = bench.send(&yaml, firing()).await.unwrap_err();
     assert!(!failure.error.contains("hunter") && !failure.error.contains(encoded), "{failure:?}");
     assert!(failure.error.contains("Basic <redacted>"), "{failure:?}");
@@ -148,10 +160,12 @@ async fn what_the_client_adds_is_hidden_too() {
 #[tokio::test]
 async fn no_half_of_a_secret_is_left() {
     for before in 970..1000 {
-        let answer = move |_: &Seen| (400, Vec::new(), format!("{}hunter2-of-three", "x".repeat(before)));
+        let answer =
+            move |_: &Seen| (400, Vec::new(), format!("{}hunter2-of-three", "x".repeat(before)));
         let bench = Bench::answering(answer).await;
         let yaml = "http_headers: {X-A: {secrets: [hunter2]}, X-B: {secrets: [hunter2-of-three]}}";
-        let yaml = format!("webhook_configs: [{{url: '{}', http_config: {{{yaml}}}}}]", bench.url());
+        let yaml =
+            format!("webhook_configs: [{{url: '{}', http_config: {{{yaml}}}}}]", bench.url());
         let failure = bench.send(&yaml, firing()).await.unwrap_err();
         assert!(!failure.error.contains("hu") && !failure.error.contains("three"), "{failure:?}");
     }
@@ -183,7 +197,8 @@ async fn a_sloppy_answer_counts_by_its_status() {
 
 #[tokio::test]
 async fn only_the_body_of_a_response_is_redacted() {
-    let yaml = "webhook_configs: [{url: '$URL/', http_config: {authorization: {credentials: Accepted}}}]";
+    let yaml =
+        "webhook_configs: [{url: '$URL/', http_config: {authorization: {credentials: Accepted}}}]";
     for (status, body, shown) in [
         (200, "", "200 OK"),
         (202, "", "202 Accepted"),
@@ -199,7 +214,10 @@ async fn only_the_body_of_a_response_is_redacted() {
 async fn an_attempt_has_its_own_time_limit() {
     let yaml = "webhook_configs: [{url: '$URL/', timeout: 1s}]";
     let failure = testing::send_to_silence(yaml, firing()).await.unwrap_err();
-    assert_eq!((failure.retry, failure.reason, failure.unconfirmed), (true, FailureReason::Other, true));
+    assert_eq!(
+        (failure.retry, failure.reason, failure.unconfirmed),
+        (true, FailureReason::Other, true)
+    );
     let end = ": no answer within 1s: configured webhook timeout reached (1s)";
     assert!(failure.error.starts_with("Post \"<redacted>\": 127.0.0.1:"), "{failure:?}");
     assert!(failure.error.ends_with(end), "{failure:?}");
@@ -229,14 +247,19 @@ async fn method_headers_query_and_text() {
 ";
     let sent = testing::send(yaml, firing()).await;
     let seen = &sent.seen[0];
-    assert_eq!((seen.method.as_str(), seen.uri.to_string().as_str()), ("PUT", "/x?a=b&n=1&q=a%26b+c"));
+    assert_eq!(
+        (seen.method.as_str(), seen.uri.to_string().as_str()),
+        ("PUT", "/x?a=b&n=1&q=a%26b+c")
+    );
     let headers = ["x-status", "content-type", "x-lines"].map(|name| seen.header(name).unwrap());
     assert_eq!(headers, ["firing", "text/markdown", "a b"]);
     assert_eq!(sent.body(), "# HighCPU ☃");
-    let plain = testing::send("webhook_configs: [{url: '$URL/', body: '{{ .Nope }}'}]", firing()).await;
+    let plain =
+        testing::send("webhook_configs: [{url: '$URL/', body: '{{ .Nope }}'}]", firing()).await;
     plain.post("/", "text/plain; charset=utf-8");
     assert!(plain.body().starts_with("[FIRING:1] HighCPU\n"), "{}", plain.body());
-    let yaml = "webhook_configs: [{url: '$URL/', headers: {X-Token: 'hunter2'}, query: {key: 'k 3y'}}]";
+    let yaml =
+        "webhook_configs: [{url: '$URL/', headers: {X-Token: 'hunter2'}, query: {key: 'k 3y'}}]";
     testing::redacts(yaml, &["hunter2", "k 3y", "k+3y"]).await;
     let failing = "webhook_configs: [{url: '$URL/', headers: {X-Token: 'hunter2{{ .Nope }}'}}]";
     let failure = testing::send(failing, firing()).await.result.unwrap_err();
@@ -249,11 +272,19 @@ async fn forms_and_empty_bodies() {
     let sent = testing::send(yaml, firing()).await;
     sent.post("/", "application/x-www-form-urlencoded");
     assert_eq!(sent.body(), "a=x%26y&b=firing+%E2%98%83");
-    let failing =
-        testing::send("webhook_configs: [{url: '$URL/', form: {a: 'hunter2{{ .Nope }}'}}]", firing()).await;
-    assert!(failing.body().contains("form.a") && !failing.body().contains("hunter2"), "{}", failing.body());
+    let failing = testing::send(
+        "webhook_configs: [{url: '$URL/', form: {a: 'hunter2{{ .Nope }}'}}]",
+        firing(),
+    )
+    .await;
+    assert!(
+        failing.body().contains("form.a") && !failing.body().contains("hunter2"),
+        "{}",
+        failing.body()
+    );
     for keys in ["method: GET", "method: delete", "method: GET, body: ''"] {
-        let sent = testing::send(&format!("webhook_configs: [{{url: '$URL/', {keys}}}]"), firing()).await;
+        let sent =
+            testing::send(&format!("webhook_configs: [{{url: '$URL/', {keys}}}]"), firing()).await;
         let seen = &sent.seen[0];
         assert_eq!((seen.body.len(), seen.header("content-type")), (0, None));
     }

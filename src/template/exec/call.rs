@@ -88,7 +88,12 @@ impl<'t> Exec<'_, '_, 't> {
     }
 
     #[inline(always)]
-    fn finish(&mut self, name: &str, node: At<'t>, result: Result<Value, String>) -> Result<Value, Fault> {
+    fn finish(
+        &mut self,
+        name: &str,
+        node: At<'t>,
+        result: Result<Value, String>,
+    ) -> Result<Value, Fault> {
         match result {
             Ok(value) => Ok(value),
             Err(fault) => Err(self.failed_call(name, node, &fault)),
@@ -102,7 +107,12 @@ impl<'t> Exec<'_, '_, 't> {
     }
 
     #[inline]
-    fn check_count(&self, name: &str, signature: Signature, args: Args<'_, '_>) -> Result<(), Fault> {
+    fn check_count(
+        &self,
+        name: &str,
+        signature: Signature,
+        args: Args<'_, '_>,
+    ) -> Result<(), Fault> {
         let got = args.written.len() + usize::from(args.last.is_some());
         let want = signature.fixed.len();
         match signature.variadic {
@@ -117,7 +127,12 @@ impl<'t> Exec<'_, '_, 't> {
         }
     }
 
-    fn short_circuit(&mut self, dot: &Value, deciding: bool, args: Args<'_, 't>) -> Result<Value, Fault> {
+    fn short_circuit(
+        &mut self,
+        dot: &Value,
+        deciding: bool,
+        args: Args<'_, 't>,
+    ) -> Result<Value, Fault> {
         let mut value = Value::Nil;
         for expr in args.written {
             value = self.eval_arg(dot, Param::Value, expr)?;
@@ -139,7 +154,8 @@ impl<'t> Exec<'_, '_, 't> {
             values.push(self.eval_arg(dot, signature.param(index), expr)?);
         }
         if let Some(last) = args.last {
-            values.push(self.validate(last.view().to_value(), signature.param(args.written.len()))?);
+            values
+                .push(self.validate(last.view().to_value(), signature.param(args.written.len()))?);
         }
         Ok(values)
     }

@@ -32,7 +32,11 @@ fn lying<'v>(dot: &'v Value, fields: &[Text]) -> Option<View<'v>> {
 }
 
 impl<'t> Exec<'_, '_, 't> {
-    pub(super) fn eval_pipeline<'v>(&mut self, dot: &'v Value, pipe: &'t Pipe) -> Result<Operand<'v>, Fault>
+    pub(super) fn eval_pipeline<'v>(
+        &mut self,
+        dot: &'v Value,
+        pipe: &'t Pipe,
+    ) -> Result<Operand<'v>, Fault>
     where
         't: 'v,
     {
@@ -71,7 +75,11 @@ impl<'t> Exec<'_, '_, 't> {
                 (Expr::Field { fields, .. }, None) => lying(dot, fields),
                 (Expr::String { text, .. }, None) => Some(View::Text(text)),
                 (Expr::Dot { .. }, None) => Some(View::of(dot)),
-                (Expr::Identifier { function, .. }, Some(View::Text(text))) if function.leaves(text) => lent,
+                (Expr::Identifier { function, .. }, Some(View::Text(text)))
+                    if function.leaves(text) =>
+                {
+                    lent
+                }
                 _ => None,
             };
             let Some(view) = next else { break };
@@ -191,7 +199,9 @@ impl<'t> Exec<'_, '_, 't> {
         };
         if !variable.fields.is_empty() {
             let (receiver, node) = (View::of(&value), At::Variable(variable));
-            return self.eval_fields(dot, receiver, node, &variable.fields, args).map(Operand::into_value);
+            return self
+                .eval_fields(dot, receiver, node, &variable.fields, args)
+                .map(Operand::into_value);
         }
         if !args.is_empty() {
             return self.fail(format!("can't give argument to non-function {variable}"));
@@ -209,7 +219,8 @@ impl<'t> Exec<'_, '_, 't> {
     ) -> Result<Value, Fault> {
         self.at = At::Expr(chain);
         let value = self.eval_arg(dot, Param::Any, operand)?;
-        self.eval_fields(dot, View::of(&value), At::Expr(chain), fields, args).map(Operand::into_value)
+        self.eval_fields(dot, View::of(&value), At::Expr(chain), fields, args)
+            .map(Operand::into_value)
     }
 
     fn eval_fields<'v>(
@@ -228,7 +239,8 @@ impl<'t> Exec<'_, '_, 't> {
                 // What a method made has nowhere to lie but here.
                 Operand::Own(mut made) => {
                     for field in between.get(index + 1..).unwrap_or_default() {
-                        let operand = self.eval_field(dot, View::of(&made), field, node, Args::NONE)?;
+                        let operand =
+                            self.eval_field(dot, View::of(&made), field, node, Args::NONE)?;
                         made = operand.into_value();
                     }
                     let operand = self.eval_field(dot, View::of(&made), last, node, args)?;
@@ -248,14 +260,18 @@ impl<'t> Exec<'_, '_, 't> {
         args: Args<'_, 't>,
     ) -> Result<Operand<'v>, Fault> {
         match methods::member(receiver, name) {
-            Some(Member::Field(view) | Member::Entry(view)) if args.is_empty() => Ok(Operand::Lent(view)),
+            Some(Member::Field(view) | Member::Entry(view)) if args.is_empty() => {
+                Ok(Operand::Lent(view))
+            }
             Some(Member::Method(method)) => {
                 self.eval_method(dot, receiver, method, node, args).map(Operand::Own)
             }
             Some(Member::Field(_)) => {
                 self.fail(format!("{name} has arguments but cannot be invoked as function"))
             }
-            Some(Member::Entry(_)) => self.fail(format!("{name} is not a method but has arguments")),
+            Some(Member::Entry(_)) => {
+                self.fail(format!("{name} is not a method but has arguments"))
+            }
             Some(Member::Unexported) => {
                 let type_name = receiver.type_name().unwrap_or_default();
                 self.fail(format!("{name} is an unexported field of struct type {type_name}"))
@@ -274,7 +290,12 @@ impl<'t> Exec<'_, '_, 't> {
     }
 
     /// Evaluates an operand for a parameter, and checks that the parameter takes it.
-    pub(super) fn eval_arg(&mut self, dot: &Value, param: Param, expr: &'t Expr) -> Result<Value, Fault> {
+    pub(super) fn eval_arg(
+        &mut self,
+        dot: &Value,
+        param: Param,
+        expr: &'t Expr,
+    ) -> Result<Value, Fault> {
         self.at = At::Expr(expr);
         let value = match expr {
             Expr::Dot { .. } => dot.clone(),
@@ -286,16 +307,18 @@ impl<'t> Exec<'_, '_, 't> {
             }
             Expr::Field { fields, .. } => match lying(dot, fields) {
                 Some(view) => return self.validate(view.to_value(), param),
-                None => {
-                    self.eval_fields(dot, View::of(dot), At::Expr(expr), fields, Args::NONE)?.into_value()
-                }
+                None => self
+                    .eval_fields(dot, View::of(dot), At::Expr(expr), fields, Args::NONE)?
+                    .into_value(),
             },
             Expr::Variable(variable) => self.eval_variable(dot, variable, Args::NONE)?,
             Expr::Pipe(pipe) => self.eval_nested(dot, pipe)?.into_value(),
             Expr::Identifier { function, .. } => {
                 self.eval_call(dot, *function, At::Expr(expr), Args::NONE)?
             }
-            Expr::Chain { operand, fields, .. } => self.eval_chain(dot, expr, operand, fields, Args::NONE)?,
+            Expr::Chain { operand, fields, .. } => {
+                self.eval_chain(dot, expr, operand, fields, Args::NONE)?
+            }
             Expr::Bool { .. } | Expr::Number { .. } | Expr::String { .. } => {
                 return self.eval_constant(param, expr);
             }
@@ -307,7 +330,9 @@ impl<'t> Exec<'_, '_, 't> {
     fn eval_constant(&self, param: Param, expr: &'t Expr) -> Result<Value, Fault> {
         match (param, expr) {
             (Param::Value | Param::Any, expr) => self.eval_literal(expr),
-            (Param::String, Expr::String { text, .. }) => Ok(Value::Str(StrType::String, text.clone())),
+            (Param::String, Expr::String { text, .. }) => {
+                Ok(Value::Str(StrType::String, text.clone()))
+            }
             (Param::String, expr) => self.fail(format!("expected string; found {expr}")),
             (Param::Int | Param::Duration, expr) => {
                 let int = match expr {
@@ -320,7 +345,9 @@ impl<'t> Exec<'_, '_, 't> {
                     None => self.fail(format!("expected integer; found {expr}")),
                 }
             }
-            (param, expr) => self.fail(format!("can't handle {expr} for arg of type {}", param.type_name())),
+            (param, expr) => {
+                self.fail(format!("can't handle {expr} for arg of type {}", param.type_name()))
+            }
         }
     }
 

@@ -109,8 +109,10 @@ impl Printer<'_> {
             _ => "",
         };
         if !float.is_finite() {
-            let sign = if digits.starts_with("Inf") && flags.plus && !negative { "+" } else { sign };
-            return self.pad_without_zeros(format!("{sign}{}", digits.trim_start_matches('+')).as_bytes());
+            let sign =
+                if digits.starts_with("Inf") && flags.plus && !negative { "+" } else { sign };
+            return self
+                .pad_without_zeros(format!("{sign}{}", digits.trim_start_matches('+')).as_bytes());
         }
         if flags.sharp && format != 'b' {
             digits = with_point(&digits, format, precision);
@@ -154,7 +156,11 @@ fn with_point(digits: &str, format: char, precision: Option<usize>) -> String {
 }
 
 /// Go's `strconv.FormatFloat`; no precision means as many digits as tell the value apart.
-pub(in crate::template) fn format_float(float: f64, format: char, precision: Option<usize>) -> String {
+pub(in crate::template) fn format_float(
+    float: f64,
+    format: char,
+    precision: Option<usize>,
+) -> String {
     if float.is_nan() {
         return "NaN".to_owned();
     }
@@ -190,8 +196,11 @@ fn general_form(float: f64, letter: char, precision: Option<usize>) -> String {
     };
     let (mantissa, exponent) = scientific.split_once('e').unwrap_or((&scientific, "0"));
     let exponent: i64 = exponent.parse().unwrap_or_default();
-    let trimmed =
-        if mantissa.contains('.') { mantissa.trim_end_matches('0').trim_end_matches('.') } else { mantissa };
+    let trimmed = if mantissa.contains('.') {
+        mantissa.trim_end_matches('0').trim_end_matches('.')
+    } else {
+        mantissa
+    };
     let digits = trimmed.chars().filter(char::is_ascii_digit).count() as i64;
     let threshold = match precision {
         None => 6,
@@ -259,6 +268,10 @@ fn hex_form(float: f64, letter: char, precision: Option<usize>) -> String {
     };
     let point = if shown.is_empty() { "" } else { "." };
     let direction = if exponent < 0 { '-' } else { '+' };
-    let text = format!("{sign}0x{}{point}{shown}p{direction}{:02}", mantissa >> 52, exponent.unsigned_abs());
+    let text = format!(
+        "{sign}0x{}{point}{shown}p{direction}{:02}",
+        mantissa >> 52,
+        exponent.unsigned_abs()
+    );
     if letter == 'X' { text.to_ascii_uppercase() } else { text }
 }

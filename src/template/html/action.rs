@@ -13,7 +13,11 @@ use crate::template::{
 };
 
 /// Adds to an action's pipeline what makes its value safe in the context.
-pub(super) fn escape_action(context: Context, action: &Action, source: &Arc<Source>) -> Walked<Action> {
+pub(super) fn escape_action(
+    context: Context,
+    action: &Action,
+    source: &Arc<Source>,
+) -> Walked<Action> {
     if !action.pipe.decl.is_empty() {
         return Ok((context, action.clone()));
     }
@@ -22,7 +26,9 @@ pub(super) fn escape_action(context: Context, action: &Action, source: &Arc<Sour
     let unquoted = context.state == State::Attr && context.delim == Delim::SpaceOrTagEnd;
     let last = action.pipe.commands.len().saturating_sub(1);
     for (index, command) in action.pipe.commands.iter().enumerate() {
-        let Some(name) = function_name(command).filter(|name| is_predefined(name)) else { continue };
+        let Some(name) = function_name(command).filter(|name| is_predefined(name)) else {
+            continue;
+        };
         if index < last || unquoted && name == "html" {
             let description = format!("predefined escaper {} disallowed in template", quote(name));
             return Err(Fault { place: place(), description });
@@ -48,7 +54,9 @@ pub(super) fn escape_action(context: Context, action: &Action, source: &Arc<Sour
             escapers.push("_html_template_jsvalescaper");
             context.slash = Slash::Division;
         }
-        State::JsDoubleQuoted | State::JsSingleQuoted => escapers.push("_html_template_jsstrescaper"),
+        State::JsDoubleQuoted | State::JsSingleQuoted => {
+            escapers.push("_html_template_jsstrescaper")
+        }
         State::JsTemplate => escapers.push("_html_template_jstmpllitescaper"),
         State::JsRegexp => escapers.push("_html_template_jsregexpescaper"),
         State::Css => escapers.push("_html_template_cssvaluefilter"),
@@ -100,9 +108,9 @@ fn function_name(command: &Command) -> Option<&'static str> {
 /// The user's name for what an escaper does.
 fn equivalent(name: &'static str) -> &'static str {
     match name {
-        "_html_template_attrescaper" | "_html_template_htmlescaper" | "_html_template_rcdataescaper" => {
-            "html"
-        }
+        "_html_template_attrescaper"
+        | "_html_template_htmlescaper"
+        | "_html_template_rcdataescaper" => "html",
         "_html_template_urlescaper" | "_html_template_urlnormalizer" => "urlquery",
         name => name,
     }
@@ -147,10 +155,13 @@ fn with_escapers(pipe: &Pipe, mut escapers: Vec<&'static str>) -> Pipe {
         kept -= usize::from(duplicate);
     }
     pipe.commands.truncate(kept);
-    let present: Vec<&'static str> = pipe.commands.iter().filter_map(function_name).map(equivalent).collect();
+    let present: Vec<&'static str> =
+        pipe.commands.iter().filter_map(function_name).map(equivalent).collect();
     for escaper in escapers {
         let last = pipe.commands.last().and_then(function_name);
-        if !present.contains(&equivalent(escaper)) && !last.is_some_and(|last| is_redundant(last, escaper)) {
+        if !present.contains(&equivalent(escaper))
+            && !last.is_some_and(|last| is_redundant(last, escaper))
+        {
             pipe.commands.extend(call_of(escaper, pos));
         }
     }
@@ -164,7 +175,8 @@ fn split_call(pipe: &mut Pipe, own: &'static str) {
     if only.args.len() < 2 {
         return;
     }
-    if let (Some(first), Some(function)) = (only.args.first_mut(), Function::escaper("_eval_args_")) {
+    if let (Some(first), Some(function)) = (only.args.first_mut(), Function::escaper("_eval_args_"))
+    {
         *first = Expr::Identifier { pos: first.pos(), function };
     }
     pipe.commands.extend(call_of(own, pos));

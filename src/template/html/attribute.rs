@@ -99,7 +99,12 @@ pub(super) fn is_script_type(value: &[u8]) -> bool {
         Some(version) => matches!(version, "0" | "1" | "2" | "3" | "4" | "5"),
         None => matches!(
             name,
-            "ecmascript" | "javascript" | "jscript" | "livescript" | "x-ecmascript" | "x-javascript"
+            "ecmascript"
+                | "javascript"
+                | "jscript"
+                | "livescript"
+                | "x-ecmascript"
+                | "x-javascript"
         ),
     }
 }
@@ -178,7 +183,8 @@ fn entity_at(text: &[u8]) -> Option<(char, usize)> {
             _ => (number, 10, 2),
         };
         let len = digits.iter().take_while(|b| char::from(**b).is_digit(radix)).count();
-        let code = std::str::from_utf8(digits.get(..len)?).ok().filter(|digits| !digits.is_empty())?;
+        let code =
+            std::str::from_utf8(digits.get(..len)?).ok().filter(|digits| !digits.is_empty())?;
         let code = u32::from_str_radix(code, radix).unwrap_or(u32::MAX);
         let c = char::from_u32(code).filter(|c| *c != '\0').unwrap_or(char::REPLACEMENT_CHARACTER);
         let semicolon = usize::from(digits.get(len) == Some(&b';'));

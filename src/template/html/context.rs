@@ -54,11 +54,17 @@ impl State {
     }
 
     pub(super) fn is_in_tag(self) -> bool {
-        matches!(self, Self::Tag | Self::AttrName | Self::AfterName | Self::BeforeValue | Self::Attr)
+        matches!(
+            self,
+            Self::Tag | Self::AttrName | Self::AfterName | Self::BeforeValue | Self::Attr
+        )
     }
 
     pub(super) fn is_script_literal(self) -> bool {
-        matches!(self, Self::JsDoubleQuoted | Self::JsSingleQuoted | Self::JsTemplate | Self::JsRegexp)
+        matches!(
+            self,
+            Self::JsDoubleQuoted | Self::JsSingleQuoted | Self::JsTemplate | Self::JsRegexp
+        )
     }
 
     fn name(self) -> &'static str {

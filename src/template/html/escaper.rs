@@ -114,7 +114,8 @@ pub(in crate::template) fn srcset(machine: &mut Machine<'_>, args: &[Value]) -> 
     let (text, kind) = stringify(machine, args);
     if kind == StrType::Url {
         let url = process_url(&text, true);
-        return machine.make_text(url.split(|b| *b == b',').collect::<Vec<_>>().join(b"%2c".as_slice()));
+        return machine
+            .make_text(url.split(|b| *b == b',').collect::<Vec<_>>().join(b"%2c".as_slice()));
     }
     let candidates: Vec<Vec<u8>> = text.split(|b| *b == b',').map(srcset_candidate).collect();
     machine.make_text(candidates.join(&b','))
@@ -154,8 +155,8 @@ pub(in crate::template) fn is_normal_url(text: &[u8]) -> bool {
 fn is_url_byte(text: &[u8], at: usize, byte: u8, normalise: bool) -> bool {
     match byte {
         byte if byte.is_ascii_alphanumeric() => true,
-        b'!' | b'#' | b'$' | b'&' | b'*' | b'+' | b',' | b'/' | b':' | b';' | b'=' | b'?' | b'@' | b'['
-        | b']' => normalise,
+        b'!' | b'#' | b'$' | b'&' | b'*' | b'+' | b',' | b'/' | b':' | b';' | b'=' | b'?'
+        | b'@' | b'[' | b']' => normalise,
         b'-' | b'.' | b'_' | b'~' => true,
         b'%' => {
             let digits = text.get(at + 1..at + 3);
@@ -257,7 +258,8 @@ fn strip_tags(text: &[u8]) -> Vec<u8> {
         let Ok((next, read)) = step else { return out };
         if matches!(context.state, State::Text | State::Rcdata) {
             let read_text = rest.get(..read).unwrap_or_default();
-            let open = read_text.iter().rposition(|b| *b == b'<').filter(|_| next.state != context.state);
+            let open =
+                read_text.iter().rposition(|b| *b == b'<').filter(|_| next.state != context.state);
             out.extend_from_slice(read_text.get(..open.unwrap_or(read)).unwrap_or_default());
         } else {
             all_text = false;
@@ -279,7 +281,10 @@ pub(in crate::template) fn js_str(machine: &mut Machine<'_>, args: &[Value]) -> 
     machine.make_text(replace_js(&text, js_string_escape))
 }
 
-pub(in crate::template) fn js_template_literal(machine: &mut Machine<'_>, args: &[Value]) -> Outcome {
+pub(in crate::template) fn js_template_literal(
+    machine: &mut Machine<'_>,
+    args: &[Value],
+) -> Outcome {
     let (text, _) = stringify(machine, args);
     machine.make_text(replace_js(&text, |c| match c {
         '$' => Some("\\u0024"),
@@ -361,8 +366,8 @@ pub(in crate::template) fn js_value(machine: &mut Machine<'_>, args: &[Value]) -
         Ok(encoded) => encoded,
         Err(fault) => return machine.make_text(json_fault(&fault)),
     };
-    let pad =
-        encoded.first().is_some_and(|b| is_js_ident(*b)) || encoded.last().is_some_and(|b| is_js_ident(*b));
+    let pad = encoded.first().is_some_and(|b| is_js_ident(*b))
+        || encoded.last().is_some_and(|b| is_js_ident(*b));
     machine.make_text(if pad { [b" ", encoded.as_slice(), b" "].concat() } else { encoded })
 }
 

@@ -18,10 +18,14 @@ pub(super) fn escape_text(mut context: Context, text: &Text) -> Walked<Text> {
             .map_err(|description| Fault { place: Place::default(), description })?;
         let end = at + read;
         if matches!(context.state, State::Text | State::Rcdata) {
-            let open = part(at, end).iter().rposition(|b| *b == b'<').filter(|_| next.state != context.state);
+            let open = part(at, end)
+                .iter()
+                .rposition(|b| *b == b'<')
+                .filter(|_| next.state != context.state);
             for place in at..open.map_or(end, |open| at + open) {
                 let rest = part(place, text.len());
-                let doctype = rest.get(..9).is_some_and(|word| word.eq_ignore_ascii_case(b"<!DOCTYPE"));
+                let doctype =
+                    rest.get(..9).is_some_and(|word| word.eq_ignore_ascii_case(b"<!DOCTYPE"));
                 if rest.first() == Some(&b'<') && !doctype {
                     out.extend_from_slice(part(written, place));
                     out.extend_from_slice(b"&lt;");

@@ -22,9 +22,11 @@ const MAX_NODES: usize = 200_000;
 
 /// The templates that `root` can reach, escaped; `root` itself under its name.
 pub(in crate::template) fn escape(trees: &Trees, root: &str) -> Result<Trees, Error> {
-    let mut escaper = Escaper { trees, found: Found::default(), loops: Vec::new(), nodes: 0, depth: 0 };
+    let mut escaper =
+        Escaper { trees, found: Found::default(), loops: Vec::new(), nodes: 0, depth: 0 };
     let no_place = Place::default();
-    let (context, _) = escaper.tree(Context::default(), root, no_place).map_err(|fault| fault.error(root))?;
+    let (context, _) =
+        escaper.tree(Context::default(), root, no_place).map_err(|fault| fault.error(root))?;
     if context.state != State::Text {
         let description = format!("ends in a non-text context: {context}");
         return Err(Fault { place: Place::default(), description }.error(root));
@@ -101,7 +103,12 @@ impl Escaper<'_> {
 
     /// A template that calls itself is escaped on the assumption that it ends where it began; if that was wrong, once more with
     /// the context in which it ended.
-    fn output_context(&mut self, context: Context, name: &str, tree: &Arc<Tree>) -> Result<Context, Fault> {
+    fn output_context(
+        &mut self,
+        context: Context,
+        name: &str,
+        tree: &Arc<Tree>,
+    ) -> Result<Context, Fault> {
         let (first, fits) = self.body(context.clone(), context.clone(), name, tree)?;
         if fits {
             return Ok(first);
@@ -118,7 +125,13 @@ impl Escaper<'_> {
     }
 
     /// Escapes a body, assuming a context for its recursive calls; keeps the result if the assumption holds.
-    fn body(&mut self, context: Context, assumed: Context, name: &str, tree: &Arc<Tree>) -> Walked<bool> {
+    fn body(
+        &mut self,
+        context: Context,
+        assumed: Context,
+        name: &str,
+        tree: &Arc<Tree>,
+    ) -> Walked<bool> {
         self.found.output.insert(name.to_owned(), assumed.clone());
         let before = self.found.clone();
         self.found.called.clear();
@@ -266,15 +279,27 @@ fn node_pos(node: &Node) -> usize {
     }
 }
 
-fn join(one: Context, two: Context, place: Place, name: &str, prefix: &str) -> Result<Context, Fault> {
+fn join(
+    one: Context,
+    two: Context,
+    place: Place,
+    name: &str,
+    prefix: &str,
+) -> Result<Context, Fault> {
     let (first, second) = (one.to_string(), two.to_string());
     one.joined(two).ok_or_else(|| Fault {
         place,
-        description: format!("{prefix}{{{{{name}}}}} branches end in different contexts: {first}, {second}"),
+        description: format!(
+            "{prefix}{{{{{name}}}}} branches end in different contexts: {first}, {second}"
+        ),
     })
 }
 
-fn join_loop(mut end: Context, ends: Loop, place: &impl Fn(usize) -> Place) -> Result<Context, Fault> {
+fn join_loop(
+    mut end: Context,
+    ends: Loop,
+    place: &impl Fn(usize) -> Place,
+) -> Result<Context, Fault> {
     for (context, pos) in ends.breaks {
         end = join(end, context, place(pos), "range", "at range loop break: ")?;
     }

@@ -11,15 +11,20 @@ use crate::{model::quote, template::text::runes};
 pub(super) fn transition(context: Context, text: &[u8]) -> Step {
     match context.state {
         State::Js => js(context, text),
-        State::JsDoubleQuoted | State::JsSingleQuoted | State::JsRegexp => js_delimited(context, text),
+        State::JsDoubleQuoted | State::JsSingleQuoted | State::JsRegexp => {
+            js_delimited(context, text)
+        }
         State::JsTemplate => js_template(context, text),
         State::JsBlockComment => Ok(block_comment(context, text, State::Js)),
         State::CssBlockComment => Ok(block_comment(context, text, State::Css)),
         State::JsLineComment | State::JsHtmlOpenComment | State::JsHtmlCloseComment => {
-            let end = runes(text).find(|(_, c, _)| matches!(c, '\n' | '\r' | '\u{2028}' | '\u{2029}'));
+            let end =
+                runes(text).find(|(_, c, _)| matches!(c, '\n' | '\r' | '\u{2028}' | '\u{2029}'));
             Ok(line_comment(context, text, State::Js, end.map(|(at, _, _)| at)))
         }
-        State::CssLineComment => Ok(line_comment(context, text, State::Css, find_any(text, 0, b"\n\x0c\r"))),
+        State::CssLineComment => {
+            Ok(line_comment(context, text, State::Css, find_any(text, 0, b"\n\x0c\r")))
+        }
         State::Css => Ok(css(context, text)),
         State::CssDoubleQuoted
         | State::CssSingleQuoted
@@ -37,7 +42,12 @@ fn block_comment(context: Context, text: &[u8], after: State) -> (Context, usize
     }
 }
 
-fn line_comment(context: Context, text: &[u8], after: State, end: Option<usize>) -> (Context, usize) {
+fn line_comment(
+    context: Context,
+    text: &[u8],
+    after: State,
+    end: Option<usize>,
+) -> (Context, usize) {
     match end {
         Some(at) => (Context { state: after, ..context }, at),
         None => (context, text.len()),
@@ -51,14 +61,19 @@ fn js(mut context: Context, text: &[u8]) -> Step {
     };
     let (before, rest) = text.split_at(at);
     context.slash = next_slash(before, context.slash);
-    let literal = |state: State, context: Context| Context { state, slash: Slash::Regexp, ..context };
+    let literal =
+        |state: State, context: Context| Context { state, slash: Slash::Regexp, ..context };
     let mut read = at + 1;
     match rest.first() {
         Some(b'"') => context = literal(State::JsDoubleQuoted, context),
         Some(b'\'') => context = literal(State::JsSingleQuoted, context),
         Some(b'`') => context = literal(State::JsTemplate, context),
-        Some(b'/') if rest.starts_with(b"//") => (context.state, read) = (State::JsLineComment, at + 2),
-        Some(b'/') if rest.starts_with(b"/*") => (context.state, read) = (State::JsBlockComment, at + 2),
+        Some(b'/') if rest.starts_with(b"//") => {
+            (context.state, read) = (State::JsLineComment, at + 2)
+        }
+        Some(b'/') if rest.starts_with(b"/*") => {
+            (context.state, read) = (State::JsBlockComment, at + 2)
+        }
         Some(b'/') => match context.slash {
             Slash::Regexp => context.state = State::JsRegexp,
             Slash::Division => context.slash = Slash::Regexp,
@@ -74,7 +89,9 @@ fn js(mut context: Context, text: &[u8]) -> Step {
         Some(b'-') if rest.starts_with(b"-->") => {
             (context.state, read) = (State::JsHtmlCloseComment, at + 3);
         }
-        Some(b'#') if rest.starts_with(b"#!") => (context.state, read) = (State::JsLineComment, at + 2),
+        Some(b'#') if rest.starts_with(b"#!") => {
+            (context.state, read) = (State::JsLineComment, at + 2)
+        }
         Some(b'#') => {
             // A private name is never a keyword.
             read += rest.iter().skip(1).take_while(|b| is_js_ident(**b)).count();
@@ -181,11 +198,12 @@ fn next_slash(text: &[u8], before: Slash) -> Slash {
             if run % 2 == 1 { Slash::Regexp } else { Slash::Division }
         }
         b'.' => {
-            let number = trimmed.len() > 1 && trimmed.iter().rev().nth(1).is_some_and(u8::is_ascii_digit);
+            let number =
+                trimmed.len() > 1 && trimmed.iter().rev().nth(1).is_some_and(u8::is_ascii_digit);
             if number { Slash::Division } else { Slash::Regexp }
         }
-        b',' | b'<' | b'>' | b'=' | b'*' | b'%' | b'&' | b'|' | b'^' | b'?' | b'!' | b'~' | b'(' | b'['
-        | b':' | b';' | b'{' | b'}' => Slash::Regexp,
+        b',' | b'<' | b'>' | b'=' | b'*' | b'%' | b'&' | b'|' | b'^' | b'?' | b'!' | b'~'
+        | b'(' | b'[' | b':' | b';' | b'{' | b'}' => Slash::Regexp,
         _ => {
             let word = trimmed.iter().rev().take_while(|b| is_js_ident(**b)).count();
             let (before, word) = trimmed.split_at(trimmed.len() - word);
@@ -237,7 +255,8 @@ fn css(mut context: Context, text: &[u8]) -> (Context, usize) {
     while let Some(at) = find_any(text, from, b"(\"'/") {
         let (read, state) = match (text.get(at), text.get(at + 1)) {
             (Some(b'('), _) if ends_with_url(text.get(..at).unwrap_or_default()) => {
-                let start = at + 1 + text.iter().skip(at + 1).take_while(|b| is_css_space(**b)).count();
+                let start =
+                    at + 1 + text.iter().skip(at + 1).take_while(|b| is_css_space(**b)).count();
                 match text.get(start) {
                     Some(b'"') => (start + 1, State::CssDoubleQuotedUrl),
                     Some(b'\'') => (start + 1, State::CssSingleQuotedUrl),
@@ -269,8 +288,9 @@ fn ends_with_url(text: &[u8]) -> bool {
     let text = text.get(..end).unwrap_or_default();
     let Some(start) = text.len().checked_sub(3) else { return false };
     let (before, word) = text.split_at(start);
-    let joined =
-        before.last().is_some_and(|b| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'_' | 0x80..));
+    let joined = before
+        .last()
+        .is_some_and(|b| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'_' | 0x80..));
     word.eq_ignore_ascii_case(b"url") && !joined
 }
 

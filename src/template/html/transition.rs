@@ -127,7 +127,8 @@ fn tag(context: Context, text: &[u8]) -> Step {
     let Some(byte) = text.get(start) else { return Ok((context, text.len())) };
     if *byte == b'>' {
         let state = context.element.content();
-        let element = if context.element == Element::Meta { Element::None } else { context.element };
+        let element =
+            if context.element == Element::Meta { Element::None } else { context.element };
         return Ok((Context { element, ..Context::of(state) }, start + 1));
     }
     let end = eat_attr_name(text, start)?;

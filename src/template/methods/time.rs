@@ -27,7 +27,8 @@ pub(super) static TIME: [Method; 43] = [
         Ok(Value::Bytes(machine.pay(out)?))
     }),
     method("AppendText", &[Param::Bytes], |machine, value, args| {
-        let text = time(value).rfc3339_nano().map_err(|fault| format!("Time.AppendText: {fault}"))?;
+        let text =
+            time(value).rfc3339_nano().map_err(|fault| format!("Time.AppendText: {fault}"))?;
         Ok(Value::Bytes(machine.pay([&bytes(args.first()), text.as_slice()].concat())?))
     }),
     unusable("Clock", "function Clock has 3 return values; should be 1 or 2"),
@@ -36,7 +37,10 @@ pub(super) static TIME: [Method; 43] = [
         "ISOWeek",
         "invalid function signature for ISOWeek: second return value should be error; is int",
     ),
-    unusable("Zone", "invalid function signature for Zone: second return value should be error; is int"),
+    unusable(
+        "Zone",
+        "invalid function signature for Zone: second return value should be error; is int",
+    ),
     unusable(
         "ZoneBounds",
         "invalid function signature for ZoneBounds: second return value should be error; is time.Time",
@@ -56,14 +60,18 @@ pub(super) static TIME: [Method; 43] = [
         Ok(Value::Bool(time.zone().is_dst_at(time.unix())))
     }),
     method("IsZero", &[], |_, value, _| Ok(Value::Bool(time(value).is_zero()))),
-    method("Local", &[], |machine, value, _| shown(time(value).with_zone(machine.environment.local.clone()))),
+    method("Local", &[], |machine, value, _| {
+        shown(time(value).with_zone(machine.environment.local.clone()))
+    }),
     method("Location", &[], |_, value, _| Ok(Value::Location(time(value).zone().clone()))),
     method("MarshalJSON", &[], |_, value, _| {
-        let text = time(value).rfc3339_nano().map_err(|fault| format!("Time.MarshalJSON: {fault}"))?;
+        let text =
+            time(value).rfc3339_nano().map_err(|fault| format!("Time.MarshalJSON: {fault}"))?;
         Ok(Value::Bytes([b"\"", text.as_slice(), b"\""].concat().into()))
     }),
     method("MarshalText", &[], |_, value, _| {
-        let text = time(value).rfc3339_nano().map_err(|fault| format!("Time.MarshalText: {fault}"))?;
+        let text =
+            time(value).rfc3339_nano().map_err(|fault| format!("Time.MarshalText: {fault}"))?;
         Ok(Value::Bytes(text.into()))
     }),
     method("Minute", &[], |_, value, _| int(civil(value).minute)),
@@ -80,11 +88,15 @@ pub(super) static TIME: [Method; 43] = [
     method("Unix", &[], |_, value, _| int64(time(value).unix())),
     method("UnixMicro", &[], |_, value, _| {
         let time = time(value);
-        int64(time.unix().wrapping_mul(1_000_000).wrapping_add(i64::from(time.nanosecond() / 1_000)))
+        int64(
+            time.unix().wrapping_mul(1_000_000).wrapping_add(i64::from(time.nanosecond() / 1_000)),
+        )
     }),
     method("UnixMilli", &[], |_, value, _| {
         let time = time(value);
-        int64(time.unix().wrapping_mul(1_000).wrapping_add(i64::from(time.nanosecond() / 1_000_000)))
+        int64(
+            time.unix().wrapping_mul(1_000).wrapping_add(i64::from(time.nanosecond() / 1_000_000)),
+        )
     }),
     method("UnixNano", &[], |_, value, _| int64(time(value).unix_nanos())),
     method("Weekday", &[], |_, value, _| Ok(Value::Int(IntType::Weekday, civil(value).weekday()))),
@@ -92,7 +104,9 @@ pub(super) static TIME: [Method; 43] = [
     method("YearDay", &[], |_, value, _| int(civil(value).year_day())),
     method("MarshalBinary", &[], |_, value, _| marshal_binary(value, b"")),
     method("GobEncode", &[], |_, value, _| marshal_binary(value, b"")),
-    method("AppendBinary", &[Param::Bytes], |_, value, args| marshal_binary(value, &bytes(args.first()))),
+    method("AppendBinary", &[Param::Bytes], |_, value, args| {
+        marshal_binary(value, &bytes(args.first()))
+    }),
 ];
 
 pub(super) static DURATION: [Method; 10] = [
@@ -103,8 +117,12 @@ pub(super) static DURATION: [Method; 10] = [
     method("Milliseconds", &[], |_, value, _| int64(nanos(value) / 1_000_000)),
     method("Microseconds", &[], |_, value, _| int64(nanos(value) / 1_000)),
     method("Nanoseconds", &[], |_, value, _| int64(nanos(value))),
-    method("Round", &[D], |_, value, args| span(round_duration(nanos(value), duration(args.first())))),
-    method("Truncate", &[D], |_, value, args| span(truncate_duration(nanos(value), duration(args.first())))),
+    method("Round", &[D], |_, value, args| {
+        span(round_duration(nanos(value), duration(args.first())))
+    }),
+    method("Truncate", &[D], |_, value, args| {
+        span(truncate_duration(nanos(value), duration(args.first())))
+    }),
     method("String", &[], to_string),
 ];
 

@@ -30,7 +30,11 @@ fn decimal(value: u64, digits: usize) -> String {
     let unit = 10u64.pow(digits as u32);
     let fraction = format!("{:0digits$}", value % unit);
     let fraction = fraction.trim_end_matches('0');
-    if fraction.is_empty() { (value / unit).to_string() } else { format!("{}.{fraction}", value / unit) }
+    if fraction.is_empty() {
+        (value / unit).to_string()
+    } else {
+        format!("{}.{fraction}", value / unit)
+    }
 }
 
 pub(in crate::template) fn truncate_duration(nanos: i64, unit: i64) -> i64 {

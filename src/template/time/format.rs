@@ -50,7 +50,9 @@ impl Time {
         }
         if self.offset() == 0 {
             // As all times of alerts: to read the layout would be 3 % of a webhook's notification.
-            return Ok(Timestamp::from_unix(self.unix(), self.nanosecond()).to_string().into_bytes());
+            return Ok(Timestamp::from_unix(self.unix(), self.nanosecond())
+                .to_string()
+                .into_bytes());
         }
         Ok(self.format(RFC3339_NANO))
     }
@@ -64,7 +66,9 @@ impl Time {
             zone if zone.is_local() => "time.Local".to_owned(),
             zone => format!("time.Location({})", quote(zone.name())),
         };
-        format!("time.Date({year}, time.{month}, {day}, {hour}, {minute}, {second}, {nanos}, {zone})")
+        format!(
+            "time.Date({year}, time.{month}, {day}, {hour}, {minute}, {second}, {nanos}, {zone})"
+        )
     }
 
     fn append_chunk(&self, out: &mut Vec<u8>, civil: &Civil, chunk: Chunk) {

@@ -144,7 +144,8 @@ impl Time {
     }
 
     fn remainder(&self, unit: i64) -> i128 {
-        (self.total_nanos() + i128::from(EPOCH_FROM_YEAR_ONE) * 1_000_000_000).rem_euclid(i128::from(unit))
+        (self.total_nanos() + i128::from(EPOCH_FROM_YEAR_ONE) * 1_000_000_000)
+            .rem_euclid(i128::from(unit))
     }
 }
 

@@ -37,7 +37,9 @@ pub(in crate::template) fn parse_in_utc(layout: &[u8], value: &[u8]) -> Result<T
         match fields.read(&mut scan, chunk, suffix) {
             Ok(()) => {}
             Err(Fault::Syntax) => return Err(mismatch(layout, value, hold, matched)),
-            Err(Fault::Range(what)) => return Err(described(value, &format!("{what} out of range"))),
+            Err(Fault::Range(what)) => {
+                return Err(described(value, &format!("{what} out of range")));
+            }
         }
     }
 }
@@ -72,7 +74,11 @@ struct Fields {
     zone_name: Vec<u8>,
 }
 
-fn in_range(value: i64, limit: std::ops::RangeInclusive<i64>, what: &'static str) -> Result<i64, Fault> {
+fn in_range(
+    value: i64,
+    limit: std::ops::RangeInclusive<i64>,
+    what: &'static str,
+) -> Result<i64, Fault> {
     if limit.contains(&value) { Ok(value) } else { Err(Fault::Range(what)) }
 }
 
@@ -152,7 +158,12 @@ impl Fields {
     }
 
     /// A fraction may follow the seconds though the layout does not name it.
-    fn read_second(&mut self, scan: &mut Scan<'_>, chunk: Chunk, suffix: &[u8]) -> Result<(), Fault> {
+    fn read_second(
+        &mut self,
+        scan: &mut Scan<'_>,
+        chunk: Chunk,
+        suffix: &[u8],
+    ) -> Result<(), Fault> {
         self.second = in_range(scan.number(chunk == Chunk::ZeroSecond)?, 0..=59, "second")?;
         let fraction = matches!(scan.value.first(), Some(b'.' | b',')) && scan.digit(1).is_some();
         let named = matches!(next_chunk(suffix).1, Some(Chunk::Fraction { .. }));
@@ -212,7 +223,8 @@ impl Fields {
             return Err("day out of range");
         }
         let Self { year, hour, minute, second, nanos, .. } = self;
-        let utc = Time::from_civil(Civil { year, month, day, hour, minute, second, nanos }, Zone::Utc);
+        let utc =
+            Time::from_civil(Civil { year, month, day, hour, minute, second, nanos }, Zone::Utc);
         let shift = |offset: i32, name: &[u8]| {
             let zone = Zone::Fixed { name: Text::from(name), offset };
             Time::new(utc.seconds - i64::from(offset), nanos, zone)

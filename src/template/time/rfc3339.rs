@@ -16,7 +16,8 @@ pub(super) fn parse_rfc3339(value: &[u8]) -> Option<Time> {
     };
     let (year, month) = (number(0, 4, 0..=9999)?, number(5, 7, 1..=12)?);
     let day = number(8, 10, 1..=days_in(month, year))?;
-    let (hour, minute, second) = (number(11, 13, 0..=23)?, number(14, 16, 0..=59)?, number(17, 19, 0..=59)?);
+    let (hour, minute, second) =
+        (number(11, 13, 0..=23)?, number(14, 16, 0..=59)?, number(17, 19, 0..=59)?);
     let marks = [(4, b'-'), (7, b'-'), (10, b'T'), (13, b':'), (16, b':')];
     if marks.iter().any(|(at, mark)| value.get(*at) != Some(mark)) {
         return None;

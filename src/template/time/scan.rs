@@ -60,7 +60,11 @@ impl<'a> Scan<'a> {
     pub(super) fn name(&mut self, names: &[&str], short: bool) -> Result<i64, Fault> {
         for (index, name) in names.iter().enumerate() {
             let name = if short { name.get(..3).unwrap_or(name) } else { name };
-            if self.value.get(..name.len()).is_some_and(|head| head.eq_ignore_ascii_case(name.as_bytes())) {
+            if self
+                .value
+                .get(..name.len())
+                .is_some_and(|head| head.eq_ignore_ascii_case(name.as_bytes()))
+            {
                 self.take(name.len())?;
                 return Ok(index as i64);
             }

@@ -62,7 +62,11 @@ impl Zone {
         match rules.filter(|rules| rules.iana_name() == Some(name)) {
             Some(rules) => {
                 let rules = LazyLock::new(Box::new(move || rules) as _);
-                Ok(Self::Named(Arc::new(NamedZone { name: name.to_owned(), rules, is_local: false })))
+                Ok(Self::Named(Arc::new(NamedZone {
+                    name: name.to_owned(),
+                    rules,
+                    is_local: false,
+                })))
             }
             None => Err(format!("unknown time zone {name}")),
         }
@@ -89,7 +93,9 @@ impl Zone {
         match self {
             Self::Utc => Text::from_static("UTC"),
             Self::Fixed { name, .. } => name.clone(),
-            Self::Named(zone) => Text::from(zone.rules.to_offset_info(instant(unix)).abbreviation()),
+            Self::Named(zone) => {
+                Text::from(zone.rules.to_offset_info(instant(unix)).abbreviation())
+            }
         }
     }
 

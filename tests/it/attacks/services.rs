@@ -8,8 +8,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 
 /// Half of the hostile texts. Pushover has one address, where they never arrive: its attempts shall not slow the others.
-pub(super) const ROUTES: &str =
-    "{receiver: pushover, matchers: [n=1], continue: true}, {receiver: rest, matchers: ['n=~\".?[13579]\"']}";
+pub(super) const ROUTES: &str = "{receiver: pushover, matchers: [n=1], continue: true}, {receiver: rest, matchers: ['n=~\".?[13579]\"']}";
 
 pub(super) fn receivers(http: SocketAddr, mail: SocketAddr) -> String {
     let summary = "'{{ .CommonAnnotations.summary }}'";

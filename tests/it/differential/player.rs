@@ -26,7 +26,13 @@ pub(super) trait System {
     async fn pass(&mut self, duration: Duration);
 
     /// Sends a request to one peer, below the route prefix. Returns the status and the body.
-    async fn request(&mut self, peer: usize, method: Method, path: &str, body: String) -> (u16, String);
+    async fn request(
+        &mut self,
+        peer: usize,
+        method: Method,
+        path: &str,
+        body: String,
+    ) -> (u16, String);
 
     /// Makes every peer load `config`.
     async fn reload(&mut self, config: &str) -> Result<(), String>;
@@ -72,7 +78,8 @@ impl<S: System> Player<'_, S> {
         match command {
             Command::Alert(alerts) => {
                 let now = self.system.now();
-                let alerts: Value = alerts.iter().map(|alert| alert.json(self.began, now)).collect();
+                let alerts: Value =
+                    alerts.iter().map(|alert| alert.json(self.began, now)).collect();
                 for peer in 0..self.peers {
                     self.expect_ok(peer, Method::POST, "/api/v2/alerts", alerts.to_string()).await;
                 }
@@ -109,7 +116,11 @@ impl<S: System> Player<'_, S> {
                 let (status, text) =
                     self.system.request(0, verb, path, body.clone().unwrap_or_default()).await;
                 let body = serde_json::from_str(&text).unwrap_or_else(|_| text.trim_end().into());
-                self.responses.push(Entry::Response { request: format!("{method} {path}"), status, body });
+                self.responses.push(Entry::Response {
+                    request: format!("{method} {path}"),
+                    status,
+                    body,
+                });
             }
         }
     }
@@ -131,7 +142,8 @@ impl<S: System> Player<'_, S> {
             silence["id"] = json!(id);
         }
         let text = self.expect_ok(0, Method::POST, "/api/v2/silences", silence.to_string()).await;
-        let response: Value = serde_json::from_str(&text).unwrap_or_else(|error| panic!("{error}: {text}"));
+        let response: Value =
+            serde_json::from_str(&text).unwrap_or_else(|error| panic!("{error}: {text}"));
         let id = response["silenceID"].as_str().unwrap_or_else(|| panic!("no silence: {text}"));
         self.silences.insert(name.to_owned(), id.to_owned());
     }
@@ -141,7 +153,11 @@ impl<S: System> Player<'_, S> {
         while self.system.sink().received().iter().filter(|request| request.taken).count() < count {
             if self.system.now() > deadline {
                 let request = format!("await {count}");
-                self.responses.push(Entry::Response { request, status: 0, body: "not reached".into() });
+                self.responses.push(Entry::Response {
+                    request,
+                    status: 0,
+                    body: "not reached".into(),
+                });
                 return;
             }
             self.system.pass(POLL_INTERVAL).await;

@@ -39,9 +39,15 @@ pub(super) async fn run(
         if processes.longest_delay < STALL || accept_stalled(&transcript) {
             return Ok(transcript);
         }
-        eprintln!("{}: {program:?}: the machine stalled for {:?}", script.name, processes.longest_delay);
+        eprintln!(
+            "{}: {program:?}: the machine stalled for {:?}",
+            script.name, processes.longest_delay
+        );
     }
-    Err(format!("{}: the machine stalled in all {MAX_STALLED_RUNS} runs. Reduce its load.", script.name))
+    Err(format!(
+        "{}: the machine stalled in all {MAX_STALLED_RUNS} runs. Reduce its load.",
+        script.name
+    ))
 }
 
 enum Process {
@@ -123,7 +129,13 @@ impl System for Processes {
         }
     }
 
-    async fn request(&mut self, peer: usize, method: Method, path: &str, body: String) -> (u16, String) {
+    async fn request(
+        &mut self,
+        peer: usize,
+        method: Method,
+        path: &str,
+        body: String,
+    ) -> (u16, String) {
         let sent = Instant::now();
         let mut request = self.peers[peer].api.request(method, path);
         if !body.is_empty() {
@@ -166,7 +178,12 @@ impl System for Processes {
 }
 
 impl Peer {
-    async fn start(program: Program, script: &Script, config: &str, mut flags: Vec<String>) -> Self {
+    async fn start(
+        program: Program,
+        script: &Script,
+        config: &str,
+        mut flags: Vec<String>,
+    ) -> Self {
         let prefix = script.prefix.as_deref();
         if program == Program::Alertmanager {
             flags.extend(prefix.map(|prefix| format!("--web.route-prefix={prefix}")));

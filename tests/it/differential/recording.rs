@@ -30,10 +30,13 @@ pub(super) fn read(script: &Script) -> Result<Transcript, String> {
         .map_err(|error| format!("{name}: cannot read the recording: {error}. {advice}"))?;
     let mut lines = text.lines();
     if lines.next() != Some(header(script).to_string().as_str()) {
-        return Err(format!("{name}: the recording is of another script or Alertmanager version. {advice}"));
+        return Err(format!(
+            "{name}: the recording is of another script or Alertmanager version. {advice}"
+        ));
     }
     let entries = lines.map(serde_json::from_str).collect::<Result<_, _>>();
-    let transcript = Transcript(entries.map_err(|error| format!("{name}: invalid recording: {error}"))?);
+    let transcript =
+        Transcript(entries.map_err(|error| format!("{name}: invalid recording: {error}"))?);
     transcript
         .check_summary(script.upstream.as_ref().unwrap_or(&script.expected))
         .map_err(|error| format!("{name}: the recording contradicts the script; {error}"))?;

@@ -84,8 +84,9 @@ impl Script {
                 part.push('\n');
             }
         }
-        let part =
-            |place: usize| parts.get(place).cloned().unwrap_or_else(|| panic!("{name}: too few parts"));
+        let part = |place: usize| {
+            parts.get(place).cloned().unwrap_or_else(|| panic!("{name}: too few parts"))
+        };
         let header = part(0);
         let settings: Vec<&str> =
             header.lines().filter(|line| !line.starts_with('#') && !line.is_empty()).collect();
@@ -124,7 +125,10 @@ impl Script {
             _ => &[],
         });
         let times = alerts.flat_map(|alert| [&alert.start, &alert.end]).flatten();
-        times.filter(|time| *time != "now").map(|time| (moment(time, began, began), time.clone())).collect()
+        times
+            .filter(|time| *time != "now")
+            .map(|time| (moment(time, began, began), time.clone()))
+            .collect()
     }
 }
 
@@ -142,7 +146,11 @@ fn command(line: &str) -> Command {
         }
         "reload" | "reload-fails" => {
             let (old, new) = rest.split_once(" => ").expect("old => new");
-            Command::Reload { old: old.to_owned(), new: new.to_owned(), fails: word == "reload-fails" }
+            Command::Reload {
+                old: old.to_owned(),
+                new: new.to_owned(),
+                fails: word == "reload-fails",
+            }
         }
         "restart" => Command::Restart,
         "get" => Command::Request { method: "GET".to_owned(), path: rest.to_owned(), body: None },
@@ -156,8 +164,13 @@ fn command(line: &str) -> Command {
 }
 
 fn alert(text: &str) -> AlertLine {
-    let mut alert =
-        AlertLine { labels: Vec::new(), annotations: Vec::new(), start: None, end: None, link: None };
+    let mut alert = AlertLine {
+        labels: Vec::new(),
+        annotations: Vec::new(),
+        start: None,
+        end: None,
+        link: None,
+    };
     for word in text.split_whitespace() {
         match word.split_once('=') {
             None => alert.labels.push(("alertname".to_owned(), word.to_owned())),
@@ -232,7 +245,8 @@ impl AlertLine {
 }
 
 fn moment(text: &str, began: jiff::Timestamp, now: jiff::Timestamp) -> String {
-    let signed = |text: &str| jiff::SignedDuration::try_from(duration(text)).expect("a short duration");
+    let signed =
+        |text: &str| jiff::SignedDuration::try_from(duration(text)).expect("a short duration");
     let time = match text.split_at(1) {
         ("-", rest) => began - signed(rest),
         ("+", rest) => began + signed(rest),

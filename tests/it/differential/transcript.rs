@@ -30,7 +30,11 @@ pub(super) struct Transcript(pub(super) Vec<Entry>);
 
 impl Transcript {
     /// `given_times` are the script's own times. They are the only ones that are the same in every run.
-    pub(super) fn new(sink: &Sink, responses: Vec<Entry>, given_times: &BTreeMap<String, String>) -> Self {
+    pub(super) fn new(
+        sink: &Sink,
+        responses: Vec<Entry>,
+        given_times: &BTreeMap<String, String>,
+    ) -> Self {
         let mut accepted = sink.received();
         accepted.retain(|request| request.taken);
         accepted.sort_by_key(|request| (request.path.clone(), group_key(&request.body).to_owned()));
@@ -57,7 +61,8 @@ impl Transcript {
                     if group.replace((path, key)) != Some((path, key)) {
                         writeln!(text, "{path} {key}").expect("a string");
                     }
-                    let alerts: Vec<String> = list(&body["alerts"]).iter().map(shown_alert).collect();
+                    let alerts: Vec<String> =
+                        list(&body["alerts"]).iter().map(shown_alert).collect();
                     match body["truncatedAlerts"].as_u64() {
                         Some(0) | None => format!("  {}", alerts.join(" ")),
                         Some(count) => format!("  {} +{count}", alerts.join(" ")),
@@ -77,7 +82,11 @@ impl Transcript {
     /// Fails unless the summary is `expected`.
     pub(super) fn check_summary(&self, expected: &str) -> Result<(), String> {
         let summary = self.summary();
-        if summary == expected { Ok(()) } else { Err(format!("got:\n{summary}expected:\n{expected}")) }
+        if summary == expected {
+            Ok(())
+        } else {
+            Err(format!("got:\n{summary}expected:\n{expected}"))
+        }
     }
 
     /// Fails with the first entry that differs from the recording.
@@ -85,7 +94,9 @@ impl Transcript {
         self.check_summary(&recording.summary())?;
         let json = |entry| serde_json::to_string(entry).expect("JSON");
         match self.0.iter().zip(&recording.0).find(|(got, recorded)| got != recorded) {
-            Some((got, recorded)) => Err(format!("got:\n{}\nrecorded:\n{}\n", json(got), json(recorded))),
+            Some((got, recorded)) => {
+                Err(format!("got:\n{}\nrecorded:\n{}\n", json(got), json(recorded)))
+            }
             None => Ok(()),
         }
     }
@@ -109,14 +120,19 @@ fn shown_alert(alert: &Value) -> String {
 }
 
 fn shown_item(item: &Value) -> String {
-    let inner: Vec<String> = list(&item["alerts"]).iter().map(|alert| values(&alert["labels"])).collect();
+    let inner: Vec<String> =
+        list(&item["alerts"]).iter().map(|alert| values(&alert["labels"])).collect();
     match item {
         _ if item["comment"].is_string() => {
             format!("{}={}", item["comment"].as_str().unwrap_or_default(), item["status"]["state"])
         }
         _ if item["alerts"].is_array() => format!("[{}]", inner.join(" ")),
         _ if item["status"]["state"].is_string() => {
-            format!("{}={}", values(&item["labels"]), item["status"]["state"].as_str().unwrap_or_default())
+            format!(
+                "{}={}",
+                values(&item["labels"]),
+                item["status"]["state"].as_str().unwrap_or_default()
+            )
         }
         _ => item.to_string(),
     }
@@ -137,7 +153,9 @@ fn normalise(value: &mut Value, given_times: &BTreeMap<String, String>) {
             }
         }
         Value::String(text) => {
-            if let Some(time) = text.parse::<jiff::Timestamp>().ok().filter(|time| time.as_second() > 0) {
+            if let Some(time) =
+                text.parse::<jiff::Timestamp>().ok().filter(|time| time.as_second() > 0)
+            {
                 *text = given_times.get(&written(time)).map_or("a time", String::as_str).to_owned();
             }
         }

@@ -37,11 +37,16 @@ pub(super) async fn run(script: &Script) -> Transcript {
     let config = script.config_for(&sink);
     let positions = 0..u32::try_from(script.members).expect("a small cluster");
     let clusters = positions.map(|position| Cluster { position, settled: true });
-    let peers = clusters.map(|cluster| Instance::start(&script.flags, &config, cluster, START)).collect();
+    let peers =
+        clusters.map(|cluster| Instance::start(&script.flags, &config, cluster, START)).collect();
     let mut simulation = Simulation { peers, sink, now: START, hanging_paths: BTreeSet::new() };
     let transcript = play(&mut simulation, script).await;
     for peer in &simulation.peers {
-        assert!(peer.engine.delivery().balance().holds(), "{}: a change is not accounted for", script.name);
+        assert!(
+            peer.engine.delivery().balance().holds(),
+            "{}: a change is not accounted for",
+            script.name
+        );
     }
     transcript
 }
@@ -82,7 +87,9 @@ impl Simulation {
         match action {
             Action::Deliver(notification) => self.deliver(peer, *notification).await,
             Action::Cancel(delivery) => self.peers[peer].runner.cancel(delivery),
-            Action::GossipEntry(key, entry) => self.gossip(peer, &DeliveryEvent::PeerEntry { key, entry }),
+            Action::GossipEntry(key, entry) => {
+                self.gossip(peer, &DeliveryEvent::PeerEntry { key, entry })
+            }
             Action::GossipSilence(silence, expires_at) => {
                 let silence = Box::new((*silence).clone());
                 self.gossip(peer, &DeliveryEvent::PeerSilence { silence, expires_at });
@@ -110,7 +117,10 @@ impl Simulation {
         self.peers[peer].runner.deliver(notification, std::future::ready(()));
         let deadline = jiff::Timestamp::now() + DEADLINE;
         while !self.collect_outcomes(peer).contains(&delivery) {
-            assert!(jiff::Timestamp::now() < deadline, "an attempt neither ended nor reached the sink");
+            assert!(
+                jiff::Timestamp::now() < deadline,
+                "an attempt neither ended nor reached the sink"
+            );
             let received = self.sink.received().into_iter().nth(received_before);
             if received.is_some_and(|request| self.hanging_paths.contains(&request.path)) {
                 return;
@@ -147,7 +157,13 @@ impl System for Simulation {
         }
     }
 
-    async fn request(&mut self, peer: usize, method: Method, path: &str, body: String) -> (u16, String) {
+    async fn request(
+        &mut self,
+        peer: usize,
+        method: Method,
+        path: &str,
+        body: String,
+    ) -> (u16, String) {
         self.step().await;
         let response = self.peers[peer].respond(self.now, &method, path, body.as_bytes()).await;
         let status = response.status().as_u16();

@@ -9,7 +9,8 @@ async fn the_default_name_belongs_to_the_data_directory() {
     let mut tocsin = unnamed_sidecar(&dead, &alertmanager_yml(&pager), "1s").start().await;
     fire(&tocsin, &["A"]).await;
     let first = eventually("a notification", || async { pager.notifications().pop() }).await;
-    let name = std::fs::read_to_string(tocsin.directory().join("data/fallback-name")).expect("the name");
+    let name =
+        std::fs::read_to_string(tocsin.directory().join("data/fallback-name")).expect("the name");
     assert_eq!(first.body["groupLabels"]["tocsin"], format!("fallback:{}", name.trim()));
 
     // Under a new name, `B` would open a second incident.

@@ -16,7 +16,9 @@ async fn a_reload_with_a_corrected_url_does_not_send_what_was_silenced_meanwhile
     let wrong = corrected.replace(&pager.url(), &format!("http://{}/", broken.address()));
     let tocsin = TocsinBuilder::new(&wrong).flag("--no-config.auto-reload").start().await;
     fire(&tocsin, &["Silenced", "Wanted"]).await;
-    broken.wait_for_body(|body| body["alerts"].as_array().is_some_and(|alerts| alerts.len() == 2)).await;
+    broken
+        .wait_for_body(|body| body["alerts"].as_array().is_some_and(|alerts| alerts.len() == 2))
+        .await;
     silence(&tocsin, "Silenced").await;
     tocsin.set_config(&corrected);
     assert_eq!(tocsin.reload().await.0, 200);
@@ -41,7 +43,8 @@ async fn long_suspensions_with_3s_between_them_do_not_stop_a_peer_from_notifying
         tocsin.signal("CONT").await;
         let next_suspension = Instant::now() + Duration::from_secs(3);
         // For a second after a gap, tocsin rejects pushes that may have waited in a socket.
-        let push = || async { (tocsin.push(&alerts(&["A", "B"], HOUR)).await == Ok(200)).then_some(()) };
+        let push =
+            || async { (tocsin.push(&alerts(&["A", "B"], HOUR)).await == Ok(200)).then_some(()) };
         eventually("the push is accepted", push).await;
         sleep_until(next_suspension).await;
         if pager.history(REGULAR).len() > 1 {

@@ -46,7 +46,8 @@ impl Link {
 
 /// A connection that meets a cut hangs until the link is restored, and is then closed.
 async fn relay(mut client: TcpStream, server: String, mut is_up: watch::Receiver<bool>) {
-    let copy = async { copy_bidirectional(&mut client, &mut TcpStream::connect(server).await?).await };
+    let copy =
+        async { copy_bidirectional(&mut client, &mut TcpStream::connect(server).await?).await };
     tokio::select! {
         biased;
         _ = is_up.wait_for(|is_up| !is_up) => {}

@@ -45,8 +45,14 @@ fn assert_incident_stayed_open(pager: &Pager, name: &str, cut_at: Instant) {
     };
     let (regular, fallback) = (times(regular_key(name)), times(fallback_key(name)));
     let (false_resolve, opened, reminder) = (regular[1], fallback[0], fallback[1]);
-    assert!((MINUTE * 7 / 4..=MINUTE * 2 + DELIVERY).contains(&opened), "{name} was opened at {opened:?}");
-    assert!((opened..reminder).contains(&false_resolve), "{name} was resolved at {false_resolve:?}");
+    assert!(
+        (MINUTE * 7 / 4..=MINUTE * 2 + DELIVERY).contains(&opened),
+        "{name} was opened at {opened:?}"
+    );
+    assert!(
+        (opened..reminder).contains(&false_resolve),
+        "{name} was resolved at {false_resolve:?}"
+    );
 }
 
 #[tokio::test]

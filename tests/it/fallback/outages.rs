@@ -5,7 +5,9 @@ use std::time::Duration;
 use serde_json::json;
 
 use super::link::Link;
-use super::{AFTER, FALLBACK, Pager, REGULAR, alertmanager_yml, fire, let_groups_flush, push, resolve};
+use super::{
+    AFTER, FALLBACK, Pager, REGULAR, alertmanager_yml, fire, let_groups_flush, push, resolve,
+};
 use super::{sidecar, unnamed_sidecar};
 use crate::harness::{Alertmanager, Api, Reply, Sink, TocsinBuilder, eventually};
 
@@ -24,7 +26,8 @@ async fn while_a_fires(tocsin: &Api, steps: impl Future<Output = ()>) {
 }
 
 async fn wait_until_accepted(alertmanager: &Alertmanager) {
-    eventually("the Alertmanager has the alert", || async { alertmanager.alerts().await.pop() }).await;
+    eventually("the Alertmanager has the alert", || async { alertmanager.alerts().await.pop() })
+        .await;
 }
 
 #[tokio::test]
@@ -149,7 +152,8 @@ async fn a_site_resolves_only_its_own_incident_in_a_shared_group() {
 async fn only_the_alerts_of_the_dead_entry_are_notified() {
     let pager = Pager::start().await;
     let config = alertmanager_yml(&pager);
-    let mut dying = Alertmanager::start("0.33", &config.replace("group_wait: 0s", "group_wait: 1h")).await;
+    let mut dying =
+        Alertmanager::start("0.33", &config.replace("group_wait: 0s", "group_wait: 1h")).await;
     let healthy = Alertmanager::start("0.33", &config).await;
     let entries = [(&dying, "A"), (&healthy, "B")].map(|(alertmanager, name)| {
         json!({
@@ -195,13 +199,20 @@ async fn the_fallback_on_alert_strands_what_the_alertmanager_cannot_deliver() {
 
     fire(&tocsin, &[TRIGGER]).await;
     pager.wait_for_open(&[(FALLBACK, &format!("A {TRIGGER}"))]).await;
-    assert!(tocsin.log().contains("Fallback started: an alert that matches --delivery.fallback-on fires"));
+    assert!(
+        tocsin
+            .log()
+            .contains("Fallback started: an alert that matches --delivery.fallback-on fires")
+    );
     resolve(&tocsin, &[TRIGGER]).await;
     pager.wait_for_open(&[(FALLBACK, "A")]).await;
     tocsin.wait_for_metric("tocsin_fallback_stranded_alerts", 0.0).await;
     resolve(&tocsin, &["A"]).await;
     pager.wait_for_open(&[]).await;
-    assert_eq!(pager.history(FALLBACK), [&format!("+A +{TRIGGER}"), &format!("+A -{TRIGGER}"), "-A"]);
+    assert_eq!(
+        pager.history(FALLBACK),
+        [&format!("+A +{TRIGGER}"), &format!("+A -{TRIGGER}"), "-A"]
+    );
     tocsin.assert_balance().await;
 }
 

@@ -53,7 +53,8 @@ impl Pager {
             if body["status"] == "resolved" {
                 open.remove(&key);
             } else {
-                let firing: Vec<&str> = alerts.split(' ').filter_map(|it| it.strip_prefix('+')).collect();
+                let firing: Vec<&str> =
+                    alerts.split(' ').filter_map(|it| it.strip_prefix('+')).collect();
                 open.insert(key, firing.join(" "));
             }
         }
@@ -62,21 +63,31 @@ impl Pager {
 
     /// Waits until exactly these incidents are open.
     pub(super) async fn wait_for_open(&self, incidents: &[(&str, &str)]) {
-        let wanted = incidents.iter().map(|&(key, names)| (key.to_owned(), names.to_owned())).collect();
-        self.wait_until(&format!("open incidents {incidents:?}"), || self.open_incidents() == wanted).await;
+        let wanted =
+            incidents.iter().map(|&(key, names)| (key.to_owned(), names.to_owned())).collect();
+        self.wait_until(&format!("open incidents {incidents:?}"), || {
+            self.open_incidents() == wanted
+        })
+        .await;
     }
 
     /// Waits for `count` notifications with this group key, and returns its history.
     pub(super) async fn wait_for(&self, key: &str, count: usize) -> Vec<String> {
-        self.wait_until(&format!("{count} notifications for {key}"), || self.history(key).len() >= count)
-            .await;
+        self.wait_until(&format!("{count} notifications for {key}"), || {
+            self.history(key).len() >= count
+        })
+        .await;
         self.history(key)
     }
 
     async fn wait_until(&self, what: &str, condition: impl Fn() -> bool) {
         let start = Instant::now();
         while !condition() {
-            assert!(start.elapsed() < DEADLINE, "not within {DEADLINE:?}: {what}\n{}", self.timeline(start));
+            assert!(
+                start.elapsed() < DEADLINE,
+                "not within {DEADLINE:?}: {what}\n{}",
+                self.timeline(start)
+            );
             sleep(Duration::from_millis(20)).await;
         }
     }
@@ -84,7 +95,8 @@ impl Pager {
     /// One line per notification, with its time relative to `zero`.
     pub(super) fn timeline(&self, zero: Instant) -> String {
         let line = |Notification { at, key, alerts, .. }| {
-            let seconds = at.duration_since(zero).as_secs_f64() - zero.duration_since(at).as_secs_f64();
+            let seconds =
+                at.duration_since(zero).as_secs_f64() - zero.duration_since(at).as_secs_f64();
             format!("{seconds:+7.1}s {key} {alerts}\n")
         };
         self.notifications().into_iter().map(line).collect()
@@ -96,7 +108,8 @@ fn summarize(body: &Value) -> String {
         let sign = if alert["status"] == "firing" { '+' } else { '-' };
         format!("{sign}{}", alert["labels"]["alertname"].as_str().expect("an alert name"))
     };
-    let mut alerts: Vec<String> = body["alerts"].as_array().expect("alerts").iter().map(describe).collect();
+    let mut alerts: Vec<String> =
+        body["alerts"].as_array().expect("alerts").iter().map(describe).collect();
     alerts.sort();
     alerts.join(" ")
 }

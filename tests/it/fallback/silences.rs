@@ -47,7 +47,10 @@ async fn a_silence_from_the_outage_mutes_the_alertmanager_until_it_is_expired_th
     assert_eq!(pager.history(REGULAR), [""; 0]);
 
     let path = format!("/api/v2/silence/{}", id.as_str().expect("an ID"));
-    assert_eq!(upstream.request(Method::DELETE, &path).send().await.expect("a response").status(), 200);
+    assert_eq!(
+        upstream.request(Method::DELETE, &path).send().await.expect("a response").status(),
+        200
+    );
     pager.wait_for_open(&[(REGULAR, "A"), (FALLBACK, "A")]).await;
     assert_eq!(pager.history(FALLBACK), ["+A"]);
     tocsin.assert_balance().await;

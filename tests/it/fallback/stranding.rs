@@ -13,7 +13,9 @@ fn probes(alertmanager: &Sink) -> usize {
 #[tokio::test]
 async fn alerts_that_a_dead_alertmanager_had_accepted_are_notified() {
     let (pager, alertmanager) = (Pager::start().await, Sink::start().await);
-    let tocsin = sidecar(&alertmanager.address().to_string(), &alertmanager_yml(&pager), AFTER).start().await;
+    let tocsin = sidecar(&alertmanager.address().to_string(), &alertmanager_yml(&pager), AFTER)
+        .start()
+        .await;
     fire(&tocsin, &["A", "B"]).await;
     alertmanager.wait_for(2).await;
     let_groups_flush().await;
@@ -27,7 +29,8 @@ async fn alerts_that_a_dead_alertmanager_had_accepted_are_notified() {
 async fn alerts_for_a_hung_alertmanager_are_notified() {
     let (pager, alertmanager) = (Pager::start().await, Sink::start().await);
     alertmanager.set_reply(Reply::Never);
-    let tocsin = sidecar(&alertmanager.address().to_string(), &alertmanager_yml(&pager), "1s").start().await;
+    let tocsin =
+        sidecar(&alertmanager.address().to_string(), &alertmanager_yml(&pager), "1s").start().await;
     fire(&tocsin, &["A"]).await;
     assert_eq!(pager.wait_for(FALLBACK, 1).await, ["+A"]);
     tocsin.assert_balance().await;
@@ -37,7 +40,9 @@ async fn alerts_for_a_hung_alertmanager_are_notified() {
 async fn a_rejected_alert_is_notified_without_the_rest_of_its_group() {
     let (pager, alertmanager) = (Pager::start().await, Sink::start().await);
     alertmanager.set_reply(Reply::Refuse("Rejected".to_owned()));
-    let tocsin = sidecar(&alertmanager.address().to_string(), &alertmanager_yml(&pager), AFTER).start().await;
+    let tocsin = sidecar(&alertmanager.address().to_string(), &alertmanager_yml(&pager), AFTER)
+        .start()
+        .await;
     fire(&tocsin, &["Rejected", "Accepted"]).await;
     pager.wait_for_open(&[(FALLBACK, "Rejected")]).await;
     resolve(&tocsin, &["Rejected"]).await;
@@ -67,12 +72,14 @@ async fn nothing_more_is_notified_once_the_alertmanager_is_back() {
 /// The sidecar with a fallback serves as the clock.
 #[tokio::test]
 async fn a_sidecar_without_a_fallback_sends_no_probes() {
-    let (pager, probed, unprobed) = (Pager::start().await, Sink::start().await, Sink::start().await);
+    let (pager, probed, unprobed) =
+        (Pager::start().await, Sink::start().await, Sink::start().await);
     let plain = TocsinBuilder::forwarding_to(&[unprobed.address().to_string()]);
     let plain = plain.flag("--delivery.fallback-after=1s").start().await;
     fire(&plain, &["A"]).await;
     unprobed.wait_for(1).await;
-    let _fallback = sidecar(&probed.address().to_string(), &alertmanager_yml(&pager), "1s").start().await;
+    let _fallback =
+        sidecar(&probed.address().to_string(), &alertmanager_yml(&pager), "1s").start().await;
     eventually("eight probes", || async { (probes(&probed) >= 8).then_some(()) }).await;
     assert_eq!(unprobed.count(), 1, "{:?}", unprobed.received());
 }

@@ -37,7 +37,9 @@ async fn wait_for_views(tocsin: &Tocsin, wanted: &Value) {
 #[tokio::test]
 async fn every_view_shows_the_start_and_the_end_of_a_fallback() {
     let (pager, alertmanager) = (Pager::start().await, Sink::start().await);
-    let tocsin = sidecar(&alertmanager.address().to_string(), &alertmanager_yml(&pager), AFTER).start().await;
+    let tocsin = sidecar(&alertmanager.address().to_string(), &alertmanager_yml(&pager), AFTER)
+        .start()
+        .await;
     let idle = |log: [usize; 2]| {
         json!({
             "gauge": 0.0, "ready": "idle: no alert is stranded", "groups": null,
@@ -74,7 +76,8 @@ async fn every_view_shows_the_start_and_the_end_of_a_fallback() {
 async fn webhooks_mark_the_group_and_leave_the_alerts_unchanged() {
     let (pager, alertmanager) = (Pager::start().await, Sink::start().await);
     alertmanager.set_reply(Reply::Status(503));
-    let tocsin = sidecar(&alertmanager.address().to_string(), &alertmanager_yml(&pager), "1s").start().await;
+    let tocsin =
+        sidecar(&alertmanager.address().to_string(), &alertmanager_yml(&pager), "1s").start().await;
     fire(&tocsin, &["A"]).await;
     pager.wait_for(FALLBACK, 1).await;
     let listed = tocsin.json("/api/v2/alerts").await;

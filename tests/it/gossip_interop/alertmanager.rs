@@ -210,7 +210,10 @@ impl Drop for Alertmanager {
         if std::thread::panicking() {
             let log = self.log();
             let last: Vec<&str> = log.lines().rev().take(40).collect();
-            eprintln!("--- end of the log of Alertmanager {} on {}", self.binary.version, self.gossip);
+            eprintln!(
+                "--- end of the log of Alertmanager {} on {}",
+                self.binary.version, self.gossip
+            );
             for line in last.iter().rev() {
                 eprintln!("{line}");
             }
@@ -218,7 +221,13 @@ impl Drop for Alertmanager {
     }
 }
 
-fn spawn(binary: &Binary, flags: &[String], directory: &Path, web: SocketAddr, gossip: SocketAddr) -> Child {
+fn spawn(
+    binary: &Binary,
+    flags: &[String],
+    directory: &Path,
+    web: SocketAddr,
+    gossip: SocketAddr,
+) -> Child {
     let log = File::options().create(true).append(true).open(directory.join("log")).expect("a log");
     command(&binary.path)
         .arg(format!("--config.file={}", directory.join("am.yml").display()))
@@ -237,8 +246,11 @@ fn spawn(binary: &Binary, flags: &[String], directory: &Path, web: SocketAddr, g
 /// Debian's builds read their templates from /usr/share. Where the package is only unpacked, its own is put there for
 /// the child alone.
 fn command(path: &Path) -> Command {
-    let share =
-        path.ancestors().nth(2).map(|usr| usr.join("share")).expect("usr/bin/prometheus-alertmanager");
+    let share = path
+        .ancestors()
+        .nth(2)
+        .map(|usr| usr.join("share"))
+        .expect("usr/bin/prometheus-alertmanager");
     if Path::new("/usr/share/prometheus/alertmanager/default.tmpl").is_file() {
         return Command::new(path);
     }

@@ -28,7 +28,12 @@ async fn tocsin_and_alertmanagers_page_once() {
 }
 
 /// A tocsin with a name, in a cluster with `peers`.
-async fn tocsin(name: &str, sink: &Sink, peers: &[SocketAddr], flags: &[&str]) -> (Tocsin, SocketAddr) {
+async fn tocsin(
+    name: &str,
+    sink: &Sink,
+    peers: &[SocketAddr],
+    flags: &[&str],
+) -> (Tocsin, SocketAddr) {
     let addr = free_addr();
     let mut builder = TocsinBuilder::new(&configuration(Some(sink.addr)))
         .flag(format!("--cluster.listen-address={addr}"))
@@ -155,7 +160,8 @@ async fn silence_all_but_loud(members: &[&Api], sink: &Sink) {
         "matchers": [{"name": "alertname", "value": "Loud", "isRegex": false, "isEqual": false}],
         "startsAt": ago(0), "endsAt": ago(-3600), "createdBy": "test", "comment": "all but one",
     });
-    let answer = members[0].request(reqwest::Method::POST, "/api/v2/silences").json(&silence).send().await;
+    let answer =
+        members[0].request(reqwest::Method::POST, "/api/v2/silences").json(&silence).send().await;
     assert_eq!(answer.expect("an answer").status(), 200);
     for member in members {
         has_a_silence(member).await;
@@ -196,8 +202,9 @@ async fn a_restart_brings_back_what_was_shared(binary: Binary) {
     ours.start().await;
     has_a_silence(&ours).await;
     // A new one with nothing on its disk, that knows us only.
-    let addr =
-        ours.json("/api/v2/status").await["cluster"]["peers"][0]["address"].as_str().map(str::to_owned);
+    let addr = ours.json("/api/v2/status").await["cluster"]["peers"][0]["address"]
+        .as_str()
+        .map(str::to_owned);
     let addr = addr.and_then(|addr| addr.parse().ok()).expect("our address");
     let newcomer = Alertmanager::start(&binary, &FLAGS, &[addr], Some(sink.addr)).await;
     eventually("the silence at the newcomer", || newcomer.get_silence(&id)).await;

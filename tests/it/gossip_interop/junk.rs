@@ -39,7 +39,8 @@ fn junk(rng: &mut fastrand::Rng) -> Vec<Vec<u8>> {
     // 300 parts where there may be 255; a length of nearly 4 GiB; compressed nothing; a version of three bytes.
     junk.push([&[7, 44][..], &[0, 1].repeat(300)].concat());
     junk.push(
-        b"\x06\x83\xa4Join\xc3\xa5Nodes\xce\xff\xff\xff\xff\xacUserStateLen\xce\xff\xff\xff\xff".to_vec(),
+        b"\x06\x83\xa4Join\xc3\xa5Nodes\xce\xff\xff\xff\xff\xacUserStateLen\xce\xff\xff\xff\xff"
+            .to_vec(),
     );
     junk.push(b"\x09\x82\xa4Algo\x00\xa3Buf\xa3\x00\x03\x02".to_vec());
     let node = b"\x87\xa4Addr\xa4\x7f\x00\x00\x01\xabIncarnation\x01\xa4Meta\xa0\xa4Name\xa3bad\xa4Port\xcd\x23\x86\xa5State\x00\xa3Vsn\xa3\x01\x05\x02";
@@ -64,7 +65,8 @@ async fn junk_costs_nobody_anything(binary: Binary) {
     // Members that captured rumours spoke of were suspected and died; the real one is there, and so are we.
     let members = || async {
         let view = ours.peer.view();
-        let real = view.members.iter().filter(|(_, addr)| *addr == theirs.gossip || *addr == ours.addr());
+        let real =
+            view.members.iter().filter(|(_, addr)| *addr == theirs.gossip || *addr == ours.addr());
         (real.count() == 2).then_some(())
     };
     eventually("we both are members", members).await;

@@ -161,7 +161,8 @@ async fn five_quiet_minutes(binary: Binary) {
     }
     let pings = theirs.metric("alertmanager_cluster_pings_seconds_count{peer=\"ours\"}").await;
     assert!((140.0..=310.0).contains(&pings), "{pings}");
-    let quick = theirs.metric("alertmanager_cluster_pings_seconds_bucket{peer=\"ours\",le=\"0.05\"}").await;
+    let quick =
+        theirs.metric("alertmanager_cluster_pings_seconds_bucket{peer=\"ours\",le=\"0.05\"}").await;
     assert!(quick >= pings * 0.99, "{quick} of {pings}");
     assert!(!theirs.log().contains("Refuting"), "{}", binary.version);
 }

@@ -131,7 +131,8 @@ async fn a_stable_name_comes_back(binary: Binary) {
     let again = Node::start(again).await;
     again.sees_members(2).await;
     let elsewhere = Node::start(options("stable", &[theirs.gossip])).await;
-    let conflicts = || async { (elsewhere.peer.snapshot().membership.name_conflicts > 0).then_some(()) };
+    let conflicts =
+        || async { (elsewhere.peer.snapshot().membership.name_conflicts > 0).then_some(()) };
     eventually("the conflict is noticed", conflicts).await;
     assert_eq!(theirs.members().await.get("stable"), Some(&addr.to_string()), "{}", binary.version);
 }
@@ -176,8 +177,12 @@ async fn we_are_stopped_and_come_back(binary: Binary) {
 }
 
 /// A node on a thread of its own, all of which sleeps when asked to, as after SIGSTOP.
-fn process_that_stops(options: tocsin::gossip::PeerOptions, stops: &std::sync::mpsc::Receiver<Duration>) {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
+fn process_that_stops(
+    options: tocsin::gossip::PeerOptions,
+    stops: &std::sync::mpsc::Receiver<Duration>,
+) {
+    let runtime =
+        tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
     runtime.block_on(async {
         let node = Node::start(options).await;
         loop {

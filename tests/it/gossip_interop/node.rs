@@ -64,7 +64,8 @@ impl Node {
 
     pub(crate) async fn sees_members(&self, count: usize) {
         let what = format!("{} sees {count} members", self.peer.view().name);
-        eventually(&what, || async { (self.peer.view().members.len() == count).then_some(()) }).await;
+        eventually(&what, || async { (self.peer.view().members.len() == count).then_some(()) })
+            .await;
     }
 
     /// The entry `id`, once it is here.
@@ -99,7 +100,9 @@ pub(crate) fn silence(id: &str, comment: &str) -> Silence {
 /// The bytes of a silence that is kept for two hours.
 pub(crate) fn mesh_silence(silence: Silence) -> Bytes {
     let expires_at = now() + Duration::from_hours(2);
-    MeshSilence { silence: Some(silence), expires_at: Some(expires_at.into()) }.encode_to_vec().into()
+    MeshSilence { silence: Some(silence), expires_at: Some(expires_at.into()) }
+        .encode_to_vec()
+        .into()
 }
 
 /// The bytes of a log entry: `alertname` was notified as firing now.

@@ -109,7 +109,8 @@ async fn the_third_notifies_when_the_first_two_are_killed(binary: Binary) {
     let (ours, mut second, sink) = pair(&binary, "0-ours").await;
     let third = Alertmanager::start(&binary, &FLAGS, &[ours.addr()], Some(sink.addr)).await;
     ours.sees_members(3).await;
-    eventually("three members", || async { (third.members().await.len() == 3).then_some(()) }).await;
+    eventually("three members", || async { (third.members().await.len() == 3).then_some(()) })
+        .await;
     let fired = Instant::now();
     third.alert("Theirs").await;
     drop(ours);

@@ -17,7 +17,8 @@ pub(crate) struct Sink {
 impl Sink {
     pub(crate) async fn start() -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
-        let sink = Self { addr: listener.local_addr().expect("its address"), pages: Arc::default() };
+        let sink =
+            Self { addr: listener.local_addr().expect("its address"), pages: Arc::default() };
         let pages = sink.pages.clone();
         tokio::spawn(async move {
             while let Ok((connection, _)) = listener.accept().await {
@@ -31,7 +32,9 @@ impl Sink {
     pub(crate) fn pages(&self, alertname: &str) -> Vec<(Instant, String)> {
         let pages = self.pages.lock().expect("the pages");
         let about = pages.iter().filter(|(_, page)| page["groupLabels"]["alertname"] == alertname);
-        about.map(|(at, page)| (*at, page["externalURL"].as_str().unwrap_or_default().to_owned())).collect()
+        about
+            .map(|(at, page)| (*at, page["externalURL"].as_str().unwrap_or_default().to_owned()))
+            .collect()
     }
 
     pub(crate) fn take_page(&self, page: Value) {
@@ -49,7 +52,8 @@ async fn take(mut connection: TcpStream, pages: Arc<Mutex<Vec<(Instant, Value)>>
         let Some((head, body)) = text.split_once("\r\n\r\n") else { continue };
         let length = head.lines().find_map(|line| {
             let (name, value) = line.split_once(':')?;
-            name.eq_ignore_ascii_case("content-length").then(|| value.trim().parse::<usize>().ok())?
+            name.eq_ignore_ascii_case("content-length")
+                .then(|| value.trim().parse::<usize>().ok())?
         });
         if body.len() >= length.unwrap_or(0) {
             break body.to_owned();
@@ -58,5 +62,8 @@ async fn take(mut connection: TcpStream, pages: Arc<Mutex<Vec<(Instant, Value)>>
     if let Ok(page) = serde_json::from_str(&body) {
         pages.lock().expect("the pages").push((Instant::now(), page));
     }
-    connection.write_all(b"HTTP/1.1 200 OK\r\ncontent-length: 0\r\nconnection: close\r\n\r\n").await.ok();
+    connection
+        .write_all(b"HTTP/1.1 200 OK\r\ncontent-length: 0\r\nconnection: close\r\n\r\n")
+        .await
+        .ok();
 }

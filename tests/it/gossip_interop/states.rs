@@ -24,7 +24,8 @@ async fn gossip_with_alertmanagers_states() {
 
 async fn silences_of_an_alertmanager_reach_us(binary: Binary) {
     // Without periodic full syncs, a later silence can only arrive by gossip.
-    let theirs = Alertmanager::start(&binary, &["--cluster.pushpull-interval=1000h"], &[], None).await;
+    let theirs =
+        Alertmanager::start(&binary, &["--cluster.pushpull-interval=1000h"], &[], None).await;
     let early = theirs.silence("before we came").await;
     let mut ours = options("ours", &[theirs.gossip]);
     ours.cluster.membership.push_pull_interval = Duration::from_hours(1000);
@@ -41,7 +42,8 @@ async fn silences_of_an_alertmanager_reach_us(binary: Binary) {
     assert_eq!(changes.expect("changes").len(), 3);
     theirs.expire(&late).await;
     let before = found.updated_at;
-    let ended = || async { ours.silence(&late).await.filter(|silence| silence.updated_at > before) };
+    let ended =
+        || async { ours.silence(&late).await.filter(|silence| silence.updated_at > before) };
     let found = eventually("the expiry", ended).await;
     assert_eq!(found.ends_at, found.updated_at);
 }

@@ -21,7 +21,9 @@ async fn gossip_with_alertmanagers_over_tls() {
 
 /// Writes the files that `--cluster.tls-config` wants; its path is returned.
 fn write(directory: &Path, authority: &Authority, pair: &Pair) -> PathBuf {
-    for (name, text) in [("ca.pem", &authority.pem), ("cert.pem", &pair.cert), ("key.pem", &pair.key)] {
+    for (name, text) in
+        [("ca.pem", &authority.pem), ("cert.pem", &pair.cert), ("key.pem", &pair.key)]
+    {
         fs::write(directory.join(name), text).expect("a file");
     }
     let config = "tls_server_config:\n  cert_file: cert.pem\n  key_file: key.pem\n  client_ca_file: ca.pem\n  \
@@ -39,10 +41,13 @@ fn peer_tls(file: &Path) -> PeerTls {
 /// Both read a renewed certificate for the next handshake, in whichever direction.
 async fn renewed_certificates_are_used_by_both(binary: Binary) {
     let authority = Authority::new("cluster");
-    let directories = [tempfile::tempdir().expect("a directory"), tempfile::tempdir().expect("a directory")];
-    let files = directories.each_ref().map(|own| write(own.path(), &authority, &authority.issue(LOOPBACK)));
+    let directories =
+        [tempfile::tempdir().expect("a directory"), tempfile::tempdir().expect("a directory")];
+    let files =
+        directories.each_ref().map(|own| write(own.path(), &authority, &authority.issue(LOOPBACK)));
     let flag = format!("--cluster.tls-config={}", files[0].display());
-    let theirs = Alertmanager::start(&binary, &[&flag, "--cluster.pushpull-interval=1s"], &[], None).await;
+    let theirs =
+        Alertmanager::start(&binary, &[&flag, "--cluster.pushpull-interval=1s"], &[], None).await;
     let mut ours = options("ours", &[theirs.gossip]);
     ours.tls = Some(peer_tls(&files[1]));
     ours.cluster.membership.push_pull_interval = Duration::from_secs(1);
@@ -54,7 +59,8 @@ async fn renewed_certificates_are_used_by_both(binary: Binary) {
     for (side, addr) in [theirs.gossip, ours.addr()].into_iter().enumerate() {
         write(directories[side].path(), &authority, &renewed[side]);
         eventually("the renewed certificate is shown", || async {
-            (shown(addr, &visitor, &authority.pem).await? == certificate(&renewed[side])).then_some(())
+            (shown(addr, &visitor, &authority.pem).await? == certificate(&renewed[side]))
+                .then_some(())
         })
         .await;
     }
@@ -85,7 +91,8 @@ async fn a_cluster_over_tls(binary: Binary) {
     let ours = Node::start(ours).await;
     ours.sees_members(3).await;
     for theirs in [&first, &second] {
-        eventually("three members", || async { (theirs.members().await.len() == 3).then_some(()) }).await;
+        eventually("three members", || async { (theirs.members().await.len() == 3).then_some(()) })
+            .await;
     }
     for comment in ["small".to_owned(), "x".repeat(2000)] {
         let id = second.silence(&comment).await;
@@ -115,7 +122,8 @@ async fn a_cluster_over_tls(binary: Binary) {
     plain.cluster.membership.tcp_timeout = Duration::from_secs(1);
     plain.cluster.reconnect_interval = Duration::from_secs(2);
     let plain = Node::start(plain).await;
-    let refused = || async { (plain.peer.snapshot().cluster.reconnections_failed > 0).then_some(()) };
+    let refused =
+        || async { (plain.peer.snapshot().cluster.reconnections_failed > 0).then_some(()) };
     eventually("without TLS nobody joins", refused).await;
     assert_eq!(plain.peer.view().members.len(), 1);
 }

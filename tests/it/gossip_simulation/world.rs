@@ -21,8 +21,10 @@ pub(crate) struct Weather {
 }
 
 impl Weather {
-    pub(crate) const FINE: Self = Self { loss: 0.0, duplication: 0.05, slowest: Duration::from_millis(20) };
-    pub(crate) const STORM: Self = Self { loss: 0.2, duplication: 0.2, slowest: Duration::from_millis(400) };
+    pub(crate) const FINE: Self =
+        Self { loss: 0.0, duplication: 0.05, slowest: Duration::from_millis(20) };
+    pub(crate) const STORM: Self =
+        Self { loss: 0.2, duplication: 0.2, slowest: Duration::from_millis(400) };
 }
 
 enum Event {
@@ -96,7 +98,8 @@ impl World {
         let node = &mut self.nodes[index];
         node.life += 1;
         let life = if self.stable_names { 0 } else { node.life };
-        let mut options = Options::new(&format!("{:04}-{index:02}-{life}", self.now.as_secs()), node.addr);
+        let mut options =
+            Options::new(&format!("{:04}-{index:02}-{life}", self.now.as_secs()), node.addr);
         if self.stable_names {
             options.name = format!("node-{index:02}");
         }
@@ -146,13 +149,15 @@ impl World {
     }
 
     fn next_step(&self) -> Option<Duration> {
-        let timers = self.nodes.iter().filter_map(|node| node.cluster.as_ref()).map(Cluster::next_timeout);
+        let timers =
+            self.nodes.iter().filter_map(|node| node.cluster.as_ref()).map(Cluster::next_timeout);
         let events = self.events.first_key_value().map(|((at, _), _)| *at);
         timers.chain(events).min()
     }
 
     fn step(&mut self) {
-        while let Some(entry) = self.events.first_entry().filter(|entry| entry.key().0 <= self.now) {
+        while let Some(entry) = self.events.first_entry().filter(|entry| entry.key().0 <= self.now)
+        {
             let event = entry.remove();
             self.happen(event);
         }
@@ -179,12 +184,16 @@ impl World {
         let now = self.moment();
         match event {
             Event::Packet { from, to, packet } => {
-                let (Some(sender), Some(receiver)) = (self.index_of(from), self.index_of(to)) else { return };
+                let (Some(sender), Some(receiver)) = (self.index_of(from), self.index_of(to))
+                else {
+                    return;
+                };
                 if self.connected(sender, receiver)
                     && let Some(cluster) = &mut self.nodes[receiver].cluster
                 {
-                    self.digest =
-                        self.digest.rotate_left(5) ^ now.elapsed.as_nanos() as u64 ^ packet.len() as u64;
+                    self.digest = self.digest.rotate_left(5)
+                        ^ now.elapsed.as_nanos() as u64
+                        ^ packet.len() as u64;
                     cluster.handle_packet(now, from, &packet);
                     self.pump(receiver);
                 }
@@ -196,8 +205,8 @@ impl World {
                 if self.nodes[node].life == life
                     && let Some(cluster) = &mut self.nodes[node].cluster
                 {
-                    let outcome =
-                        outcome.map(|bytes| bytes.map(|bytes| decoded(&bytes, StreamDecoder::reply())));
+                    let outcome = outcome
+                        .map(|bytes| bytes.map(|bytes| decoded(&bytes, StreamDecoder::reply())));
                     cluster.handle_dialled(now, id, outcome);
                     self.pump(node);
                 }
@@ -252,7 +261,10 @@ impl World {
                         let after = self.delay();
                         if self.rng.f64() < self.weather.duplication {
                             let again = self.delay();
-                            self.schedule(again, Event::Packet { from, to, packet: packet.clone() });
+                            self.schedule(
+                                again,
+                                Event::Packet { from, to, packet: packet.clone() },
+                            );
                         }
                         self.schedule(after, Event::Packet { from, to, packet });
                     }
@@ -260,7 +272,10 @@ impl World {
                 Output::Dial { id, to, request, reply, .. } => {
                     let after = self.delay();
                     let request = request.encode();
-                    self.schedule(after, Event::Request { node: index, life, id, to, request, reply });
+                    self.schedule(
+                        after,
+                        Event::Request { node: index, life, id, to, request, reply },
+                    );
                 }
                 Output::Resolve => {
                     let configured = self.configured();
@@ -284,7 +299,8 @@ impl World {
                 .collect();
             let cluster = self.nodes[index].cluster.as_ref();
             cluster.is_some_and(|cluster| {
-                cluster.members().members().map(|node| node.addr).collect::<BTreeSet<_>>() == reachable
+                cluster.members().members().map(|node| node.addr).collect::<BTreeSet<_>>()
+                    == reachable
             })
         })
     }
@@ -292,13 +308,19 @@ impl World {
     /// What is not the same everywhere: the members or the state of a node that differ from the first one's.
     pub(crate) fn disagreement(&self) -> Option<String> {
         let alive = self.alive();
-        let expected: BTreeSet<SocketAddr> = alive.iter().map(|index| self.nodes[*index].addr).collect();
+        let expected: BTreeSet<SocketAddr> =
+            alive.iter().map(|index| self.nodes[*index].addr).collect();
         let mut first: Option<(usize, Vec<&Entry>)> = None;
         for index in alive {
             let cluster = self.nodes[index].cluster.as_ref()?;
-            let members: BTreeSet<SocketAddr> = cluster.members().members().map(|node| node.addr).collect();
+            let members: BTreeSet<SocketAddr> =
+                cluster.members().members().map(|node| node.addr).collect();
             if members != expected {
-                return Some(format!("node {index} sees {} of {} members", members.len(), expected.len()));
+                return Some(format!(
+                    "node {index} sees {} of {} members",
+                    members.len(),
+                    expected.len()
+                ));
             }
             let states = StateKey::ALL.into_iter().filter_map(|key| cluster.state(key));
             let entries: Vec<&Entry> = states.flat_map(|state| state.entries()).collect();

@@ -63,7 +63,8 @@ impl Api {
 
     /// `POST /-/reload`: status and text.
     pub(crate) async fn reload(&self) -> (u16, String) {
-        let answer = self.request(reqwest::Method::POST, "/-/reload").send().await.expect("an answer");
+        let answer =
+            self.request(reqwest::Method::POST, "/-/reload").send().await.expect("an answer");
         (answer.status().as_u16(), answer.text().await.expect("a text"))
     }
 

@@ -26,8 +26,7 @@ impl InProcess {
     /// Starts on `disk` and sends to the Alertmanagers at `targets`; returns when it is ready.
     pub(crate) async fn start(disk: SimulatedDisk, targets: &[String]) -> Self {
         let directory = tempfile::tempdir().expect("a directory");
-        let configuration =
-            json!({ "alerting": { "alertmanagers": [{ "static_configs": [{ "targets": targets }] }] } });
+        let configuration = json!({ "alerting": { "alertmanagers": [{ "static_configs": [{ "targets": targets }] }] } });
         std::fs::write(directory.path().join("prometheus.yml"), configuration.to_string())
             .expect("the configuration");
         let port = free_port();
@@ -38,7 +37,9 @@ impl InProcess {
             .build()
             .expect("a runtime");
         runtime.spawn(async move {
-            tocsin::serve_until(options, disk, CancellationToken::new()).await.expect("a daemon that runs");
+            tocsin::serve_until(options, disk, CancellationToken::new())
+                .await
+                .expect("a daemon that runs");
         });
         let api = Api::new(port);
         eventually("the daemon in this process is ready", || async {
@@ -51,7 +52,8 @@ impl InProcess {
     /// Ends it in the middle of whatever it does.
     pub(crate) async fn kill(mut self) {
         let runtime = self.runtime.take().expect("a running daemon");
-        let ended = tokio::task::spawn_blocking(move || runtime.shutdown_timeout(Duration::from_secs(10)));
+        let ended =
+            tokio::task::spawn_blocking(move || runtime.shutdown_timeout(Duration::from_secs(10)));
         ended.await.expect("the end of its runtime");
     }
 }

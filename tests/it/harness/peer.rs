@@ -133,7 +133,8 @@ pub(crate) fn server_config(pair: &Pair, clients: Option<&Authority>) -> ServerC
         None => builder.with_no_client_auth(),
         Some(clients) => {
             let mut roots = RootCertStore::empty();
-            let certificate = CertificateDer::from_pem_slice(clients.pem.as_bytes()).expect("a certificate");
+            let certificate =
+                CertificateDer::from_pem_slice(clients.pem.as_bytes()).expect("a certificate");
             roots.add(certificate).expect("an authority");
             let verifier = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider);
             builder.with_client_cert_verifier(verifier.build().expect("a verifier"))
@@ -154,7 +155,8 @@ async fn accept(listener: TcpListener, state: Arc<State>, handler: Arc<Handler>)
 /// Serves one connection. What breaks it is the client's business.
 async fn serve(stream: TcpStream, state: Arc<State>, handler: Arc<Handler>) {
     let tls = state.tls.lock().expect("no poison").clone();
-    let service = service_fn(move |request| answer(request, Arc::clone(&state), Arc::clone(&handler)));
+    let service =
+        service_fn(move |request| answer(request, Arc::clone(&state), Arc::clone(&handler)));
     let builder = auto::Builder::new(TokioExecutor::new());
     match tls {
         None => drop(builder.serve_connection(TokioIo::new(stream), service).await),

@@ -23,7 +23,9 @@ pub(crate) fn program(package: &str, version: &str, name: &str) -> PathBuf {
     let mut found: Vec<PathBuf> = std::fs::read_dir(&peers)
         .expect("the directory TOCSIN_PEERS")
         .filter_map(|entry| Some(entry.ok()?.path()))
-        .filter(|path| path.file_name().is_some_and(|name| name.to_string_lossy().starts_with(&wanted)))
+        .filter(|path| {
+            path.file_name().is_some_and(|name| name.to_string_lossy().starts_with(&wanted))
+        })
         .map(|path| path.join("usr/bin").join(name))
         .filter(|path| path.exists())
         .collect();
@@ -37,8 +39,11 @@ const WITH_SHARE: &str =
     r#"mkdir -p /usr/share/prometheus && mount --bind "$0" /usr/share/prometheus && exec "$@""#;
 
 fn spawn(program: &Path, directory: &Path, arguments: &[String]) -> Child {
-    let log =
-        std::fs::OpenOptions::new().create(true).append(true).open(directory.join("log")).expect("a log");
+    let log = std::fs::OpenOptions::new()
+        .create(true)
+        .append(true)
+        .open(directory.join("log"))
+        .expect("a log");
     let package = program.ancestors().nth(3).expect("the package");
     Command::new("unshare")
         .args(["--mount", "sh", "-c", WITH_SHARE])
@@ -79,7 +84,11 @@ impl Alertmanager {
     }
 
     /// Like [`Self::start`], with more flags. Without the one that says otherwise it has a cluster's port.
-    pub(crate) async fn start_with(version: &str, alertmanager_yml: &str, flags: &[String]) -> Self {
+    pub(crate) async fn start_with(
+        version: &str,
+        alertmanager_yml: &str,
+        flags: &[String],
+    ) -> Self {
         let program = program("prometheus-alertmanager", version, "prometheus-alertmanager");
         let directory = tempfile::tempdir().expect("a directory");
         std::fs::write(directory.path().join("alertmanager.yml"), alertmanager_yml)
@@ -172,8 +181,13 @@ pub(crate) struct Prometheus {
 impl Prometheus {
     /// Starts the newest of `version` with `prometheus.yml` and the rule file `rules.yml`.
     pub(crate) async fn start(version: &str, prometheus_yml: &str, rules_yml: &str) -> Self {
-        Self::start_with(version, prometheus_yml, rules_yml, &["--rules.alert.resend-delay=1s".to_owned()])
-            .await
+        Self::start_with(
+            version,
+            prometheus_yml,
+            rules_yml,
+            &["--rules.alert.resend-delay=1s".to_owned()],
+        )
+        .await
     }
 
     /// Like [`Self::start`], with these flags instead of the short resend delay.
@@ -185,10 +199,16 @@ impl Prometheus {
     ) -> Self {
         let program = program("prometheus", version, "prometheus");
         let directory = tempfile::tempdir().expect("a directory");
-        std::fs::write(directory.path().join("prometheus.yml"), prometheus_yml).expect("its configuration");
+        std::fs::write(directory.path().join("prometheus.yml"), prometheus_yml)
+            .expect("its configuration");
         std::fs::write(directory.path().join("rules.yml"), rules_yml).expect("its rules");
-        let mut prometheus =
-            Self { program, directory, api: Api::new(free_port()), flags: flags.to_vec(), child: None };
+        let mut prometheus = Self {
+            program,
+            directory,
+            api: Api::new(free_port()),
+            flags: flags.to_vec(),
+            child: None,
+        };
         prometheus.start_again().await;
         prometheus
     }

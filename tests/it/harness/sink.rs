@@ -89,12 +89,16 @@ impl Sink {
 
     /// Starts at `address`, where it must come up before the deadline (a port may linger).
     pub(crate) async fn start_at(address: SocketAddr) -> Self {
-        let listener =
-            super::eventually("a port for the sink", || async { TcpListener::bind(address).await.ok() })
-                .await;
+        let listener = super::eventually("a port for the sink", || async {
+            TcpListener::bind(address).await.ok()
+        })
+        .await;
         let address = listener.local_addr().expect("its address");
-        let state =
-            Arc::new(Mutex::new(State { reply: Reply::Ok, replies: BTreeMap::new(), received: Vec::new() }));
+        let state = Arc::new(Mutex::new(State {
+            reply: Reply::Ok,
+            replies: BTreeMap::new(),
+            received: Vec::new(),
+        }));
         let server = tokio::spawn(accept(listener, Arc::clone(&state)));
         Self { address, state, server }
     }
@@ -150,7 +154,10 @@ impl Sink {
 
     /// The value of `label` of every alert taken so far, in order of arrival.
     pub(crate) fn accepted_labels(&self, label: &str) -> Vec<String> {
-        self.taken().iter().filter_map(|alert| alert["labels"][label].as_str().map(str::to_owned)).collect()
+        self.taken()
+            .iter()
+            .filter_map(|alert| alert["labels"][label].as_str().map(str::to_owned))
+            .collect()
     }
 
     /// Waits until `count` alerts were taken, and gives them.
@@ -186,12 +193,16 @@ async fn answer(
     let path = request.uri().path().to_owned();
     if path.ends_with("/api/v2/status") {
         // Whoever opens a connection to an Alertmanager asks that: it is nothing that anybody is sent.
-        return Ok(Response::new(Full::new(Bytes::from_static(br#"{"uptime":"2026-01-01T00:00:00.000Z"}"#))));
+        return Ok(Response::new(Full::new(Bytes::from_static(
+            br#"{"uptime":"2026-01-01T00:00:00.000Z"}"#,
+        ))));
     }
     let headers = request
         .headers()
         .iter()
-        .map(|(name, value)| (name.to_string(), String::from_utf8_lossy(value.as_bytes()).into_owned()))
+        .map(|(name, value)| {
+            (name.to_string(), String::from_utf8_lossy(value.as_bytes()).into_owned())
+        })
         .collect();
     let body = match request.into_body().collect().await {
         Ok(body) => body.to_bytes(),
@@ -211,11 +222,15 @@ async fn answer(
     let alerts = body.as_array().cloned().unwrap_or_default();
     let (status, text) = match &reply {
         // Beside a fallback an Alertmanager is asked for its silences.
-        Reply::Ok | Reply::Slow(_) | Reply::Held if path.ends_with("/api/v2/silences") => (200, "[]"),
+        Reply::Ok | Reply::Slow(_) | Reply::Held if path.ends_with("/api/v2/silences") => {
+            (200, "[]")
+        }
         Reply::Ok | Reply::Slow(_) | Reply::Held => (200, ""),
         Reply::Status(status) => (*status, "as wanted"),
         Reply::Never => (500, ""),
-        Reply::Refuse(name) if alerts.iter().any(|alert| alert["labels"]["alertname"] == name.as_str()) => {
+        Reply::Refuse(name)
+            if alerts.iter().any(|alert| alert["labels"]["alertname"] == name.as_str()) =>
+        {
             (400, "\"start time must be before end time\"")
         }
         Reply::Refuse(_) | Reply::Forget => (200, ""),

@@ -35,7 +35,8 @@ impl TocsinBuilder {
     /// One with this `prometheus.yml`.
     pub(crate) fn new(prometheus_yml: &str) -> Self {
         let directory = tempfile::tempdir().expect("a directory");
-        std::fs::write(directory.path().join("prometheus.yml"), prometheus_yml).expect("the configuration");
+        std::fs::write(directory.path().join("prometheus.yml"), prometheus_yml)
+            .expect("the configuration");
         let port = free_port();
         Self { directory, api: Api::new(port), port, how: How::default() }
     }
@@ -108,7 +109,13 @@ impl TocsinBuilder {
 
     /// Does not start it yet.
     pub(crate) fn build(self) -> Tocsin {
-        Tocsin { child: None, directory: self.directory, api: self.api, port: self.port, how: self.how }
+        Tocsin {
+            child: None,
+            directory: self.directory,
+            api: self.api,
+            port: self.port,
+            how: self.how,
+        }
     }
 }
 
@@ -163,7 +170,11 @@ impl Tocsin {
 
     /// Starts it (again) without waiting.
     pub(crate) fn spawn(&mut self) {
-        let log = std::fs::OpenOptions::new().create(true).append(true).open(self.log_path()).expect("a log");
+        let log = std::fs::OpenOptions::new()
+            .create(true)
+            .append(true)
+            .open(self.log_path())
+            .expect("a log");
         let binary = binary();
         let mut words = self.how.launcher.iter().chain([&binary]);
         let stdin = self.how.stdin.as_ref().map(|stdin| stdin.try_clone().expect("a descriptor"));
@@ -192,7 +203,11 @@ impl Tocsin {
     /// The end of a process that was not asked for.
     pub(crate) async fn exit_code(&mut self) -> Option<i32> {
         let mut child = self.child.take()?;
-        tokio::time::timeout(DEADLINE, child.wait()).await.expect("an end").expect("a status").code()
+        tokio::time::timeout(DEADLINE, child.wait())
+            .await
+            .expect("an end")
+            .expect("a status")
+            .code()
     }
 
     /// `kill -9`, and waits for the end.
@@ -219,12 +234,14 @@ impl Tocsin {
 
     /// Sends a signal by name.
     pub(crate) async fn signal(&self, name: &str) {
-        let status = Command::new("kill").arg(format!("-{name}")).arg(self.id().to_string()).status().await;
+        let status =
+            Command::new("kill").arg(format!("-{name}")).arg(self.id().to_string()).status().await;
         assert!(status.expect("kill").success());
         if name == "STOP" {
             // Its other threads go on until one has taken the signal.
             eventually("the process stands still", || async {
-                let stat = std::fs::read_to_string(format!("/proc/{}/stat", self.id())).expect("a process");
+                let stat = std::fs::read_to_string(format!("/proc/{}/stat", self.id()))
+                    .expect("a process");
                 stat.contains(") T ").then_some(())
             })
             .await;
@@ -284,10 +301,14 @@ impl Tocsin {
     /// `tocsin replay` brings each notification of the history once more, and no other.
     pub(crate) async fn assert_replayed(&self) {
         let mut command = Command::new(env!("CARGO_BIN_EXE_tocsin"));
-        let output = command.current_dir(self.directory()).arg("replay").output().await.expect("the binary");
+        let output =
+            command.current_dir(self.directory()).arg("replay").output().await.expect("the binary");
         let page = String::from_utf8_lossy(&output.stdout);
         println!("{page}");
-        assert!(page.contains("as recorded, 0 are not") && !page.contains("\n0 notifications"), "{output:?}");
+        assert!(
+            page.contains("as recorded, 0 are not") && !page.contains("\n0 notifications"),
+            "{output:?}"
+        );
     }
 
     /// What such a command prints.
@@ -298,7 +319,12 @@ impl Tocsin {
     /// Pushes alerts over the Unix socket; gives the status.
     pub(crate) async fn push_over_socket(&self, alerts: &Value) -> u16 {
         let client = plain_client().unix_socket(self.socket()).build().expect("a client");
-        let answer = client.post("http://tocsin/api/v2/alerts").json(alerts).send().await.expect("an answer");
+        let answer = client
+            .post("http://tocsin/api/v2/alerts")
+            .json(alerts)
+            .send()
+            .await
+            .expect("an answer");
         answer.status().as_u16()
     }
 }

@@ -38,7 +38,8 @@ async fn three_in_a_row_deliver_everything_to_an_alertmanager() {
     let regional = TocsinBuilder::forwarding_to(&[last.address()]).start().await;
     let sidecar = TocsinBuilder::forwarding_to(&[regional.address()]).start().await;
     for round in 1..4 {
-        push(&sidecar, &[fires("a", "Down", 3600.0), fires("b", &format!("New{round}"), 3600.0)]).await;
+        push(&sidecar, &[fires("a", "Down", 3600.0), fires("b", &format!("New{round}"), 3600.0)])
+            .await;
         eventually("firing and repeats at the Alertmanager", || async {
             let sent = sent(&alertmanager);
             let repeats = sent.iter().filter(|alert| *alert == "Down firing").count();
@@ -101,7 +102,8 @@ async fn three_that_list_each_other_notify_when_nobody_else_does() {
     let all = [&one, &two, &three];
     for tocsin in all {
         let others = all.iter().filter(|other| other.address() != tocsin.address());
-        let targets: Vec<String> = others.map(|other| other.address()).chain([dead.clone()]).collect();
+        let targets: Vec<String> =
+            others.map(|other| other.address()).chain([dead.clone()]).collect();
         tocsin.set_targets(&targets);
     }
     for tocsin in all {
@@ -147,8 +149,10 @@ async fn a_loop_ends() {
     one.set_targets(&[two.address()]);
     one.wait_for_metric("prometheus_notifications_alertmanagers_discovered", 1.0).await;
     push(&one, &[fires("a", "Down", 3600.0)]).await;
-    eventually("the alert at the Alertmanager", || async { (!sent(&alertmanager).is_empty()).then_some(()) })
-        .await;
+    eventually("the alert at the Alertmanager", || async {
+        (!sent(&alertmanager).is_empty()).then_some(())
+    })
+    .await;
     push(&one, &[resolved("a", "Down")]).await;
     eventually("the resolve at the Alertmanager", || async {
         sent(&alertmanager).contains(&"Down resolved".to_owned()).then_some(())

@@ -29,8 +29,9 @@ async fn what_a_dead_alertmanager_is_owed_refuses_nothing_new() {
             push(&tocsin, &all(change, round)).await;
             changes += PLACES;
             eventually("the healthy one has acknowledged it", || async {
-                let sent =
-                    tocsin.metric("prometheus_notifications_sent_total", &[&healthy.address()]).await?;
+                let sent = tocsin
+                    .metric("prometheus_notifications_sent_total", &[&healthy.address()])
+                    .await?;
                 (sent >= changes as f64).then_some(())
             })
             .await;

@@ -2,13 +2,15 @@
 //! in both cases.
 
 use super::{
-    Reply, Server, a_while, alertmanager_yml, assert_last_word, fires, heard, notifying, push, resolved,
+    Reply, Server, a_while, alertmanager_yml, assert_last_word, fires, heard, notifying, push,
+    resolved,
 };
 use crate::harness::Tocsin;
 
 /// "Resolved" is with the receiver, its answer is not here, and the alert fires again.
 async fn resolved_without_an_answer(hook: &Server) -> Tocsin {
-    let tocsin = notifying(&alertmanager_yml(hook)).flag("--alertmanager.drain-deadline=1s").start().await;
+    let tocsin =
+        notifying(&alertmanager_yml(hook)).flag("--alertmanager.drain-deadline=1s").start().await;
     push(&tocsin, &[fires("shop", "Down", 3600.0)]).await;
     heard(hook, 1).await;
     tocsin.wait_for_metric("tocsin_changes_pending", 0.0).await;

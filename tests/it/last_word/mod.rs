@@ -63,7 +63,10 @@ fn alertmanager_yml(hook: &Server) -> String {
 /// The same with more routes, each a line of YAML such as `- {receiver: other}`, to the paths `/team` and `/other`.
 fn routes_yml(hook: &Server, routes: &str) -> String {
     let receiver = |name: &str| {
-        format!("  - {{name: {name}, webhook_configs: [{{url: 'http://{}/{name}'}}]}}\n", hook.address())
+        format!(
+            "  - {{name: {name}, webhook_configs: [{{url: 'http://{}/{name}'}}]}}\n",
+            hook.address()
+        )
     };
     let routes: String = routes.lines().map(|route| format!("    {}\n", route.trim())).collect();
     format!(
@@ -88,7 +91,10 @@ async fn push(tocsin: &Api, alerts: &[Value]) {
 /// After a gap in its time a tocsin refuses for a second what may have waited in its sockets.
 async fn listens_again(tocsin: &Api) {
     let alerts = json!([{ "labels": { "alertname": "Awake", "job": "clock" } }]);
-    eventually("pushes are taken", || async { (tocsin.push(&alerts).await == Ok(200)).then_some(()) }).await;
+    eventually("pushes are taken", || async {
+        (tocsin.push(&alerts).await == Ok(200)).then_some(())
+    })
+    .await;
 }
 
 /// Returns when the tocsin has let [`A_WHILE`] pass: whatever its other groups had to say is said.

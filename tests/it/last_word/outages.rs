@@ -48,7 +48,11 @@ async fn a_request_that_failed_is_no_restart() {
     arrives(&alertmanager, "New firing").await;
     push(&tocsin, &[fires("shop", "Newer", 3600.0)]).await;
     arrives(&alertmanager, "Newer firing").await;
-    assert_eq!(sent(&alertmanager)[before..], ["New firing", "Newer firing"], "after a failed request");
+    assert_eq!(
+        sent(&alertmanager)[before..],
+        ["New firing", "Newer firing"],
+        "after a failed request"
+    );
 
     tocsin.set_config(&entry(&alertmanager.address(), "2s"));
     assert_eq!(tocsin.reload().await, (200, String::new()));
@@ -111,7 +115,8 @@ async fn an_alert_without_an_end_is_not_sent_late() {
     push(&tocsin, &[open]).await;
     arrives(&first, "Open firing").await;
     eventually("the first has acknowledged it", || async {
-        let sent = tocsin.metric("prometheus_notifications_sent_total", &[&first.address()]).await?;
+        let sent =
+            tocsin.metric("prometheus_notifications_sent_total", &[&first.address()]).await?;
         (sent >= 1.0).then_some(())
     })
     .await;
@@ -169,7 +174,8 @@ async fn a_given_end_outlives_an_outage() {
 async fn a_changed_entry_gives_nothing_up() {
     let address = free_addr().to_string();
     let tocsin = sidecar(&address).start().await;
-    let alerts: Vec<_> = (0..50).map(|number| fires("shop", &format!("Down{number}"), 3600.0)).collect();
+    let alerts: Vec<_> =
+        (0..50).map(|number| fires("shop", &format!("Down{number}"), 3600.0)).collect();
     push(&tocsin, &alerts).await;
     for timeout in ["2s", "3s"] {
         tocsin.set_config(&entry(&address, timeout));

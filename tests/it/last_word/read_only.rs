@@ -3,14 +3,12 @@
 use super::{Server, a_while, alertmanager_yml, fires, heard, notifying, push, resolved};
 
 /// Starts its arguments, with `data` read-only if there is a file `read-only` beside it.
-const ON_THE_DISK: &str =
-    "if [ -e read-only ]; then mount --bind data data && mount -o remount,ro,bind data; fi; exec \"$@\"";
+const ON_THE_DISK: &str = "if [ -e read-only ]; then mount --bind data data && mount -o remount,ro,bind data; fi; exec \"$@\"";
 
 #[tokio::test]
 #[ignore = "needs root"]
 async fn a_full_disk_stops_journal_and_history_and_no_notification() {
-    const FULL: &str =
-        r#"mkdir data; mount -t tmpfs -o size=64k none data && cat /dev/zero >data/fill; exec "$@""#;
+    const FULL: &str = r#"mkdir data; mount -t tmpfs -o size=64k none data && cat /dev/zero >data/fill; exec "$@""#;
     let hook = Server::start().await;
     let tocsin = notifying(&alertmanager_yml(&hook))
         .launched_by(&["unshare", "--mount", "sh", "-c", FULL, "sh"])

@@ -13,7 +13,8 @@ use crate::harness::{TocsinBuilder, eventually, scaled};
 async fn one_refused_alert_costs_itself(reply: Reply) {
     let alertmanager = Server::start().await;
     alertmanager.answer(move |request| {
-        let is_refused = request.alerts().iter().any(|alert| alert["labels"]["alertname"] == "Refused");
+        let is_refused =
+            request.alerts().iter().any(|alert| alert["labels"]["alertname"] == "Refused");
         if is_refused { reply } else { Reply::Ok }
     });
     let tocsin = TocsinBuilder::forwarding_to(&[alertmanager.address()]).start().await;
@@ -21,8 +22,9 @@ async fn one_refused_alert_costs_itself(reply: Reply) {
     let others = scaled(6000);
     let name = |number: usize| format!("Other{number}");
     for first in (0..others).step_by(100) {
-        let batch: Vec<Value> =
-            (first..others.min(first + 100)).map(|number| fires("shop", &name(number), 3600.0)).collect();
+        let batch: Vec<Value> = (first..others.min(first + 100))
+            .map(|number| fires("shop", &name(number), 3600.0))
+            .collect();
         push(&tocsin, &batch).await;
     }
     eventually(&format!("the others arrive although one is answered by {reply:?}"), || async {
@@ -72,7 +74,8 @@ async fn one_alert_that_closes_the_connection_costs_itself() {
 async fn a_rejected_alert_is_remembered_over_a_restart() {
     let alertmanager = Server::start().await;
     alertmanager.answer(|request| {
-        let is_refused = request.alerts().iter().any(|alert| alert["labels"]["alertname"] == "Refused");
+        let is_refused =
+            request.alerts().iter().any(|alert| alert["labels"]["alertname"] == "Refused");
         if is_refused { Reply::Status(400, 0) } else { Reply::Ok }
     });
     let mut tocsin = TocsinBuilder::forwarding_to(&[alertmanager.address()]).start().await;
@@ -102,7 +105,8 @@ async fn an_alertmanager_that_refuses_at_random_gets_everything() {
         let refuses = random.lock().expect("no poison").bool();
         if refuses { Reply::Status(500, 0) } else { Reply::Ok }
     });
-    let alerts: Vec<Value> = (0..60).map(|number| fires("shop", &format!("Alert{number}"), 3600.0)).collect();
+    let alerts: Vec<Value> =
+        (0..60).map(|number| fires("shop", &format!("Alert{number}"), 3600.0)).collect();
     push(&tocsin, &alerts).await;
     eventually("all alerts", || async {
         let sent: BTreeSet<String> = sent(&alertmanager).into_iter().collect();
@@ -126,7 +130,8 @@ async fn an_alertmanager_that_refuses_everything_rejects_nothing() {
     for number in 0..4 {
         push(&tocsin, &[fires("shop", &format!("Alert{number}"), 3600.0)]).await;
     }
-    eventually("some attempts", || async { (asked.load(Ordering::Relaxed) >= 5).then_some(()) }).await;
+    eventually("some attempts", || async { (asked.load(Ordering::Relaxed) >= 5).then_some(()) })
+        .await;
     alertmanager.answer(|_| Reply::Ok);
     eventually("all alerts", || async { (sent(&alertmanager).len() == 4).then_some(()) }).await;
     tocsin.assert_balance().await;

@@ -6,7 +6,9 @@ use std::time::Duration;
 
 use tokio::time::sleep;
 
-use super::{Reply, Server, a_while, assert_last_word, fires, heard, notifying, push, resolved, routes_yml};
+use super::{
+    Reply, Server, a_while, assert_last_word, fires, heard, notifying, push, resolved, routes_yml,
+};
 use crate::harness::{Tocsin, eventually};
 
 /// `repeat_interval` is short, so that a repeat that should not be shows soon.
@@ -34,7 +36,8 @@ async fn an_alert_that_is_led_to_another_team_is_repeated_there_only() {
     let tocsin = notifying(&repeating(&routes_yml(&hook, ""))).start().await;
     push(&tocsin, &[fires("shop", "Down", 3600.0)]).await;
     heard(&hook, 1).await;
-    reload(&tocsin, &repeating(&routes_yml(&hook, "- {matchers: [job=shop], receiver: other}"))).await;
+    reload(&tocsin, &repeating(&routes_yml(&hook, "- {matchers: [job=shop], receiver: other}")))
+        .await;
     heard_other(&hook, 1).await;
     let old = hook.messages("/team").len();
     heard_other(&hook, 4).await;
@@ -72,8 +75,9 @@ async fn a_changed_group_by_repeats_only_in_the_new_groups() {
     let closed = || {
         let keys = |status: &str| -> BTreeSet<String> {
             let taken = hook.taken();
-            let of =
-                taken.iter().filter(|request| request.path == "/team" && request.body["status"] == status);
+            let of = taken
+                .iter()
+                .filter(|request| request.path == "/team" && request.body["status"] == status);
             of.map(|request| request.body["groupKey"].to_string()).collect()
         };
         (keys("resolved"), keys("firing"))
@@ -91,12 +95,14 @@ async fn a_changed_group_by_repeats_only_in_the_new_groups() {
 #[tokio::test]
 async fn after_an_edited_matcher_the_last_word_is_not_resolved_while_it_fires() {
     let hook = Server::start().await;
-    let tocsin = notifying(&routes_yml(&hook, "- {matchers: ['job=shop'], receiver: team}")).start().await;
+    let tocsin =
+        notifying(&routes_yml(&hook, "- {matchers: ['job=shop'], receiver: team}")).start().await;
     push(&tocsin, &[fires("shop", "Down", 3600.0)]).await;
     heard(&hook, 1).await;
     // Half an interval apart.
     sleep(Duration::from_millis(500)).await;
-    reload(&tocsin, &routes_yml(&hook, "- {matchers: ['job=~\"shop|other\"'], receiver: team}")).await;
+    reload(&tocsin, &routes_yml(&hook, "- {matchers: ['job=~\"shop|other\"'], receiver: team}"))
+        .await;
     assert_eq!(heard(&hook, 2).await, ["Down firing", "Down firing"]);
     push(&tocsin, &[resolved("shop", "Down")]).await;
     sleep(Duration::from_millis(750)).await;
@@ -111,7 +117,8 @@ async fn after_an_edited_matcher_the_last_word_is_not_resolved_while_it_fires() 
 /// reload with a restart after it.
 async fn a_removed_route_owes_the_resolve(restarts: bool) {
     let hook = Server::start().await;
-    let mut tocsin = notifying(&routes_yml(&hook, "- {matchers: [job=shop], receiver: other}")).start().await;
+    let mut tocsin =
+        notifying(&routes_yml(&hook, "- {matchers: [job=shop], receiver: other}")).start().await;
     push(&tocsin, &[fires("shop", "Down", 3600.0)]).await;
     heard_other(&hook, 1).await;
     tocsin.wait_for_metric("tocsin_changes_pending", 0.0).await;
@@ -129,7 +136,8 @@ async fn a_removed_route_owes_the_resolve(restarts: bool) {
         a_while(&tocsin, &hook).await;
     }
     assert_eq!(hook.messages("/other").len(), 2);
-    let failed = tocsin.metric("alertmanager_notifications_failed_total", &[]).await.unwrap_or_default();
+    let failed =
+        tocsin.metric("alertmanager_notifications_failed_total", &[]).await.unwrap_or_default();
     assert_eq!(failed, 0.0, "{}", tocsin.log());
     tocsin.wait_for_metric("tocsin_changes_pending", 0.0).await;
     tocsin.assert_balance().await;
@@ -149,7 +157,8 @@ async fn a_route_removed_before_a_restart_owes_the_resolve() {
 #[tokio::test]
 async fn a_receiver_without_a_route_that_cannot_be_built_owes_nothing_for_ever() {
     let hook = Server::start().await;
-    let mut tocsin = notifying(&routes_yml(&hook, "- {matchers: [job=shop], receiver: other}")).start().await;
+    let mut tocsin =
+        notifying(&routes_yml(&hook, "- {matchers: [job=shop], receiver: other}")).start().await;
     push(&tocsin, &[fires("shop", "Down", 3600.0)]).await;
     heard_other(&hook, 1).await;
     assert_eq!(tocsin.stop().await, Some(0));
@@ -172,10 +181,12 @@ async fn a_receiver_without_a_route_that_cannot_be_built_owes_nothing_for_ever()
 async fn a_page_without_an_answer_owes_the_resolve_though_its_route_is_gone() {
     let hook = Server::start().await;
     let routes = "- {matchers: [job=shop], receiver: other}";
-    let mut tocsin =
-        notifying(&routes_yml(&hook, &format!("{routes}\n- {{matchers: [job=b], receiver: other}}")))
-            .start()
-            .await;
+    let mut tocsin = notifying(&routes_yml(
+        &hook,
+        &format!("{routes}\n- {{matchers: [job=b], receiver: other}}"),
+    ))
+    .start()
+    .await;
     hook.answer(|request| if request.path == "/other" { Reply::Hold } else { Reply::Ok });
     push(&tocsin, &[fires("shop", "Down", 3600.0)]).await;
     heard_other(&hook, 1).await;

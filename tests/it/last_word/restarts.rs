@@ -6,7 +6,8 @@ use serde_json::{Value, json};
 use tokio::time::sleep;
 
 use super::{
-    Server, a_while, alertmanager_yml, all_recorded, fires, heard, listens_again, notifying, push, resolved,
+    Server, a_while, alertmanager_yml, all_recorded, fires, heard, listens_again, notifying, push,
+    resolved,
 };
 use crate::harness::{Tocsin, TocsinBuilder, eventually, free_addr};
 

@@ -10,8 +10,7 @@ use super::{Reply, Server, alertmanager_yml, fires, heard, notifying, push, sent
 use crate::harness::{TocsinBuilder, eventually};
 
 /// Groups that wait long, so that only another attempt of the same flush can help.
-const ROUTE: &str =
-    "route: {receiver: team, group_by: [job], group_wait: 0s, group_interval: 1h, repeat_interval: 4h}\n";
+const ROUTE: &str = "route: {receiver: team, group_by: [job], group_wait: 0s, group_interval: 1h, repeat_interval: 4h}\n";
 
 /// Answers the first request at each path with this, and the others well.
 fn once_at_each_path(server: &Server, reply: Reply) {

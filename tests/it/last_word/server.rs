@@ -96,7 +96,8 @@ impl Server {
     /// At an address where another one may have been, with a clock that is so many seconds ahead of ours.
     pub(super) async fn start_at(address: &str, ahead: f64) -> Self {
         let listener =
-            eventually("a port for the server", || async { TcpListener::bind(address).await.ok() }).await;
+            eventually("a port for the server", || async { TcpListener::bind(address).await.ok() })
+                .await;
         let state = Arc::new(State {
             judge: Mutex::new(Arc::new(|_: &Request| Reply::Ok)),
             taken: Mutex::default(),
@@ -124,7 +125,13 @@ impl Server {
 
     /// What was taken, held requests included, in order of arrival.
     pub(super) fn taken(&self) -> Vec<Request> {
-        self.state.taken.lock().expect("no poison").iter().map(|(request, _)| request.clone()).collect()
+        self.state
+            .taken
+            .lock()
+            .expect("no poison")
+            .iter()
+            .map(|(request, _)| request.clone())
+            .collect()
     }
 
     /// The messages that were taken at this path, each as `A firing, B resolved`. What a tocsin says of its own, that
@@ -132,7 +139,10 @@ impl Server {
     pub(super) fn messages(&self, path: &str) -> Vec<String> {
         let taken = self.state.taken.lock().expect("no poison");
         let taken = taken.iter().filter(|(_, message)| !message.starts_with("RuleEngineSilent "));
-        taken.filter(|(request, _)| request.path == path).map(|(_, message)| message.clone()).collect()
+        taken
+            .filter(|(request, _)| request.path == path)
+            .map(|(_, message)| message.clone())
+            .collect()
     }
 }
 
@@ -151,7 +161,10 @@ async fn serve(stream: TcpStream, state: Arc<State>) {
     connection.await.ok();
 }
 
-async fn answer(request: http::Request<Incoming>, state: Arc<State>) -> Result<Response<Full<Bytes>>, Error> {
+async fn answer(
+    request: http::Request<Incoming>,
+    state: Arc<State>,
+) -> Result<Response<Full<Bytes>>, Error> {
     let (head, body) = request.into_parts();
     let body = body.collect().await.map_err(Error::other)?.to_bytes();
     let body = serde_json::from_slice(&body).unwrap_or_default();

@@ -20,7 +20,11 @@ async fn mark(tocsin: &Tocsin, alertmanager: &Server, name: &str) {
 async fn a_restart_sends_nothing_that_was_acknowledged(is_clean: bool) {
     let alertmanager = Server::start().await;
     let mut tocsin = TocsinBuilder::forwarding_to(&[alertmanager.address()]).start().await;
-    push(&tocsin, &[fires("a", "TimesOut", 2.0), fires("a", "Fires", 60.0), fires("a", "Over", 60.0)]).await;
+    push(
+        &tocsin,
+        &[fires("a", "TimesOut", 2.0), fires("a", "Fires", 60.0), fires("a", "Over", 60.0)],
+    )
+    .await;
     push(&tocsin, &[resolved("a", "Over")]).await;
     eventually("the resolve at the Alertmanager", || async {
         sent(&alertmanager).contains(&"Over resolved".to_owned()).then_some(())
@@ -60,7 +64,8 @@ async fn after_a_kill_nothing_is_sent_that_was_acknowledged() {
 async fn active(alertmanager: &Alertmanager) -> Vec<String> {
     let alerts = alertmanager.alerts().await;
     let names = alerts.iter().filter_map(|alert| alert["labels"]["alertname"].as_str());
-    let mut names: Vec<String> = names.filter(|name| !name.starts_with("Mark")).map(str::to_owned).collect();
+    let mut names: Vec<String> =
+        names.filter(|name| !name.starts_with("Mark")).map(str::to_owned).collect();
     names.sort();
     names
 }
@@ -72,7 +77,12 @@ async fn active(alertmanager: &Alertmanager) -> Vec<String> {
 async fn the_other_hosts_word_holds_when_ours_comes_back() {
     let hook = Server::start().await;
     let alertmanager = Alertmanager::start("0.33", &alertmanager_yml(&hook)).await;
-    let port = alertmanager.address().rsplit(':').next().and_then(|port| port.parse().ok()).expect("a port");
+    let port = alertmanager
+        .address()
+        .rsplit(':')
+        .next()
+        .and_then(|port| port.parse().ok())
+        .expect("a port");
     let other = Api::new(port);
     for is_clean in [true, false] {
         let mut tocsin = TocsinBuilder::forwarding_to(&[alertmanager.address()]).start().await;
@@ -117,7 +127,11 @@ async fn the_other_hosts_word_holds_when_ours_comes_back() {
                     .then_some(())
             })
             .await;
-            assert_eq!(active(&alertmanager).await, ["FiresAgain", "FiresOn", "Other"], "clean: {is_clean}");
+            assert_eq!(
+                active(&alertmanager).await,
+                ["FiresAgain", "FiresOn", "Other"],
+                "clean: {is_clean}"
+            );
         }
         let all = ["a", "c", "d"].into_iter().zip(["FiresOn", "FiresAgain", "Other"]);
         push(&other, &all.map(|(job, name)| resolved(job, name)).collect::<Vec<_>>()).await;

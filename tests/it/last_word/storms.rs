@@ -37,8 +37,10 @@ async fn a_slow_receiver_has_all_notifications_at_once() {
     hook.answer(|_| Reply::Hold);
     let tocsin = notifying(&patient(&alertmanager_yml(&hook))).start().await;
     push(&tocsin, &storm(groups)).await;
-    eventually("all notifications are under way", || async { (hook.taken().len() >= groups).then_some(()) })
-        .await;
+    eventually("all notifications are under way", || async {
+        (hook.taken().len() >= groups).then_some(())
+    })
+    .await;
     assert_each_once(&tocsin, &hook, groups).await;
 }
 
@@ -47,7 +49,8 @@ async fn a_slow_receiver_has_all_notifications_at_once() {
 async fn a_critical_alert_does_not_wait_for_requests_that_hang() {
     let hook = Server::start().await;
     hook.answer(|request| {
-        let is_critical = request.alerts().iter().any(|alert| alert["labels"]["alertname"] == "Critical");
+        let is_critical =
+            request.alerts().iter().any(|alert| alert["labels"]["alertname"] == "Critical");
         if is_critical { Reply::Ok } else { Reply::Hold }
     });
     let tocsin = notifying(&patient(&alertmanager_yml(&hook))).start().await;

@@ -51,7 +51,8 @@ impl Load {
             self.ended.push(self.alive.swap_remove(place));
         }
         let alerts = |names: &[String], ends: bool| -> Vec<Value> {
-            let alert = |name: &String| if ends { ended(name)[0].clone() } else { firing(name)[0].clone() };
+            let alert =
+                |name: &String| if ends { ended(name)[0].clone() } else { firing(name)[0].clone() };
             names.iter().map(alert).collect()
         };
         let mut all = alerts(&self.alive, false);
@@ -64,10 +65,15 @@ impl Load {
 /// that was taken.
 fn stories(sink: &Sink) -> BTreeMap<(String, String), Vec<(String, usize)>> {
     let mut stories: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    for (place, request) in sink.received().into_iter().enumerate().filter(|(_, request)| request.taken) {
+    for (place, request) in
+        sink.received().into_iter().enumerate().filter(|(_, request)| request.taken)
+    {
         let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
         let name = text(&request.body["groupLabels"]["alertname"]);
-        stories.entry((request.path, name)).or_default().push((text(&request.body["status"]), place));
+        stories
+            .entry((request.path, name))
+            .or_default()
+            .push((text(&request.body["status"]), place));
     }
     stories
 }
@@ -99,7 +105,9 @@ async fn killed_again_and_again_nobody_is_left_with_a_stale_incident() {
     eventually("everybody is notified of what fires", || async {
         let stories = stories(&sink);
         let received = |name: &String| {
-            ["/hook", "/other"].iter().all(|&path| stories.contains_key(&(path.to_owned(), name.clone())))
+            ["/hook", "/other"]
+                .iter()
+                .all(|&path| stories.contains_key(&(path.to_owned(), name.clone())))
         };
         load.alive.iter().all(received).then_some(())
     })
@@ -113,12 +121,22 @@ async fn killed_again_and_again_nobody_is_left_with_a_stale_incident() {
     .await;
     let stories = stories(&sink);
     for (of, story) in &stories {
-        assert_eq!(story.last().map(|(status, _)| status.as_str()), Some("resolved"), "{of:?}: {story:?}");
+        assert_eq!(
+            story.last().map(|(status, _)| status.as_str()),
+            Some("resolved"),
+            "{of:?}: {story:?}"
+        );
         for pair in story.windows(2) {
             let [(before, from), (after, to)] = pair else { continue };
-            assert!(before != "resolved" || after == "resolved", "an older state later: {of:?}: {story:?}");
+            assert!(
+                before != "resolved" || after == "resolved",
+                "an older state later: {of:?}: {story:?}"
+            );
             let killed = kills.iter().any(|kill| (from + 1..=*to).contains(kill));
-            assert!(before != after || killed, "twice without a kill: {of:?}: {story:?}, kills at {kills:?}");
+            assert!(
+                before != after || killed,
+                "twice without a kill: {of:?}: {story:?}, kills at {kills:?}"
+            );
         }
     }
     // An alert that fired and was resolved between two flushes that both failed need not have been notified at all.
@@ -142,13 +160,20 @@ fn assert_history_agrees(tocsin: &Tocsin, sink: &Sink) {
         (*requests, *taken) = (*requests + 1, *taken + u32::from(request.taken));
     }
 
-    let history = Connection::open(tocsin.directory().join("data/history.db")).expect("the history");
+    let history =
+        Connection::open(tocsin.directory().join("data/history.db")).expect("the history");
     let sums = "SELECT integration, name, sum(attempts), sum(outcome IN ('notified', 'resolved')), sum(unconfirmed), \
                 group_concat(concat_ws(' ', at, attempts, outcome, reason), '; ') FROM notifications GROUP BY 1, 2";
     let mut sums = history.prepare(sums).expect("a query");
     for row in sums.query_map([], |row| row.try_into()).expect("rows") {
-        let (integration, name, attempts, answered, unknown, rows): (String, String, u32, u32, u32, String) =
-            row.expect("a row");
+        let (integration, name, attempts, answered, unknown, rows): (
+            String,
+            String,
+            u32,
+            u32,
+            u32,
+            String,
+        ) = row.expect("a row");
         let of = (integration, name);
         let [requests, taken] = came.remove(&of).unwrap_or_default();
         let agrees = (attempts - unknown..=attempts).contains(&requests)

@@ -60,10 +60,13 @@ impl Case {
 /// run to run.
 pub(super) fn cases(full: bool) -> Vec<Case> {
     let wirings = [Wiring::EachToBoth, Wiring::EachToItsOwn];
-    let victims = [0, 1].into_iter().flat_map(|side| [Victim::Prometheus(side), Victim::Tocsin(side)]);
-    let moments = [Moment::BeforeTheAlert, Moment::BeforeThePage, Moment::AsItPages, Moment::AfterThePage];
-    let mut cases: Vec<Case> =
-        wirings.map(|wiring| Case::new(wiring, Victim::Nobody, Moment::BeforeTheAlert, false)).into();
+    let victims =
+        [0, 1].into_iter().flat_map(|side| [Victim::Prometheus(side), Victim::Tocsin(side)]);
+    let moments =
+        [Moment::BeforeTheAlert, Moment::BeforeThePage, Moment::AsItPages, Moment::AfterThePage];
+    let mut cases: Vec<Case> = wirings
+        .map(|wiring| Case::new(wiring, Victim::Nobody, Moment::BeforeTheAlert, false))
+        .into();
     let first = fastrand::bool();
     for (number, victim) in victims.enumerate() {
         for (at, &moment) in moments.iter().enumerate() {

@@ -56,7 +56,9 @@ fn forwarding_yml(wiring: Wiring) -> String {
             "  alertmanagers:\n    - file_sd_configs:\n        - files: [alertmanagers.json]\n"
         }
     };
-    format!("alerting:\n  alert_relabel_configs:\n    - action: labeldrop\n      regex: replica\n{others}")
+    format!(
+        "alerting:\n  alert_relabel_configs:\n    - action: labeldrop\n      regex: replica\n{others}"
+    )
 }
 
 fn alertmanager_yml(webhook: &Sink) -> String {
@@ -111,7 +113,9 @@ impl Pair {
         for side in [0, 1] {
             if wiring == Wiring::EachToItsOwn {
                 tocsins[side].set_targets(&addresses[1 - side..=1 - side]);
-                tocsins[side].wait_for_metric("prometheus_notifications_alertmanagers_discovered", 1.0).await;
+                tocsins[side]
+                    .wait_for_metric("prometheus_notifications_alertmanagers_discovered", 1.0)
+                    .await;
             }
             settled(&tocsins[side]).await;
         }
@@ -147,7 +151,10 @@ impl Pair {
     }
 
     fn live_prometheus_servers(&self) -> impl Iterator<Item = (usize, &Prometheus)> {
-        self.prometheus_servers.iter().enumerate().filter(|(side, _)| self.dead != Victim::Prometheus(*side))
+        self.prometheus_servers
+            .iter()
+            .enumerate()
+            .filter(|(side, _)| self.dead != Victim::Prometheus(*side))
     }
 
     pub(super) async fn incidents_begin(&mut self) {
@@ -179,7 +186,9 @@ impl Pair {
     pub(super) fn notified(&self, status: &str) -> Vec<String> {
         let bodies = self.webhook.bodies();
         let notified = bodies.iter().filter(|body| body["status"] == status);
-        notified.filter_map(|body| body["groupLabels"]["alertname"].as_str().map(str::to_owned)).collect()
+        notified
+            .filter_map(|body| body["groupLabels"]["alertname"].as_str().map(str::to_owned))
+            .collect()
     }
 
     /// Waits until all incidents were notified so, and gives when that was seen.
@@ -196,7 +205,9 @@ impl Pair {
         eventually("the log is shared", || async {
             let mut heard = 0.0;
             for (_, tocsin) in self.live_tocsins() {
-                heard += tocsin.metric("alertmanager_nflog_gossip_messages_propagated_total", &[]).await?;
+                heard += tocsin
+                    .metric("alertmanager_nflog_gossip_messages_propagated_total", &[])
+                    .await?;
             }
             (heard >= INCIDENTS.len() as f64).then_some(())
         })
@@ -222,7 +233,8 @@ impl Pair {
     pub(super) async fn assert_nothing_goes_round(&self, case: &Case) {
         for (side, tocsin) in self.live_tocsins() {
             tocsin.assert_balance().await;
-            let is_watched = self.wiring == Wiring::EachToItsOwn && case.victim != Victim::Prometheus(side);
+            let is_watched =
+                self.wiring == Wiring::EachToItsOwn && case.victim != Victim::Prometheus(side);
             let prometheus = self.live_prometheus_servers().find(|(own, _)| *own == side);
             let Some((_, prometheus)) = prometheus.filter(|_| is_watched) else { continue };
             let given = prometheus.metric(SENT, &[]).await.unwrap_or(0.0);
@@ -235,7 +247,11 @@ impl Pair {
             let again = if case.returns { 2.0 * INCIDENTS.len() as f64 } else { 0.0 };
             let sent = sent(tocsin).await;
             let given = prometheus.metric(SENT, &[]).await.unwrap_or(0.0);
-            assert!(sent <= given + again, "{case:?}: sent {sent}, given {given}: {}", self.story());
+            assert!(
+                sent <= given + again,
+                "{case:?}: sent {sent}, given {given}: {}",
+                self.story()
+            );
         }
     }
 

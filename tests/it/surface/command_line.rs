@@ -20,8 +20,11 @@ pub(super) async fn facts() -> Facts {
 }
 
 fn subcommands(help: &str) -> impl Iterator<Item = &str> {
-    let section =
-        help.lines().skip_while(|line| *line != "Commands:").skip(1).take_while(|line| !line.is_empty());
+    let section = help
+        .lines()
+        .skip_while(|line| *line != "Commands:")
+        .skip(1)
+        .take_while(|line| !line.is_empty());
     section
         .filter_map(|line| line.strip_prefix("  ")?.split(' ').next())
         .filter(|name| !["", "help"].contains(name))
@@ -40,14 +43,20 @@ fn add_flags(facts: &mut Facts, command: &str, help: &str) {
             Some(_) => "[=VALUE]",
         };
         facts.insert(format!("flag {command} {long}{form}"));
-        facts.extend(head.get(1).map(|short| format!("flag {command} {} is {long}", short.as_str())));
+        facts.extend(
+            head.get(1).map(|short| format!("flag {command} {} is {long}", short.as_str())),
+        );
         let unwrapped = description.split_whitespace().collect::<Vec<_>>().join(" ");
         facts.extend(
-            default.captures(&unwrapped).map(|found| format!("default {command} {long}={}", &found[1])),
+            default
+                .captures(&unwrapped)
+                .map(|found| format!("default {command} {long}={}", &found[1])),
         );
-        let lists = values.captures_iter(&unwrapped).chain(described_value.captures_iter(description));
+        let lists =
+            values.captures_iter(&unwrapped).chain(described_value.captures_iter(description));
         for list in lists {
-            facts.extend(list[1].split(", ").map(|value| format!("value {command} {long}={value}")));
+            facts
+                .extend(list[1].split(", ").map(|value| format!("value {command} {long}={value}")));
         }
     }
 }

@@ -24,7 +24,9 @@ const FORMATS: [Format; 5] = [
     Format {
         name: "web.yml",
         marker: None,
-        arguments: Some("--web.config.file={} --web.listen-address=unix:api.sock --cluster.listen-address="),
+        arguments: Some(
+            "--web.config.file={} --web.listen-address=unix:api.sock --cluster.listen-address=",
+        ),
     },
     Format {
         name: "cluster-tls.yml",
@@ -43,10 +45,13 @@ pub(super) async fn facts() -> Facts {
     let mut facts = Facts::new();
     for format in &FORMATS {
         let prefix = format!("{} ", format.name);
-        let keys: Vec<&str> = candidates.iter().filter_map(|fact| fact.strip_prefix(&prefix)).collect();
+        let keys: Vec<&str> =
+            candidates.iter().filter_map(|fact| fact.strip_prefix(&prefix)).collect();
         for (key, errors) in keys.iter().zip(format.errors(directory.path(), &keys).await) {
             // An unknown or unsupported key is reported at the key, a wrong value at the value.
-            if errors.contains(&format!("field {UNKNOWN} not found")) && !errors.contains(".yml:2:2: ") {
+            if errors.contains(&format!("field {UNKNOWN} not found"))
+                && !errors.contains(".yml:2:2: ")
+            {
                 facts.insert(format!("{prefix}{key}"));
             }
         }
@@ -75,19 +80,27 @@ impl Format {
 
     /// What the binary prints about the file of each key.
     async fn errors(&self, directory: &Path, keys: &[&str]) -> Vec<String> {
-        let names: Vec<String> = (0..keys.len()).map(|number| format!("probe-{number}.yml")).collect();
+        let names: Vec<String> =
+            (0..keys.len()).map(|number| format!("probe-{number}.yml")).collect();
         for (name, key) in names.iter().zip(keys) {
             std::fs::write(directory.join(name), self.document(key)).expect("a file");
         }
         let runs: Vec<String> = match self.arguments {
-            None => names.chunks(100).map(|names| format!("check-config {}", names.join(" "))).collect(),
+            None => {
+                names.chunks(100).map(|names| format!("check-config {}", names.join(" "))).collect()
+            }
             Some(arguments) => names.iter().map(|name| arguments.replace("{}", name)).collect(),
         };
         let mut printed = String::new();
         for arguments in runs {
             let output = run(directory, &arguments).await;
-            printed.extend([&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes)));
+            printed.extend(
+                [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes)),
+            );
         }
-        names.iter().map(|name| printed.lines().filter(|line| line.contains(name)).collect()).collect()
+        names
+            .iter()
+            .map(|name| printed.lines().filter(|line| line.contains(name)).collect())
+            .collect()
     }
 }

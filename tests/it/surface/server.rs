@@ -29,9 +29,14 @@ pub(super) async fn facts() -> Facts {
     }
     add_metrics(&mut facts, &scenario.tocsin.get("/metrics").await.expect("metrics"));
     for (name, sink) in [("forwarded", &scenario.alertmanager), ("webhook", &scenario.receiver)] {
-        sink.bodies().iter().for_each(|body| scenario.add_fields(&mut facts, &format!("json {name} "), body));
+        sink.bodies()
+            .iter()
+            .for_each(|body| scenario.add_fields(&mut facts, &format!("json {name} "), body));
     }
-    facts.insert(format!("exit on SIGTERM: {}", scenario.tocsin.stop().await.expect("an exit code")));
+    facts.insert(format!(
+        "exit on SIGTERM: {}",
+        scenario.tocsin.stop().await.expect("an exit code")
+    ));
     facts
 }
 
@@ -64,7 +69,8 @@ impl Scenario {
         let variables = vec![("$URL", tocsin.url(""))];
         let mut scenario = Self { tocsin, alertmanager, receiver, variables };
 
-        let silence = scenario.send("POST /api/v2/silences silence.json").await.json::<Value>().await;
+        let silence =
+            scenario.send("POST /api/v2/silences silence.json").await.json::<Value>().await;
         scenario.define("$SILENCE", &silence.expect("JSON")["silenceID"]);
         assert_eq!(scenario.send("POST /api/v2/alerts alerts.json").await.status(), 200);
         let notified = scenario.tocsin.json("/api/v2/alerts?filter=alertname=Notified").await;
@@ -100,7 +106,9 @@ impl Scenario {
     }
 
     fn expand(&self, probe: &str) -> String {
-        self.variables.iter().fold(probe.to_owned(), |text, (variable, value)| text.replace(variable, value))
+        self.variables
+            .iter()
+            .fold(probe.to_owned(), |text, (variable, value)| text.replace(variable, value))
     }
 
     /// Sends `METHOD PATH [BODY_FILE] [HEADER:VALUE]`.
@@ -134,7 +142,8 @@ impl Scenario {
     }
 
     async fn add_command(&self, facts: &mut Facts, probe: &str) {
-        let output = run(self.tocsin.directory(), &self.expand(probe.trim_start_matches("tocsin"))).await;
+        let output =
+            run(self.tocsin.directory(), &self.expand(probe.trim_start_matches("tocsin"))).await;
         facts.insert(format!("exit {probe}: {}", output.status.code().expect("an exit code")));
         self.add_json(facts, probe, &output.stdout);
     }
@@ -162,7 +171,10 @@ impl Scenario {
             Value::Object(fields) => {
                 for (name, field) in fields {
                     let variable = self.variables.iter().find(|(_, value)| value == name);
-                    let path = format!("{path}.{}", variable.map_or(name.as_str(), |(variable, _)| variable));
+                    let path = format!(
+                        "{path}.{}",
+                        variable.map_or(name.as_str(), |(variable, _)| variable)
+                    );
                     self.add_fields(facts, &path, field);
                     facts.insert(path);
                 }
@@ -178,8 +190,10 @@ fn add_metrics(facts: &mut Facts, page: &str) {
     for line in page.lines() {
         if let Some(name_and_type) = line.strip_prefix("# TYPE ") {
             facts.insert(format!("metric {name_and_type}"));
-        } else if let Some((name, labels)) = line.split_once('{').filter(|_| !line.starts_with('#')) {
-            let labels: Vec<[&str; 2]> = label.captures_iter(labels).map(|found| found.extract().1).collect();
+        } else if let Some((name, labels)) = line.split_once('{').filter(|_| !line.starts_with('#'))
+        {
+            let labels: Vec<[&str; 2]> =
+                label.captures_iter(labels).map(|found| found.extract().1).collect();
             for [label, value] in labels {
                 let value = if VARIABLE_LABELS.contains(&label) { "*" } else { value };
                 facts.insert(format!("metric {name} {label}={value}"));

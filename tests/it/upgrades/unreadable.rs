@@ -11,7 +11,8 @@ use crate::harness::{Sink, Tocsin, eventually};
 const KILLED: Fixture = Fixture { release: "e485d82", mode: "always", ending: "killed" };
 
 fn files_ending(directory: &Path, ending: &str) -> Vec<PathBuf> {
-    let paths = fs::read_dir(directory).expect("a directory").map(|entry| entry.expect("an entry").path());
+    let paths =
+        fs::read_dir(directory).expect("a directory").map(|entry| entry.expect("an entry").path());
     sorted(paths.filter(|path| path.to_string_lossy().ends_with(ending)))
 }
 
@@ -50,7 +51,8 @@ async fn damaged_files_outlive_retention_and_are_reported_until_deleted() {
     let mut tocsin = KILLED.tocsin(&sink, &sink);
     let storage = tocsin.directory().join("data");
     let (segment, bytes) = damage(&storage.join("journal"));
-    let (earlier, kept) = (segment.with_extension("log.damaged"), segment.with_extension("log.2.damaged"));
+    let (earlier, kept) =
+        (segment.with_extension("log.damaged"), segment.with_extension("log.2.damaged"));
     fs::write(&earlier, "kept by an earlier start").unwrap();
     fs::write(storage.join("history.db"), [b'x'; 4096]).unwrap();
     tocsin.set_flags(&["--journal.retention.size=1"]);
@@ -63,7 +65,9 @@ async fn damaged_files_outlive_retention_and_are_reported_until_deleted() {
     assert_eq!(fs::read(&earlier).unwrap(), b"kept by an earlier start");
     // Only the zeros that the kill left after the last commit are cut.
     let content = fs::read(&kept).unwrap();
-    assert!(bytes.strip_prefix(&content[..]).is_some_and(|rest| rest.iter().all(|byte| *byte == 0)));
+    assert!(
+        bytes.strip_prefix(&content[..]).is_some_and(|rest| rest.iter().all(|byte| *byte == 0))
+    );
 
     tocsin.start().await;
     wait_for_gauge(&tocsin, "journal", 2).await;
@@ -74,7 +78,8 @@ async fn damaged_files_outlive_retention_and_are_reported_until_deleted() {
 #[tokio::test]
 async fn records_from_a_newer_release_are_kept_and_reported() {
     // A newer version sets the whole journal aside. An unknown kind costs only its record.
-    for (record, kept_as) in [(vec![200, 1], "set-aside-1/"), (vec![1, 200, 0, 0], ".log.damaged")] {
+    for (record, kept_as) in [(vec![200, 1], "set-aside-1/"), (vec![1, 200, 0, 0], ".log.damaged")]
+    {
         let sink = Sink::start().await;
         let mut tocsin = KILLED.tocsin(&sink, &sink);
         let files = Disk::in_storage(&tocsin.directory().join("data"));

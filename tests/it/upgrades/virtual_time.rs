@@ -11,7 +11,8 @@ use tocsin::engine::{
 };
 use tocsin::journal::{Disk, Options, Stretch, unreadable_files};
 use tocsin::model::{
-    Alert, DeliveryOutcome, Destination, ForwardOutcome, LabelSet, NameValidation, Outcome, Timestamp,
+    Alert, DeliveryOutcome, Destination, ForwardOutcome, LabelSet, NameValidation, Outcome,
+    Timestamp,
 };
 
 use super::unreadable::set_aside;
@@ -28,7 +29,8 @@ fn labels(name: &str) -> LabelSet {
 fn recovered(fixture: Fixture) -> Engine {
     let directory = tempfile::tempdir().expect("a directory");
     let storage = fixture.unpack(directory.path());
-    let recovered = recover(Disk::in_storage(&storage), Options::default(), &StoreLimits::default(), None);
+    let recovered =
+        recover(Disk::in_storage(&storage), Options::default(), &StoreLimits::default(), None);
     let recovered = recovered.expect("a journal");
     assert_eq!(recovered.journal.stats().damaged_files, 0);
     assert_eq!(unreadable_files(&storage), [] as [&Path; 0]);
@@ -47,8 +49,12 @@ struct Running {
 impl Running {
     fn start(engine: Engine) -> Self {
         let stopped_at = engine.ran_until();
-        let mut running = Self { engine, now: stopped_at + MINUTE, records: Vec::new(), alertmanager: None };
-        running.handle(Event::Delivery(DeliveryEvent::Started { cluster: Cluster::default(), stopped_at }));
+        let mut running =
+            Self { engine, now: stopped_at + MINUTE, records: Vec::new(), alertmanager: None };
+        running.handle(Event::Delivery(DeliveryEvent::Started {
+            cluster: Cluster::default(),
+            stopped_at,
+        }));
         running
     }
 
@@ -64,7 +70,11 @@ impl Running {
                 change: alert.change,
                 outcome: Outcome::Delivered,
             });
-            self.handle(Event::Outcomes { destination, outcomes: outcomes.collect(), notifies: true });
+            self.handle(Event::Outcomes {
+                destination,
+                outcomes: outcomes.collect(),
+                notifies: true,
+            });
         }
     }
 
@@ -103,7 +113,8 @@ impl Running {
                     .map(|mark| format!(" {mark}"))
                     .unwrap_or_default();
                 for alert in notification.alerts.iter() {
-                    let status = if notification.is_resolved(alert) { "resolved" } else { "firing" };
+                    let status =
+                        if notification.is_resolved(alert) { "resolved" } else { "firing" };
                     sent.push(format!(
                         "{} {status} {}{mark}",
                         notification.integration.receiver,
@@ -120,7 +131,8 @@ impl Running {
 }
 
 fn firing(engine: &Engine) -> Vec<&str> {
-    let firing = engine.alerts().iter().filter(|stored| !stored.alert.is_resolved_at(engine.ran_until()));
+    let firing =
+        engine.alerts().iter().filter(|stored| !stored.alert.is_resolved_at(engine.ran_until()));
     sorted(firing.map(|stored| stored.alert.name()))
 }
 
@@ -210,7 +222,12 @@ fn contents(fixture: Fixture) -> (Vec<u8>, Vec<Vec<u8>>) {
     let files = Disk::in_storage(&fixture.unpack(directory.path()));
     let stretch = Stretch::newest(&files).expect("a journal");
     let (mut snapshot, mut records) = (Vec::new(), Vec::new());
-    stretch.snapshot().expect("a file").expect("a snapshot").read_to_end(&mut snapshot).expect("its bytes");
+    stretch
+        .snapshot()
+        .expect("a file")
+        .expect("a snapshot")
+        .read_to_end(&mut snapshot)
+        .expect("its bytes");
     let keep = |record: &[u8]| {
         records.push(record.to_vec());
         true
@@ -248,10 +265,11 @@ fn corrupt_version_1_data_does_not_panic() {
             let part = &mut parts[random.usize(..=records.len())];
             let place = random.usize(1..part.len());
             part[place] = random.u8(..);
-            let loaded = Loader::restore(StoreLimits::default(), &parts[0][..]).and_then(|mut loader| {
-                parts[1..].iter().try_for_each(|record| loader.replay(record).map(drop))?;
-                Ok(loader.finish())
-            });
+            let loaded =
+                Loader::restore(StoreLimits::default(), &parts[0][..]).and_then(|mut loader| {
+                    parts[1..].iter().try_for_each(|record| loader.replay(record).map(drop))?;
+                    Ok(loader.finish())
+                });
             results.insert(loaded.is_ok());
         }
     }
@@ -299,7 +317,8 @@ fn a_set_aside_journal_does_not_override_newer_state() {
     for fixture in Fixture::all("always") {
         let mut running = Running::start(recovered(fixture));
         running.resolve("Notified");
-        let alerts = vec![Alert { ends_at: running.now + SETTLED * 9, ..running.stored("Resolving") }];
+        let alerts =
+            vec![Alert { ends_at: running.now + SETTLED * 9, ..running.stored("Resolving") }];
         running.handle(Event::Alerts { alerts, path: None });
         running.run_for(MINUTE);
         let before = running.engine.snapshot().into_bytes();

@@ -12,7 +12,8 @@ const HANDED_OVER: &str = "Handed a silence over";
 /// Creates or edits a silence, as soon as the server allows it.
 async fn set_silence(at: &Api, silence: &Value) {
     eventually("the silence is accepted", || async {
-        let response = at.request(Method::POST, "/api/v2/silences").json(silence).send().await.ok()?;
+        let response =
+            at.request(Method::POST, "/api/v2/silences").json(silence).send().await.ok()?;
         response.status().is_success().then_some(())
     })
     .await;
@@ -25,7 +26,15 @@ async fn expire_silence(at: &Api, silence: &Value) {
 
 async fn signal(alertmanagers: &[Alertmanager], name: &str) {
     let pids = alertmanagers.iter().map(|alertmanager| alertmanager.id().to_string());
-    assert!(Command::new("kill").arg(format!("-{name}")).args(pids).status().await.expect("kill").success());
+    assert!(
+        Command::new("kill")
+            .arg(format!("-{name}"))
+            .args(pids)
+            .status()
+            .await
+            .expect("kill")
+            .success()
+    );
 }
 
 async fn wait_for_fallback(hook: &Sink) {
@@ -47,13 +56,15 @@ impl Deployment {
             let first = if is_one_cluster { 0 } else { index / 2 * 2 };
             let peers = addresses[first..index].iter().map(|peer| format!("--cluster.peer={peer}"));
             let own = format!("--cluster.listen-address={}", addresses[index]);
-            let timers = ["settle-timeout=1s", "peer-timeout=1s"].map(|flag| format!("--cluster.{flag}"));
+            let timers =
+                ["settle-timeout=1s", "peer-timeout=1s"].map(|flag| format!("--cluster.{flag}"));
             peers.chain([own]).chain(timers).collect::<Vec<_>>()
         };
         let (mut alertmanagers, mut tocsins) = (Vec::new(), Vec::new());
         for index in 0..2 {
             alertmanagers.push(
-                Alertmanager::start_with("0.33", &alertmanager_yml(&hook), &cluster_flags(index)).await,
+                Alertmanager::start_with("0.33", &alertmanager_yml(&hook), &cluster_flags(index))
+                    .await,
             );
         }
         let targets: Vec<String> = alertmanagers.iter().map(Alertmanager::address).collect();
@@ -179,7 +190,11 @@ async fn edits_survive_a_restart_and_arrive_before_the_alerts() {
         tocsin.start().await;
 
         let down = eventually("the Alertmanager has the alert", || async {
-            alertmanager.alerts().await.into_iter().find(|alert| alert["labels"]["alertname"] == "Down")
+            alertmanager
+                .alerts()
+                .await
+                .into_iter()
+                .find(|alert| alert["labels"]["alertname"] == "Down")
         })
         .await;
         let copy = only_silence(&[&upstream]).await;

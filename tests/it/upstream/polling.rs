@@ -43,7 +43,8 @@ async fn the_log_and_readiness_warn_while_silences_cannot_be_read() {
     let hook = Sink::start().await;
     let tocsin = fallback(&[proxy.address()], "10s", &hook).start().await;
     tocsin.wait_for_log(&["WARN", "Cannot read the Alertmanager's silences", "405"]).await;
-    let warning = format!("silences: cannot be read from http://{}/api/v2/alerts (405", proxy.address());
+    let warning =
+        format!("silences: cannot be read from http://{}/api/v2/alerts (405", proxy.address());
     let readiness = tocsin.get("/-/ready?verbose").await.expect("tocsin is ready");
     assert!(readiness.contains(&warning), "{readiness}");
 
@@ -59,7 +60,8 @@ fn both(hung: &Sink, healthy: &Peer) -> [String; 2] {
 
 #[tokio::test]
 async fn a_hung_alertmanager_does_not_delay_the_silences_of_another() {
-    let (hook, hung, healthy) = (Sink::start().await, Sink::start().await, Peer::start(alertmanager).await);
+    let (hook, hung, healthy) =
+        (Sink::start().await, Sink::start().await, Peer::start(alertmanager).await);
     hung.set_reply(Reply::Never);
     let tocsin = fallback(&both(&hung, &healthy), "1h", &hook).start().await;
     assert_eq!(only_silence(&[&tocsin]).await["id"], SILENCE_ID);
@@ -72,7 +74,8 @@ async fn a_hung_alertmanager_does_not_keep_explain_from_asking_another() {
     push(&tocsin, "Down", 3600).await;
     tocsin.wait_for_metric("prometheus_notifications_sent_total", 2.0).await;
     let explain = || tocsin.get("/api/v1/explain?filter=alertname=%22Down%22");
-    let names_the_silence = || async { explain().await.filter(|text| text.contains("test has silenced it")) };
+    let names_the_silence =
+        || async { explain().await.filter(|text| text.contains("test has silenced it")) };
     eventually("explain names the silence", names_the_silence).await;
     hung.set_reply(Reply::Never);
     eventually("explain still names the silence", names_the_silence).await;

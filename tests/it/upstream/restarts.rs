@@ -11,9 +11,11 @@ async fn a_pending_resolve_does_not_close_an_incident_in_which_a_restored_alert_
     let mut tocsin = TocsinBuilder::forwarding_to(&[alertmanager.address()]).start().await;
     push(&tocsin, "A", 3600).await;
     push(&tocsin, "B", 3600).await;
-    hook.wait_for_body(|body| body["alerts"].as_array().is_some_and(|alerts| alerts.len() == 2)).await;
+    hook.wait_for_body(|body| body["alerts"].as_array().is_some_and(|alerts| alerts.len() == 2))
+        .await;
     // The Alertmanager writes its notification log after the webhook has responded.
-    let canary = |job: &str| serde_json::json!([{ "labels": { "alertname": "Canary", "job": job } }]);
+    let canary =
+        |job: &str| serde_json::json!([{ "labels": { "alertname": "Canary", "job": job } }]);
     assert_eq!(tocsin.push(&canary("before")).await, Ok(200));
     hook.wait_for_body(|body| body["groupLabels"]["job"] == "before").await;
 
@@ -35,5 +37,9 @@ async fn a_pending_resolve_does_not_close_an_incident_in_which_a_restored_alert_
 }
 
 fn has_resolve(notification: &serde_json::Value) -> bool {
-    notification["alerts"].as_array().into_iter().flatten().any(|alert| alert["status"] == "resolved")
+    notification["alerts"]
+        .as_array()
+        .into_iter()
+        .flatten()
+        .any(|alert| alert["status"] == "resolved")
 }

@@ -7,10 +7,10 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use tocsin::client::{
-    AlertQuery, ApiError, ApiTime, ApiV2, Client, DurationError, Endpoint, EndpointError, Fingerprint,
-    GettableAlert, HttpClient, HttpClientError, Instant, LabelIter, LabelSet, Method, PostableMatcher,
-    PostableSilence, PushError, PushOptions, RawAlert, ReqwestError, SendError, StatusCode, TimeError,
-    Timestamp, Url, parse_duration,
+    AlertQuery, ApiError, ApiTime, ApiV2, Client, DurationError, Endpoint, EndpointError,
+    Fingerprint, GettableAlert, HttpClient, HttpClientError, Instant, LabelIter, LabelSet, Method,
+    PostableMatcher, PostableSilence, PushError, PushOptions, RawAlert, ReqwestError, SendError,
+    StatusCode, TimeError, Timestamp, Url, parse_duration,
 };
 
 type TestResult = Result<(), Box<dyn Error>>;
@@ -18,15 +18,21 @@ type TestResult = Result<(), Box<dyn Error>>;
 /// Responds to one request. Returns the endpoint, and a thread that returns the request.
 fn serve_once(status: u16, body: &'static str) -> (Endpoint, JoinHandle<String>) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let endpoint = Endpoint::parse(&format!("http://user:pass@{}", listener.local_addr().unwrap())).unwrap();
+    let endpoint =
+        Endpoint::parse(&format!("http://user:pass@{}", listener.local_addr().unwrap())).unwrap();
     let server = std::thread::spawn(move || {
         let mut stream = BufReader::new(listener.accept().unwrap().0);
         let mut request = String::new();
         while stream.read_line(&mut request).unwrap() > "\r\n".len() {}
-        let length = request.lines().find_map(|line| line.strip_prefix("content-length: ")?.parse().ok());
+        let length =
+            request.lines().find_map(|line| line.strip_prefix("content-length: ")?.parse().ok());
         stream.by_ref().take(length.unwrap_or(0)).read_to_string(&mut request).unwrap();
-        write!(stream.get_mut(), "HTTP/1.1 {status} \r\ncontent-length: {}\r\n\r\n{body}", body.len())
-            .unwrap();
+        write!(
+            stream.get_mut(),
+            "HTTP/1.1 {status} \r\ncontent-length: {}\r\n\r\n{body}",
+            body.len()
+        )
+        .unwrap();
         request
     });
     (endpoint, server)
@@ -100,7 +106,10 @@ async fn posts_a_silence() -> TestResult {
 #[tokio::test]
 async fn errors_can_be_matched() -> TestResult {
     let result = api(Endpoint::parse("unix:missing.sock")?)?.status().await;
-    assert!(matches!(result, Err(ApiError::Send { source: SendError::Connect(_), .. })), "{result:?}");
+    assert!(
+        matches!(result, Err(ApiError::Send { source: SendError::Connect(_), .. })),
+        "{result:?}"
+    );
     assert_eq!(parse_duration(""), Err(DurationError::Empty));
     assert!(matches!(Timestamp::parse("soon"), Err(TimeError { .. })));
     assert!(matches!(Endpoint::parse("unix:"), Err(EndpointError { .. })));

@@ -11,7 +11,13 @@ fn at(seconds: u64) -> Timestamp {
 
 fn fired(from: u64, until: Option<u64>) -> Firing {
     let heard = [at(from), until.map_or(Timestamp::ZERO, at)];
-    Firing { starts_at: at(from), accepted_at: at(from), resolved_at: until.map(at), timed_out: false, heard }
+    Firing {
+        starts_at: at(from),
+        accepted_at: at(from),
+        resolved_at: until.map(at),
+        timed_out: false,
+        heard,
+    }
 }
 
 fn event(seconds: u64, outcome: &str) -> Event {
@@ -47,8 +53,12 @@ fn later() -> Rig {
 
 #[test]
 fn notifications_that_are_gone_are_not_denied() {
-    let with =
-        |gap| verdict(&Story { gaps: vec![gap], ..story(&later(), past(&[fired(5, Some(9))], &[]), None) });
+    let with = |gap| {
+        verdict(&Story {
+            gaps: vec![gap],
+            ..story(&later(), past(&[fired(5, Some(9))], &[]), None)
+        })
+    };
     says(&with(Gap::Removed(at(20))), "unknown", "have expired (--history.retention.*)");
     says(&with(Gap::Dropped(at(6), at(20))), "unknown", "could not keep all");
     says(&with(Gap::Removed(at(2))), "resolved", "Nobody was notified");
@@ -62,7 +72,11 @@ fn an_alert_with_only_an_end_fires_when_it_comes() {
     let over = story(&rig, past(&[firing(Some(9))], &[]), None);
     says(&verdict(&Story { gaps: vec![Gap::Removed(at(20))], ..over }), "unknown", "have expired");
     rig.push("a", at(660), at(660));
-    says(&rig.verdict("a", past(&[firing(None)], &[event(6, "notified")])), "notified", "team was notified");
+    says(
+        &rig.verdict("a", past(&[firing(None)], &[event(6, "notified")])),
+        "notified",
+        "team was notified",
+    );
 }
 
 #[test]
@@ -72,23 +86,36 @@ fn a_history_that_is_not_written_does_not_answer_with_an_older_firing() {
     let locked = || vec![Gap::Unwritten(at(10), "database is locked".to_owned())];
     let over = verdict(&Story { gaps: locked(), ..story(&rig, old.clone(), None) });
     says(&over, "unknown", "(database is locked). Before that: team was notified");
-    says(&verdict(&Story { gaps: locked(), ..story(&rig, old.clone(), Some(5)) }), "notified", "team was");
+    says(
+        &verdict(&Story { gaps: locked(), ..story(&rig, old.clone(), Some(5)) }),
+        "notified",
+        "team was",
+    );
 
-    rig.handle(engine::Event::SilenceSet { silence: Box::new(silence("bob", START)), new_id: "1".into() });
+    rig.handle(engine::Event::SilenceSet {
+        silence: Box::new(silence("bob", START)),
+        new_id: "1".into(),
+    });
     rig.fire("a");
     let again = Story { gaps: locked(), ..story(&rig, old, None) };
     says(&verdict(&again), "silenced", "Nobody was notified: bob has silenced");
     assert!(again.notes()[0].contains("database is locked"));
     assert!(
-        notes(&locked(), &Search::default(), false, false)[0].starts_with("The history has nothing after")
+        notes(&locked(), &Search::default(), false, false)[0]
+            .starts_with("The history has nothing after")
     );
 }
 
 #[test]
 fn a_member_does_not_deny_what_its_peers_may_have_notified() {
-    let member = |past, then, gaps| verdict(&Story { has_peers: true, gaps, ..story(&later(), past, then) });
+    let member =
+        |past, then, gaps| verdict(&Story { has_peers: true, gaps, ..story(&later(), past, then) });
     let short = member(past(&[fired(0, Some(3))], &[]), None, Vec::new());
-    says(&short, "unknown", "ask the other members of the cluster too. From here: nobody was notified");
+    says(
+        &short,
+        "unknown",
+        "ask the other members of the cluster too. From here: nobody was notified",
+    );
     assert_eq!(short["known"], false);
     says(&member(past(&[fired(0, None)], &[]), Some(2), Vec::new()), "unknown", "other members");
     let silenced = past(&[fired(0, Some(50))], &[event(30, "silenced")]);
@@ -99,13 +126,18 @@ fn a_member_does_not_deny_what_its_peers_may_have_notified() {
 
 #[test]
 fn who_heard_of_a_time_out_does_not_know_that_it_is_back() {
-    let firings =
-        [Firing { starts_at: START, ..fired(20, None) }, Firing { timed_out: true, ..fired(0, Some(5)) }];
+    let firings = [
+        Firing { starts_at: START, ..fired(20, None) },
+        Firing { timed_out: true, ..fired(0, Some(5)) },
+    ];
     let events = [event(21, "silenced"), event(6, "resolved"), event(1, "notified")];
     let back = story(&later(), past(&firings, &events), Some(30));
     says(&verdict(&back), "silenced", "Nobody was notified");
     let shown = json!(back.shown_events()).to_string();
-    assert!(shown.contains("Timed out") && shown.contains("Notified team that it is resolved"), "{shown}");
+    assert!(
+        shown.contains("Timed out") && shown.contains("Notified team that it is resolved"),
+        "{shown}"
+    );
     let never_resolved = story(&later(), past(&firings, &events[2..]), Some(30));
     says(&verdict(&never_resolved), "notified", "team was notified");
 }
@@ -148,26 +180,35 @@ fn an_end_that_nobody_said_is_not_called_resolved() {
 #[test]
 fn what_alertmanagers_may_have_notified_is_not_denied() {
     let mut rig = Rig::new(&["am"]).notifies();
-    let shadow =
-        verdict(&story(&rig, past(&[fired(0, None)], &[event(1, "withheld"), taken("am")]), Some(5)));
+    let shadow = verdict(&story(
+        &rig,
+        past(&[fired(0, None)], &[event(1, "withheld"), taken("am")]),
+        Some(5),
+    ));
     says(&shadow, "withheld", "am has acknowledged this alert");
     assert_eq!(shadow["known"], false);
 
     let state = rig.fire("a");
     rig.report("am", &state, Outcome::Delivered);
     let other =
-        Story::new(&rig.engine.live(rig.now), Past::default(), &labels("a"), None, Some("b")).unwrap();
+        Story::new(&rig.engine.live(rig.now), Past::default(), &labels("a"), None, Some("b"))
+            .unwrap();
     says(&verdict(&other), "forwarded", "From here: b is not notified of this alert");
 }
 
 #[test]
 fn one_alertmanager_does_not_speak_for_another_nor_for_the_time_before_an_inhibition() {
     let said = |asked: &[&str], silenced_by, inhibited_by| {
-        let status =
-            AlertStatus { inhibited_by, muted_by: None, silenced_by, state: "suppressed".to_owned() };
+        let status = AlertStatus {
+            inhibited_by,
+            muted_by: None,
+            silenced_by,
+            state: "suppressed".to_owned(),
+        };
         let there = StatusThere { url: to("am").url, status, silence: Some(silence("bob", START)) };
         let asked: Vec<_> = asked.iter().map(|host| to(host).url).collect();
-        let (mut verdict, source) = (json!({ "answer": "forwarded" }), Rig::new(&[]).fire("Down").alert);
+        let (mut verdict, source) =
+            (json!({ "answer": "forwarded" }), Rig::new(&[]).fire("Down").alert);
         add_statuses(&mut verdict, at(5), &asked, &[there], |_| Some(Arc::clone(&source)));
         verdict
     };
@@ -182,7 +223,11 @@ fn an_alertmanager_is_only_named_for_what_it_did() {
     let state = rig.fire("a");
     rig.report("old", &state, Outcome::Delivered);
     rig.handle(engine::Event::Destinations(vec![to("new")]));
-    says(&rig.verdict("a", past(&[fired(0, None)], &[taken("old")])), "forwarded", "old has acknowledged");
+    says(
+        &rig.verdict("a", past(&[fired(0, None)], &[taken("old")])),
+        "forwarded",
+        "old has acknowledged",
+    );
 
     let mut rig = Rig::new(&["gone"]);
     rig.fire("a");
@@ -195,7 +240,8 @@ fn no_alertmanager_is_awaited_for_what_has_timed_out() {
     let mut rig = Rig::new(&["am"]);
     rig.push("a", START, at(2));
     rig.now = at(5);
-    let started = engine::DeliveryEvent::Started { cluster: engine::Cluster::default(), stopped_at: at(1) };
+    let started =
+        engine::DeliveryEvent::Started { cluster: engine::Cluster::default(), stopped_at: at(1) };
     rig.handle(engine::Event::Delivery(started));
     says(&rig.verdict("a", past(&[fired(0, None)], &[])), "resolved", "it timed out");
 }
@@ -204,7 +250,8 @@ fn no_alertmanager_is_awaited_for_what_has_timed_out() {
 async fn a_drop_is_not_hidden_by_another_match() {
     let directory = tempfile::tempdir().unwrap();
     let (directory, time) = (directory.path().to_owned(), Duration::from_hours(1));
-    let settings = Settings { directory, time, bytes: 1 << 30, memory: usize::MAX, clock: || START };
+    let settings =
+        Settings { directory, time, bytes: 1 << 30, memory: usize::MAX, clock: || START };
     let history = History::start(&settings, Rules::default(), false).unwrap();
     let dropped = engine::Report::Dropped { labels: labels("a"), by: "a rule".to_owned() };
     history.record([Fact::new(at(20), dropped, &Rules::default())]);
@@ -219,7 +266,8 @@ async fn a_drop_is_not_hidden_by_another_match() {
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
     assert!(ask(fired(0, None), Some(30)).ok().flatten().unwrap().starts_with("a rule dropped"));
-    let body = ask(fired(0, Some(9)), None).unwrap_err().into_body().collect().await.unwrap().to_bytes();
+    let body =
+        ask(fired(0, Some(9)), None).unwrap_err().into_body().collect().await.unwrap().to_bytes();
     assert_eq!(serde_json::from_slice::<Value>(&body).unwrap()["verdict"]["answer"], "dropped");
     history.stop();
 }

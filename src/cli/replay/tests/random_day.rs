@@ -7,7 +7,8 @@ use std::sync::Arc;
 use super::*;
 use crate::config::AlertmanagerFile;
 use crate::engine::{
-    Action, Cluster, DeliveryEvent, Detail, Engine, Event, Options, Plan, PlanDefinition, StoreLimits,
+    Action, Cluster, DeliveryEvent, Detail, Engine, Event, Options, Plan, PlanDefinition,
+    StoreLimits,
 };
 use crate::history::{Fact, History, Settings};
 use crate::journal::{self, Disk, Journal};
@@ -24,12 +25,17 @@ async fn is_reproduced_to_the_letter_and_a_lost_history_with_it() {
         }
         member.journal.all_durable().await;
         member.history.stop();
-        let read = || Recording::open(None, storage).unwrap().last(Duration::from_hours(25), BEFORE).unwrap();
+        let read = || {
+            Recording::open(None, storage).unwrap().last(Duration::from_hours(25), BEFORE).unwrap()
+        };
         let mut recorded = read();
         let found = check(&recorded, storage).unwrap();
         assert!(found.causes.is_empty(), "seed {seed}: {}", found.text(true, report::plain));
         assert_eq!(found.checked, Some((member.sent, 0)));
-        assert!(member.sent > 100 && recorded.notifications.len() > member.sent, "the peer has notified too");
+        assert!(
+            member.sent > 100 && recorded.notifications.len() > member.sent,
+            "the peer has notified too"
+        );
 
         std::fs::write(storage.join("history.db"), "damaged".repeat(1000)).unwrap();
         let anew = history(storage);
@@ -41,13 +47,18 @@ async fn is_reproduced_to_the_letter_and_a_lost_history_with_it() {
 
         let ended = recorded.notifications.iter_mut().find(|notification| notification.has_ended);
         ended.unwrap().alerts[0].1 ^= true;
-        assert_eq!(check(&recorded, storage).unwrap().causes.len(), 2, "one is missing on each side");
+        assert_eq!(
+            check(&recorded, storage).unwrap().causes.len(),
+            2,
+            "one is missing on each side"
+        );
     }
 }
 
 fn history(storage: &Path) -> History {
     let (directory, time) = (storage.to_owned(), Duration::from_hours(24 * 365 * 100));
-    let settings = Settings { directory, time, bytes: 1 << 30, memory: usize::MAX, clock: || at(48 * 60) };
+    let settings =
+        Settings { directory, time, bytes: 1 << 30, memory: usize::MAX, clock: || at(48 * 60) };
     History::start(&settings, Rules::default(), false).unwrap()
 }
 
@@ -60,7 +71,9 @@ fn plan(group_by: &str) -> Event {
          {{name: b, webhook_configs: [{{url: 'http://b/'}}, {{url: 'http://c/', send_resolved: false}}]}}]\n"
     );
     let file = AlertmanagerFile::parse(Path::new("a.yml"), &yaml, MatcherMode::default()).unwrap();
-    Event::PlanApplied(Arc::new(Plan::new(PlanDefinition::from_config(&file, Options::default())).unwrap()))
+    Event::PlanApplied(Arc::new(
+        Plan::new(PlanDefinition::from_config(&file, Options::default())).unwrap(),
+    ))
 }
 
 struct Member {
@@ -83,7 +96,8 @@ struct Member {
 
 impl Member {
     fn new(storage: &Path, seed: u64) -> Self {
-        let recovery = Journal::recover(Disk::in_storage(storage), journal::Options::default()).unwrap();
+        let recovery =
+            Journal::recover(Disk::in_storage(storage), journal::Options::default()).unwrap();
         let [engine, peer] = [(); 2].map(|()| Engine::new(StoreLimits::default()));
         let mut member = Self {
             random: fastrand::Rng::with_seed(seed),
@@ -109,7 +123,8 @@ impl Member {
         }
         self.engine.report(Detail::Changes);
         self.coming.clear();
-        let (cluster, stopped_at) = (Cluster { position: 1, ..Cluster::default() }, self.engine.ran_until());
+        let (cluster, stopped_at) =
+            (Cluster { position: 1, ..Cluster::default() }, self.engine.ran_until());
         self.handle(Event::Delivery(DeliveryEvent::Started { cluster, stopped_at }));
     }
 
@@ -153,8 +168,10 @@ impl Member {
             7..20 => return None,
             _ => (*self.firing.get(&number)?, later),
         };
-        let labels = [("alertname", format!("A{}", number / 3)), ("instance", (number % 3).to_string())];
-        let (labels, (annotations, generator_url)) = (labels.into_iter().collect(), Default::default());
+        let labels =
+            [("alertname", format!("A{}", number / 3)), ("instance", (number % 3).to_string())];
+        let (labels, (annotations, generator_url)) =
+            (labels.into_iter().collect(), Default::default());
         Some(Alert {
             labels,
             annotations,
@@ -169,19 +186,27 @@ impl Member {
     fn silence(&mut self) {
         let value = self.random.u8(..3).to_string().into();
         let matcher_sets =
-            vec![vec![SilenceMatcher { kind: MatchType::Equal, name: "instance".into(), value }]].into();
-        let silence =
-            Box::new(Silence { matcher_sets, ends_at: self.now + self.pause(7200), ..Silence::default() });
+            vec![vec![SilenceMatcher { kind: MatchType::Equal, name: "instance".into(), value }]]
+                .into();
+        let silence = Box::new(Silence {
+            matcher_sets,
+            ends_at: self.now + self.pause(7200),
+            ..Silence::default()
+        });
         self.both(Event::SilenceSet { silence, new_id: self.now.to_rfc3339_millis().into() });
     }
 
     fn advance(&mut self, end: Timestamp) {
         while self.now < end {
-            let due =
-                [self.coming.keys().next().copied(), self.engine.next_timeout(), self.peer.next_timeout()];
+            let due = [
+                self.coming.keys().next().copied(),
+                self.engine.next_timeout(),
+                self.peer.next_timeout(),
+            ];
             self.now = due.into_iter().flatten().fold(end, Timestamp::min).max(self.now);
             self.run_peer();
-            if let Some(event) = self.coming.first_entry().filter(|event| *event.key() <= self.now) {
+            if let Some(event) = self.coming.first_entry().filter(|event| *event.key() <= self.now)
+            {
                 let event = event.remove();
                 self.handle(Event::Delivery(event));
             }
@@ -195,9 +220,12 @@ impl Member {
         while let Some(action) = self.peer.next_action() {
             match action {
                 Action::Deliver(notification) => {
-                    let (delivery, outcome) = (notification.delivery, DeliveryOutcome::Delivered(None));
-                    self.peer
-                        .handle(self.now, Event::Delivery(DeliveryEvent::Finished { delivery, outcome }));
+                    let (delivery, outcome) =
+                        (notification.delivery, DeliveryOutcome::Delivered(None));
+                    self.peer.handle(
+                        self.now,
+                        Event::Delivery(DeliveryEvent::Finished { delivery, outcome }),
+                    );
                 }
                 Action::GossipEntry(key, entry) if self.random.bool() => {
                     self.comes(DeliveryEvent::PeerEntry {

@@ -41,7 +41,8 @@ fn chat_id(key: Key<'_, '_>) -> Option<Source<i64>> {
     let file: Option<PathBuf> = fields.get_if_set("chat_id_file");
     // A text that is no number has its own fault; 0 counts as left out.
     let is_zero = |value: &Scalar| value.as_integer() == Some(0);
-    let is_written = fields.present(&["chat_id"]).iter().any(|value| !value.scalar().is_some_and(is_zero));
+    let is_written =
+        fields.present(&["chat_id"]).iter().any(|value| !value.scalar().is_some_and(is_zero));
     if number != 0 && file.is_some() {
         fields.fault_at_key("chat_id", "at most one of chat_id & chat_id_file must be configured");
     } else if !is_written && file.is_none() {

@@ -105,8 +105,11 @@ fn decode_headers(fields: &mut Fields<'_>) -> BTreeMap<String, String> {
     let mut headers = BTreeMap::new();
     for (name, value) in entries {
         let name = canonical(name);
-        let text =
-            if value.is_null() { Some(String::new()) } else { crate::config::yaml::Decode::decode(&value) };
+        let text = if value.is_null() {
+            Some(String::new())
+        } else {
+            crate::config::yaml::Decode::decode(&value)
+        };
         if headers.insert(name.clone(), text.unwrap_or_default()).is_some() {
             value.key_fault(format!("duplicate header {name:?} in email config"));
         }

@@ -47,7 +47,10 @@ settings! {
 }
 
 /// Both keys, one of them null or empty.
-fn serialize_url<S: Serializer>(url: &Source<ServiceUrl>, serializer: S) -> Result<S::Ok, S::Error> {
+fn serialize_url<S: Serializer>(
+    url: &Source<ServiceUrl>,
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
     let (url, file) = match url {
         Source::Inline(url) => (Some(url), Path::new("")),
         Source::File(file) => (None, file.as_path()),

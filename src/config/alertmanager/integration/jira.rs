@@ -50,7 +50,10 @@ pub struct JiraField {
     pub enable_update: Option<bool>,
 }
 
-fn serialize_if_set<S: serde::Serializer>(duration: &Duration, serializer: S) -> Result<S::Ok, S::Error> {
+fn serialize_if_set<S: serde::Serializer>(
+    duration: &Duration,
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
     let shown = (!duration.is_zero()).then(|| crate::model::format_duration(*duration));
     shown.serialize(serializer)
 }

@@ -80,6 +80,9 @@ fn defaults() -> MattermostAttachment {
     }
 }
 
-fn serialize_props<S: serde::Serializer>(card: &Option<String>, serializer: S) -> Result<S::Ok, S::Error> {
+fn serialize_props<S: serde::Serializer>(
+    card: &Option<String>,
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
     card.as_ref().map(|card| BTreeMap::from([("card", card)])).serialize(serializer)
 }

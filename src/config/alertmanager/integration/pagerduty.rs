@@ -59,8 +59,10 @@ pub enum PagerdutyKey {
 
 impl PagerdutyKey {
     fn decode(key: Key<'_, '_>) -> Option<Self> {
-        let service = Key::new(key.fields, "service_key", "service_key_file").source().map(Self::ServiceKey);
-        let routing = Key::new(key.fields, "routing_key", "routing_key_file").source().map(Self::RoutingKey);
+        let service =
+            Key::new(key.fields, "service_key", "service_key_file").source().map(Self::ServiceKey);
+        let routing =
+            Key::new(key.fields, "routing_key", "routing_key_file").source().map(Self::RoutingKey);
         let found = service.or(routing);
         if found.is_none() {
             key.fields.value().fault("missing service or routing key in PagerDuty config");

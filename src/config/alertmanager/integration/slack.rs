@@ -79,7 +79,8 @@ pub struct SlackTarget {
 impl SlackTarget {
     fn decode(key: Key<'_, '_>, context: &mut Context<'_>) -> Option<Self> {
         let (fields, global) = (key.fields, context.global);
-        let own_url: Option<Source<SecretUrl>> = Key::new(fields, "api_url", "api_url_file").source();
+        let own_url: Option<Source<SecretUrl>> =
+            Key::new(fields, "api_url", "api_url_file").source();
         let own_token: Option<Source<Secret>> =
             Key::new(fields, "app_token", "app_token_file").joined_source();
         if own_url.is_some() && own_token.is_some() {
@@ -88,16 +89,20 @@ impl SlackTarget {
                 "at most one of api_url/api_url_file & app_token/app_token_file must be configured",
             );
         }
-        let app_url =
-            Key::new(fields, "app_url", "").url_or(&global.slack_app_url, "no global Slack App URL set");
-        let takes_global_token = own_url.is_none() && !(context.has_local_http && context.is_authorized());
-        let app_token = own_token.or_else(|| global.slack_app_token.clone().filter(|_| takes_global_token));
+        let app_url = Key::new(fields, "app_url", "")
+            .url_or(&global.slack_app_url, "no global Slack App URL set");
+        let takes_global_token =
+            own_url.is_none() && !(context.has_local_http && context.is_authorized());
+        let app_token =
+            own_token.or_else(|| global.slack_app_token.clone().filter(|_| takes_global_token));
         let api_url = own_url.or_else(|| global.slack_api_url.clone());
         let Some(token) = app_token else {
             // One that is there has a fault of its own.
             let written = ["api_url", "api_url_file", "app_token", "app_token_file"];
             if api_url.is_none() && fields.present(&written).is_empty() {
-                fields.value().fault("no Slack API URL nor App token set either inline or in a file");
+                fields
+                    .value()
+                    .fault("no Slack API URL nor App token set either inline or in a file");
             }
             return Some(Self { api_url: api_url?, app_token: None, app_url: app_url? });
         };
@@ -110,7 +115,11 @@ impl SlackTarget {
             position: fields.position(),
         }));
         let app_url = app_url?;
-        Some(Self { api_url: Source::Inline(SecretUrl::from(&app_url)), app_token: Some(token), app_url })
+        Some(Self {
+            api_url: Source::Inline(SecretUrl::from(&app_url)),
+            app_token: Some(token),
+            app_url,
+        })
     }
 }
 

@@ -214,8 +214,10 @@ impl WebhookRequest {
 }
 
 fn decode_headers(fields: &mut Fields<'_>) -> BTreeMap<String, Secret> {
-    for (name, value) in fields.value_of("headers").map(|value| value.entries()).unwrap_or_default() {
-        let reserved = RESERVED_HEADERS.iter().find(|(reserved, _)| name.eq_ignore_ascii_case(reserved));
+    for (name, value) in fields.value_of("headers").map(|value| value.entries()).unwrap_or_default()
+    {
+        let reserved =
+            RESERVED_HEADERS.iter().find(|(reserved, _)| name.eq_ignore_ascii_case(reserved));
         match reserved {
             Some((_, help)) => {
                 value.key_fault_with_help(format!("header {name:?} cannot be set here"), *help);

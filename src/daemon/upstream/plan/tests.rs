@@ -114,7 +114,8 @@ impl World {
     fn poll_with_timeout(&mut self, index: usize) -> Plan {
         self.now += 1;
         let (now, theirs) = (at(self.now), &mut self.alertmanagers[index]);
-        let listed: Vec<_> = theirs.0.values().map(|silence| GettableSilence::new(silence, now)).collect();
+        let listed: Vec<_> =
+            theirs.0.values().map(|silence| GettableSilence::new(silence, now)).collect();
         let plan = self.handover.plan(URLS[index], &listed, |id| self.local.is_live(id, now), now);
         self.in_flight.extend(plan.create.iter().map(|silence| (index, silence.clone())));
         self.local.merge_all(theirs);
@@ -129,7 +130,12 @@ impl World {
         for (index, posted) in std::mem::take(&mut self.in_flight) {
             let (id, now) = (format!("{:016x}", self.random.u64(..)).into(), at(self.now));
             let starts_at = posted.starts_at.at.max(now);
-            self.alertmanagers[index].merge(&Silence { id, starts_at, updated_at: now, ..posted.into() });
+            self.alertmanagers[index].merge(&Silence {
+                id,
+                starts_at,
+                updated_at: now,
+                ..posted.into()
+            });
             self.created += 1;
         }
     }
@@ -288,7 +294,10 @@ fn an_edit_never_shortens_a_silence_that_was_extended_upstream() {
         world.set(Some("old"), job, ends);
         world.settle(true);
         world.assert_upstream(expected);
-        assert_eq!(world.local.live_ends(at(world.now)), world.alertmanagers[0].live_ends(at(world.now)));
+        assert_eq!(
+            world.local.live_ends(at(world.now)),
+            world.alertmanagers[0].live_ends(at(world.now))
+        );
     }
 }
 

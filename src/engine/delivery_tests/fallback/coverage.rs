@@ -124,7 +124,11 @@ fn a_tocsin_with_nothing_behind_it_does_not_cover() {
     for state in site.sim.push(&[("name", "a")], START, START + secs(240)) {
         let (id, sequence, change) = (state.id, state.sequence, state.change);
         let outcomes = vec![ForwardOutcome { id, sequence, change, outcome: Outcome::Delivered }];
-        site.sim.handle(Event::Outcomes { destination: destination.clone(), outcomes, notifies: false });
+        site.sim.handle(Event::Outcomes {
+            destination: destination.clone(),
+            outcomes,
+            notifies: false,
+        });
     }
     site.run(MINUTE);
     // It accepts probes from now on, but may have lost the alert.
@@ -135,7 +139,8 @@ fn a_tocsin_with_nothing_behind_it_does_not_cover() {
 
 #[test]
 fn an_alert_that_every_entry_drops_is_covered_although_it_never_reaches_a_queue() {
-    let definition = PlanDefinition { entries: vec![entry_dropping(1, "b")], ..fallback_plan("eu") };
+    let definition =
+        PlanDefinition { entries: vec![entry_dropping(1, "b")], ..fallback_plan("eu") };
     let mut site = Site::new(definition, vec![Link { is_up: false, ..Link::new(1, "am") }]);
     site.fire("a");
     site.fire("b");

@@ -61,7 +61,15 @@ fn retries_stop_when_an_alertmanager_accepts_the_alert() {
     site.sim.answers.clear();
     site.run(20 * MINUTE);
     assert_eq!(site.sent(), NOTHING);
-    assert!(site.sim.engine.delivery().counts().integrations.values().all(|counts| counts.trouble.is_none()));
+    assert!(
+        site.sim
+            .engine
+            .delivery()
+            .counts()
+            .integrations
+            .values()
+            .all(|counts| counts.trouble.is_none())
+    );
 }
 
 #[test]
@@ -169,6 +177,10 @@ fn the_live_view_tells_stranded_alerts_from_covered_ones() {
     let live = site.sim.engine.live(site.sim.now);
     let group = &live.groups[0];
     let standings = live.members(group).flat_map(|(alert, member)| group.standings(alert, member));
-    let reminder = Standing::Notified { at: Some(START + secs(120)), next: Some(START + secs(720)) };
-    assert_eq!(standings.map(|(_, standing)| standing).collect::<Vec<_>>(), [reminder, Standing::Forwarded]);
+    let reminder =
+        Standing::Notified { at: Some(START + secs(120)), next: Some(START + secs(720)) };
+    assert_eq!(
+        standings.map(|(_, standing)| standing).collect::<Vec<_>>(),
+        [reminder, Standing::Forwarded]
+    );
 }

@@ -20,8 +20,11 @@ const MINUTE: u64 = 60;
 
 /// A plan with one group for all alerts, for the fallback called `name`.
 fn fallback_plan(name: &str) -> PlanDefinition {
-    let options =
-        Options { fallback_after: Some(secs(120)), fallback_name: Some(name.into()), ..Options::default() };
+    let options = Options {
+        fallback_after: Some(secs(120)),
+        fallback_name: Some(name.into()),
+        ..Options::default()
+    };
     PlanDefinition { options, ..plan(vec![root(&[])]) }
 }
 
@@ -48,7 +51,8 @@ struct Link {
 
 impl Link {
     fn new(set: u8, host: &str) -> Self {
-        let destination = Destination { set: [set; 16], url: format!("http://{host}/api/v2/alerts").into() };
+        let destination =
+            Destination { set: [set; 16], url: format!("http://{host}/api/v2/alerts").into() };
         Self { destination, is_up: true, rejects: Vec::new(), drops: Vec::new() }
     }
 }
@@ -65,16 +69,21 @@ struct Site {
 
 impl Site {
     fn new(definition: PlanDefinition, links: Vec<Link>) -> Self {
-        let mut site =
-            Self { sim: Sim::new(definition), links, firing: BTreeMap::new(), forwarded: Vec::new() };
+        let mut site = Self {
+            sim: Sim::new(definition),
+            links,
+            firing: BTreeMap::new(),
+            forwarded: Vec::new(),
+        };
         site.discover();
         site.forward();
         site
     }
 
     fn discover(&mut self) {
-        self.sim
-            .handle(Event::Destinations(self.links.iter().map(|link| link.destination.clone()).collect()));
+        self.sim.handle(Event::Destinations(
+            self.links.iter().map(|link| link.destination.clone()).collect(),
+        ));
     }
 
     fn elapsed(&self) -> u64 {
@@ -97,7 +106,8 @@ impl Site {
     fn forward(&mut self) {
         for link in self.links.iter().filter(|link| !link.destination.url.is_empty()) {
             let (destination, now) = (&link.destination, self.sim.now);
-            let ids = self.sim.engine.owed(now, destination, Timestamp::ZERO, false, usize::MAX).ids;
+            let ids =
+                self.sim.engine.owed(now, destination, Timestamp::ZERO, false, usize::MAX).ids;
             let mut outcomes = Vec::new();
             for state in self.sim.engine.batch(now, destination, &ids, Timestamp::ZERO) {
                 let name = state.alert.labels.get("name").unwrap();
@@ -120,8 +130,15 @@ impl Site {
                     outcome,
                 });
             }
-            self.sim.handle(Event::Outcomes { destination: destination.clone(), outcomes, notifies: true });
-            self.sim.handle(Event::Attempted { destination: destination.clone(), accepted: link.is_up });
+            self.sim.handle(Event::Outcomes {
+                destination: destination.clone(),
+                outcomes,
+                notifies: true,
+            });
+            self.sim.handle(Event::Attempted {
+                destination: destination.clone(),
+                accepted: link.is_up,
+            });
         }
     }
 
@@ -142,7 +159,10 @@ impl Site {
         }
         let mut recovered = self.sim.recovered();
         recovered.poll(self.sim.now);
-        assert!(recovered.snapshot().into_bytes() == self.sim.engine.snapshot().into_bytes(), "at {second}s");
+        assert!(
+            recovered.snapshot().into_bytes() == self.sim.engine.snapshot().into_bytes(),
+            "at {second}s"
+        );
     }
 
     /// The process is killed, and starts again `downtime` seconds later.
@@ -177,8 +197,9 @@ fn copy_silence(sim: &mut Sim, name: &str, until: u64) {
 
 fn transcript(sim: &mut Sim) -> Vec<String> {
     let line = |(at, names): (u64, Vec<String>)| {
-        let signed =
-            names.iter().map(|name| if name.starts_with('-') { name.clone() } else { format!("+{name}") });
+        let signed = names
+            .iter()
+            .map(|name| if name.starts_with('-') { name.clone() } else { format!("+{name}") });
         format!("{}:{:02} {}", at / MINUTE, at % MINUTE, signed.collect::<Vec<_>>().join(" "))
     };
     sim.take_sent().into_iter().map(line).collect()
@@ -201,7 +222,8 @@ struct World {
 
 impl World {
     fn new(names: &[&str]) -> Self {
-        let sites = names.iter().map(|name| Site::new(fallback_plan(name), vec![Link::new(1, "am")]));
+        let sites =
+            names.iter().map(|name| Site::new(fallback_plan(name), vec![Link::new(1, "am")]));
         Self {
             sites: sites.collect(),
             alertmanager: Sim::new(plan(vec![root(&[])])),
@@ -231,7 +253,8 @@ impl World {
     fn run(&mut self, second: u64) {
         loop {
             for site in &mut self.sites {
-                let alerts: Vec<Alert> = site.forwarded.drain(..).map(Arc::unwrap_or_clone).collect();
+                let alerts: Vec<Alert> =
+                    site.forwarded.drain(..).map(Arc::unwrap_or_clone).collect();
                 if self.is_alive && !alerts.is_empty() {
                     self.alertmanager.handle(Event::Alerts { alerts, path: None });
                 }
@@ -286,7 +309,10 @@ impl World {
         let is_open: BTreeMap<&str, bool> = sent
             .into_iter()
             .map(|sent| {
-                (&*sent.notification.group_key, sent.names().iter().any(|name| !name.starts_with('-')))
+                (
+                    &*sent.notification.group_key,
+                    sent.names().iter().any(|name| !name.starts_with('-')),
+                )
             })
             .collect();
         is_open.into_iter().filter_map(|(key, is_open)| is_open.then_some(key)).collect()

@@ -56,7 +56,11 @@ fn s02_a_paged_alert_is_paged_again_and_gets_one_reminder() {
     assert_eq!(world.sites[0].keys(), [EU_KEY; 2]);
     assert_eq!(world.sites[0].sent(), ["12:00 +a", "22:00 +a"]);
     world.run(5 * 60 * MINUTE);
-    assert_eq!(world.sites[0].sent(), ["267:00 +a"], "repeat_interval applies while it is stranded");
+    assert_eq!(
+        world.sites[0].sent(),
+        ["267:00 +a"],
+        "repeat_interval applies while it is stranded"
+    );
 }
 
 #[test]
@@ -179,7 +183,8 @@ fn s11_only_the_alert_that_no_alertmanager_takes_is_paged() {
         Link { is_up: false, drops: vec!["b"], ..Link::new(1, "dead") },
         Link { drops: vec!["a"], ..Link::new(2, "alive") },
     ];
-    for mut site in [rejecting, Site::new(PlanDefinition { entries, ..fallback_plan("eu") }, links)] {
+    for mut site in [rejecting, Site::new(PlanDefinition { entries, ..fallback_plan("eu") }, links)]
+    {
         site.fire("a");
         site.fire("b");
         site.run(5 * MINUTE);
@@ -240,8 +245,10 @@ fn s14_the_alertmanagers_silences_apply() {
 #[test]
 fn s15_a_silence_from_either_peer_stops_repeats_but_not_the_resolve() {
     let set_silence = |site: &mut Site| {
-        let event =
-            Event::SilenceSet { silence: Box::new(silence(&["name=a"], 24 * 3600)), new_id: "id".into() };
+        let event = Event::SilenceSet {
+            silence: Box::new(silence(&["name=a"], 24 * 3600)),
+            new_id: "id".into(),
+        };
         site.sim.handle(event).silence.unwrap().map(drop)
     };
     let mut world = paged(&["cluster", "cluster"]);
@@ -262,7 +269,8 @@ fn s16_the_fallback_on_alert_strands_all_alerts() {
     let mut definition = fallback_plan("eu");
     definition.options.fallback_on = vec![vec![matcher("name=failing")]];
     definition.entries = vec![entry_dropping(1, "dropped")];
-    let mut site = Site::new(definition, vec![Link { drops: vec!["dropped"], ..Link::new(1, "am") }]);
+    let mut site =
+        Site::new(definition, vec![Link { drops: vec!["dropped"], ..Link::new(1, "am") }]);
     site.fire("a");
     site.fire("dropped");
     site.run(OUTAGE);

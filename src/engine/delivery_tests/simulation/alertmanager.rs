@@ -10,7 +10,8 @@ use crate::engine::nflog::NotifiedAlerts;
 use crate::engine::pipeline::dedup::{Candidate, dedup};
 use crate::engine::{Nflog, Plan, PlanDefinition, alert_hash};
 use crate::model::{
-    Alert, IntegrationId, LogEntry, LogKey, NotificationReason, NotifiedBy, Timestamp, format_label_set,
+    Alert, IntegrationId, LogEntry, LogKey, NotificationReason, NotifiedBy, Timestamp,
+    format_label_set,
 };
 
 type GroupName = (usize, String);
@@ -80,12 +81,17 @@ impl Alertmanager {
             let route = self.plan.routes.get(place).unwrap();
             let labels = route.options.group_labels(&alert.labels);
             let wait = route.options.group_wait;
-            let group = self.groups.entry((place, format_label_set(&labels))).or_insert_with(|| Group {
-                key: crate::engine::group_key(&route.key, &labels).into(),
-                alerts: BTreeMap::new(),
-                next_flush: if alert.starts_at + wait < self.now { self.now } else { self.now + wait },
-                flush: None,
-            });
+            let group =
+                self.groups.entry((place, format_label_set(&labels))).or_insert_with(|| Group {
+                    key: crate::engine::group_key(&route.key, &labels).into(),
+                    alerts: BTreeMap::new(),
+                    next_flush: if alert.starts_at + wait < self.now {
+                        self.now
+                    } else {
+                        self.now + wait
+                    },
+                    flush: None,
+                });
             group.alerts.insert(name(alert), Arc::clone(alert));
         }
     }
@@ -108,7 +114,11 @@ impl Alertmanager {
                     let is_over = |alert: &Arc<Alert>| alert.is_resolved_at(flush.at);
                     for alert in flush.alerts.iter().filter(|alert| is_over(alert)) {
                         let key = self::name(alert);
-                        if group.alerts.get(&key).is_some_and(|now| now.updated_at == alert.updated_at) {
+                        if group
+                            .alerts
+                            .get(&key)
+                            .is_some_and(|now| now.updated_at == alert.updated_at)
+                        {
                             group.alerts.remove(&key);
                         }
                     }
@@ -171,7 +181,8 @@ impl Alertmanager {
         let answer = self.people.get(receiver).copied().filter(|_| wants_it).unwrap_or(Answer::Ok);
         if wants_it && !matches!(answer, Answer::Refuse | Answer::Retry) {
             let fires = firing.iter().map(|alert| (name(alert), true));
-            let over = resolved.iter().map(|alert| (name(alert), false)).filter(|_| run.send_resolved);
+            let over =
+                resolved.iter().map(|alert| (name(alert), false)).filter(|_| run.send_resolved);
             self.messages.push(Message {
                 at: self.now,
                 as_of: flush.at,
@@ -185,7 +196,9 @@ impl Alertmanager {
         }
         run.was_asked = true;
         match answer {
-            Answer::Retry | Answer::Lost => run.due = Some((self.now + secs(10)).min(flush.deadline)),
+            Answer::Retry | Answer::Lost => {
+                run.due = Some((self.now + secs(10)).min(flush.deadline))
+            }
             Answer::Never => run.due = Some(flush.deadline),
             Answer::Refuse => (run.due, run.failed) = (None, true),
             Answer::Ok => {
@@ -196,8 +209,10 @@ impl Alertmanager {
                     receiver_data: None,
                     by: NotifiedBy::Us,
                 };
-                let key = LogKey { group_key: Arc::clone(key), integration: run.integration.clone() };
-                let entry = self.log.log(key.clone(), notified, Duration::from_hours(120), self.now);
+                let key =
+                    LogKey { group_key: Arc::clone(key), integration: run.integration.clone() };
+                let entry =
+                    self.log.log(key.clone(), notified, Duration::from_hours(120), self.now);
                 self.gossip.push((key, entry));
             }
         }

@@ -76,38 +76,50 @@ fn beliefs(messages: &[Message], mut visit: impl FnMut(&Message, &Beliefs)) -> B
 }
 
 /// Classifies an alert state in `message` that is new to the receiver. `before` holds all earlier messages.
-fn classify(world: &World, before: &[Message], message: &Message, state: &(String, bool)) -> Option<Fault> {
+fn classify(
+    world: &World,
+    before: &[Message],
+    message: &Message,
+    state: &(String, bool),
+) -> Option<Fault> {
     let (place, fires) = (NAMES.iter().position(|name| *name == state.0).unwrap(), state.1);
     let ends = world.history.iter().skip(1).map(|(at, _)| *at).chain([Timestamp::MAX]);
     let was_so = world.history.iter().zip(ends).any(|((from, states), to)| {
         states[place] == fires && *from <= message.at && to > message.as_of - secs(LAG)
     });
     // An alert that was not resent within its validity has timed out, with or without tocsin.
-    let is_valid = world.said[place].iter().any(|at| *at < message.as_of && *at + secs(240) > message.as_of);
+    let is_valid =
+        world.said[place].iter().any(|at| *at < message.as_of && *at + secs(240) > message.as_of);
     if was_so || !(fires || is_valid) {
         return None;
     }
     let fired = world.said[place].iter().rfind(|at| **at <= message.at).copied().unwrap_or(START);
     let mut absences = world.absences.iter().filter(|(_, to)| *to <= message.at);
-    let before = before
-        .iter()
-        .filter(|other| other.to == message.to && other.alerts.iter().any(|(name, _)| *name == state.0));
+    let before = before.iter().filter(|other| {
+        other.to == message.to && other.alerts.iter().any(|(name, _)| *name == state.0)
+    });
     let is_sent_again = |(from, to): &(Timestamp, Timestamp)| {
         message.as_of <= *to + secs(LAG)
-            && before
-                .clone()
-                .any(|other| !other.is_answered && other.at <= *from && other.alerts.contains(state))
+            && before.clone().any(|other| {
+                !other.is_answered && other.at <= *from && other.alerts.contains(state)
+            })
     };
-    let is_remembered = |(_, to): &(Timestamp, Timestamp)| fired < *to && message.as_of <= *to + secs(900);
+    let is_remembered =
+        |(_, to): &(Timestamp, Timestamp)| fired < *to && message.as_of <= *to + secs(900);
     // A peer has notified the resolve since, so the notification log has it.
     let is_logged = world.shown().is_none()
         && !world.was_cluster_away()
-        && before.clone().any(|other| other.is_answered && other.at > fired && !other.alerts.contains(state));
+        && before
+            .clone()
+            .any(|other| other.is_answered && other.at > fired && !other.alerts.contains(state));
     Some(if !(fires && is_logged) && absences.clone().any(is_sent_again) {
         Fault::TradeOff(TradeOff::UnansweredOverAStop)
     } else if fires && !is_logged && absences.any(is_remembered) {
         Fault::TradeOff(TradeOff::RememberedAsFiring)
-    } else if fires && is_valid && world.out_of_reach.iter().any(|at| (fired..=message.at).contains(at)) {
+    } else if fires
+        && is_valid
+        && world.out_of_reach.iter().any(|at| (fired..=message.at).contains(at))
+    {
         Fault::TradeOff(TradeOff::FiringUntilItsEnd)
     } else if fires {
         Fault::FalsePage
@@ -154,10 +166,12 @@ pub(super) fn check_final_state(world: &World, state: &mut FinalState) {
         message.alerts.retain(|(_, fires)| *fires);
     }
     let for_sure = beliefs(&answered, |_, _| {});
-    let mut errors =
-        Vec::from_iter(world.has_taken_timeout().then(|| "the Alertmanager was sent a time-out".to_owned()));
+    let mut errors = Vec::from_iter(
+        world.has_taken_timeout().then(|| "the Alertmanager was sent a time-out".to_owned()),
+    );
     if let Some(shown) = world.shown() {
-        let fires = (0..ALERTS).filter(|place| world.fires()[*place]).map(|place| NAMES[place].to_owned());
+        let fires =
+            (0..ALERTS).filter(|place| world.fires()[*place]).map(|place| NAMES[place].to_owned());
         let fires: Vec<String> = fires.collect();
         if shown != fires {
             errors.push(format!("the Alertmanager takes {shown:?} for firing, and {fires:?} do"));
@@ -168,15 +182,17 @@ pub(super) fn check_final_state(world: &World, state: &mut FinalState) {
             let unaware = world.routed(place).into_iter().filter(|(to, group)| {
                 of_all.get(&(to.clone(), group.clone(), name.to_owned())) != Some(&true)
             });
-            errors
-                .extend(unaware.map(|(to, group)| format!("{name} fires, and {to} does not know: {group}")));
+            errors.extend(
+                unaware.map(|(to, group)| format!("{name} fires, and {to} does not know: {group}")),
+            );
         } else {
             // Alerts that a reload moved out of a group are resolved there only once all of them have resolved.
             let routed = world.routed(place);
             let goes_on = |to: &String, group: &String| {
                 !routed.contains(&(to.clone(), group.clone()))
                     && (0..ALERTS).any(|other| {
-                        let known = for_sure.get(&(to.clone(), group.clone(), NAMES[other].to_owned()));
+                        let known =
+                            for_sure.get(&(to.clone(), group.clone(), NAMES[other].to_owned()));
                         known == Some(&true) && world.fires()[other]
                     })
             };
@@ -194,12 +210,16 @@ pub(super) fn check_final_state(world: &World, state: &mut FinalState) {
             // Peers that were all down at once miss each other's notifications. The group's next message then omits the
             // alert, and no log shows that its resolve is missing.
             let is_left_out = |to: &str, group: &str| {
-                let last = world.messages.iter().rfind(|message| message.to == to && message.group == group);
+                let last = world
+                    .messages
+                    .iter()
+                    .rfind(|message| message.to == to && message.group == group);
                 world.was_cluster_away()
                     && last.is_some_and(|last| last.alerts.iter().all(|(other, _)| other != name))
             };
-            let believers =
-                of_all.iter().filter(|((to, _, of), fires)| of == name && **fires && !to.ends_with("/1"));
+            let believers = of_all
+                .iter()
+                .filter(|((to, _, of), fires)| of == name && **fires && !to.ends_with("/1"));
             for ((to, group, _), _) in believers {
                 if goes_on(to, group) {
                     state.exempted.push(Exemption::OldGroupStillFiring);

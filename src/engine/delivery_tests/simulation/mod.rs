@@ -43,8 +43,13 @@ struct Setting {
     fallback: bool,
 }
 
-const ALONE: Setting =
-    Setting { rule_engines: 1, notifiers: 1, before_alertmanager: false, beside: false, fallback: false };
+const ALONE: Setting = Setting {
+    rule_engines: 1,
+    notifiers: 1,
+    before_alertmanager: false,
+    beside: false,
+    fallback: false,
+};
 const SIDECAR: Setting = Setting { before_alertmanager: true, beside: true, ..ALONE };
 
 #[derive(Debug, Clone)]
@@ -165,8 +170,9 @@ struct Count {
 
 impl Total {
     fn add(&mut self, ours: &(World, FinalState), baseline: &(World, FinalState)) {
-        let faults = [ours, baseline]
-            .map(|(world, state)| Vec::from_iter(check_messages(world).into_iter().chain(state.faults())));
+        let faults = [ours, baseline].map(|(world, state)| {
+            Vec::from_iter(check_messages(world).into_iter().chain(state.faults()))
+        });
         for fault in faults.iter().flatten().collect::<BTreeSet<_>>() {
             let [in_ours, in_baseline] =
                 faults.each_ref().map(|all| all.iter().filter(|one| *one == fault).count());
@@ -219,7 +225,10 @@ fn simulate(setting: Setting, config: ProptestConfig) -> Total {
                 || (errors.len() > baseline_errors.len() && !baseline_errors.contains(error))
         };
         if let Some(error) = errors.iter().find(is_ours) {
-            return Err(TestCaseError::fail(format!("{error}\n{}", timelines(&ours.0, &baseline.0))));
+            return Err(TestCaseError::fail(format!(
+                "{error}\n{}",
+                timelines(&ours.0, &baseline.0)
+            )));
         }
         total.borrow_mut().add(&ours, &baseline);
         Ok(())
@@ -275,9 +284,13 @@ fn rare_scenarios() {
     use Step::{Alertmanager, Everybody, Fires, Notifier, Receiver, Reload, Resolves, Takes};
     let stop = |seconds| Notifier { which: 0, how: Absence::Stop, seconds };
     let outage = |seconds| Alertmanager { how: Absence::Stop, seconds };
-    let (fallback, pair) =
-        (Setting { fallback: true, ..SIDECAR }, |one| Setting { rule_engines: 2, notifiers: 2, ..one });
-    let is_true = |setting, scenario: Scenario| assert_eq!(run(&scenario, setting, true).1.errors, [""; 0]);
+    let (fallback, pair) = (Setting { fallback: true, ..SIDECAR }, |one| Setting {
+        rule_engines: 2,
+        notifiers: 2,
+        ..one
+    });
+    let is_true =
+        |setting, scenario: Scenario| assert_eq!(run(&scenario, setting, true).1.errors, [""; 0]);
     // A request is ready when tocsin is suspended, and the Alertmanager is back when tocsin resumes.
     let (hangs, frozen) = (
         Alertmanager { how: Absence::Frozen, seconds: 1149 },
@@ -285,8 +298,12 @@ fn rare_scenarios() {
     );
     is_true(pair(fallback), vec![(786, Fires(0)), (881, hangs), (703, frozen), (1452, Fires(0))]);
     // Setting the clock back does not make a resolved alert fire again.
-    let scenario =
-        vec![(1286, Fires(5)), (40, Fires(4)), (1653, Resolves(5)), (740, Step::ClockBack { seconds: 1259 })];
+    let scenario = vec![
+        (1286, Fires(5)),
+        (40, Fires(4)),
+        (1653, Resolves(5)),
+        (740, Step::ClockBack { seconds: 1259 }),
+    ];
     assert_eq!(check_messages(&run(&scenario, pair(ALONE), true).0), []);
     // A restarted tocsin does not repeat its peer's fallback notification.
     let scenario = vec![(295, Fires(3)), (36, stop(462)), (65, outage(735)), (823, Fires(3))];

@@ -15,7 +15,9 @@ use crate::config::ConfigHash;
 use crate::discovery::{TargetGroup, TargetSets};
 use crate::engine::{Event, probe_interval};
 use crate::forward::{BoxFuture, Manager, Metrics, Options, Post, Prepared, SetConfig, Store};
-use crate::model::{Accepted, Alert, AlertId, Destination, ForwardOutcome, LabelSet, Owed, Timestamp};
+use crate::model::{
+    Accepted, Alert, AlertId, Destination, ForwardOutcome, LabelSet, Owed, Timestamp,
+};
 
 /// The virtual time in which the forwarders run.
 pub(super) struct Time {
@@ -25,7 +27,8 @@ pub(super) struct Time {
 
 impl Time {
     pub(super) fn new() -> Self {
-        let runtime = Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
+        let runtime =
+            Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
         let origin = runtime.block_on(async { Instant::now() });
         Self { runtime, origin }
     }
@@ -97,11 +100,22 @@ impl Store for Process {
         self.handle(Event::Destinations(active))
     }
 
-    fn owed(&self, to: Destination, since: Timestamp, restarted: bool, limit: usize) -> BoxFuture<Owed> {
+    fn owed(
+        &self,
+        to: Destination,
+        since: Timestamp,
+        restarted: bool,
+        limit: usize,
+    ) -> BoxFuture<Owed> {
         self.call(move |sim| sim.engine.owed(sim.now, &to, since, restarted, limit))
     }
 
-    fn batch(&self, to: Destination, ids: Vec<AlertId>, since: Timestamp) -> BoxFuture<Vec<Accepted>> {
+    fn batch(
+        &self,
+        to: Destination,
+        ids: Vec<AlertId>,
+        since: Timestamp,
+    ) -> BoxFuture<Vec<Accepted>> {
         self.call(move |sim| sim.engine.batch(sim.now, &to, &ids, since))
     }
 
@@ -167,8 +181,11 @@ impl Daemon {
         }
         let _in_virtual_time = self.time.runtime.enter();
         let pulse = Arc::new(Pulse { is_running: Mutex::new(true), changed: Notify::new() });
-        let process =
-            Process { sim: Arc::clone(&self.sim), origin: self.time.origin, pulse: Arc::clone(&pulse) };
+        let process = Process {
+            sim: Arc::clone(&self.sim),
+            origin: self.time.origin,
+            pulse: Arc::clone(&pulse),
+        };
         let (mut sets, mut targets) = (Vec::new(), TargetSets::new());
         for (config, client, addresses) in entries(&process) {
             let group = TargetGroup::new("0".to_owned(), &addresses, LabelSet::default());
@@ -186,7 +203,8 @@ impl Daemon {
             clock: Arc::new(move || clock.now()),
             seed: 1,
         };
-        let manager = Manager::new(options, Arc::new(process), Metrics::new(&Registry::new()).unwrap());
+        let manager =
+            Manager::new(options, Arc::new(process), Metrics::new(&Registry::new()).unwrap());
         manager.apply_config(Prepared { sets });
         manager.set_probe_interval(fallback_after.map(probe_interval));
         let (sender, receiver) = mpsc::channel(1);

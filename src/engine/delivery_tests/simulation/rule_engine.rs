@@ -52,7 +52,12 @@ impl RuleEngine {
     }
 }
 
-pub(super) fn alert(place: usize, starts_at: Timestamp, ends_at: Timestamp, now: Timestamp) -> Alert {
+pub(super) fn alert(
+    place: usize,
+    starts_at: Timestamp,
+    ends_at: Timestamp,
+    now: Timestamp,
+) -> Alert {
     let team = if place.is_multiple_of(3) { "db" } else { "web" };
     Alert {
         labels: labels(&[

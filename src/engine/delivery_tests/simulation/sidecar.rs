@@ -76,8 +76,10 @@ impl Behind {
             return Some(503);
         }
         self.alertmanager.advance(now);
-        self.timeouts +=
-            alerts.iter().filter(|alert| alert.is_resolved_at(now) && !alert.annotations.is_empty()).count();
+        self.timeouts += alerts
+            .iter()
+            .filter(|alert| alert.is_resolved_at(now) && !alert.annotations.is_empty())
+            .count();
         self.taken.extend(alerts.iter().map(|alert| (name(alert), !alert.is_resolved_at(now))));
         self.alertmanager.push(alerts);
         (self.answer == Answer::Ok).then_some(200)
@@ -112,7 +114,11 @@ impl Post for Client {
                 (behind.push(now, alerts.collect()), is_there)
             };
             if let Some(status) = status {
-                return Ok(forward::Answer { status, status_text: status.to_string(), ..Default::default() });
+                return Ok(forward::Answer {
+                    status,
+                    status_text: status.to_string(),
+                    ..Default::default()
+                });
             }
             if is_there {
                 sleep(request.timeout).await;
@@ -123,7 +129,11 @@ impl Post for Client {
         })
     }
 
-    fn started_at(&self, _url: Arc<str>, timeout: Duration) -> BoxFuture<Result<Option<Timestamp>, String>> {
+    fn started_at(
+        &self,
+        _url: Arc<str>,
+        timeout: Duration,
+    ) -> BoxFuture<Result<Option<Timestamp>, String>> {
         let this = self.clone();
         Box::pin(async move {
             this.process.runs().await;
@@ -144,7 +154,11 @@ impl Post for Client {
         })
     }
 
-    fn firing(&self, _url: Arc<str>, _timeout: Duration) -> BoxFuture<HashMap<LabelSet, Timestamp>> {
+    fn firing(
+        &self,
+        _url: Arc<str>,
+        _timeout: Duration,
+    ) -> BoxFuture<HashMap<LabelSet, Timestamp>> {
         let behind = self.behind.lock().unwrap();
         let firing = behind.alertmanager.active().filter(|_| behind.answers());
         let firing = firing.map(|alert| (alert.labels.clone(), alert.updated_at)).collect();
@@ -167,8 +181,11 @@ impl Sidecar {
         fallback: bool,
     ) -> Self {
         let fallback_after = fallback.then(|| secs(120));
-        let options =
-            Options { fallback_after, fallback_name: fallback.then(|| "site".into()), ..Options::default() };
+        let options = Options {
+            fallback_after,
+            fallback_name: fallback.then(|| "site".into()),
+            ..Options::default()
+        };
         let mut sim = Sim::new(PlanDefinition { options, ..definition(0) });
         sim.cluster = cluster;
         Notifier::settles(&mut sim);
@@ -183,8 +200,11 @@ impl Sidecar {
 
     fn start(&mut self) {
         self.daemon.start(self.fallback_after, |process| {
-            let client =
-                Client { number: self.number, process: process.clone(), behind: Arc::clone(&self.behind) };
+            let client = Client {
+                number: self.number,
+                process: process.clone(),
+                behind: Arc::clone(&self.behind),
+            };
             vec![(set_config(1), Arc::new(client) as Arc<dyn Post>, vec!["am:9093".to_owned()])]
         });
     }

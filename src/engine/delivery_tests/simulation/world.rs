@@ -57,9 +57,8 @@ impl World {
         let notifier = |position: u32| -> Option<Box<dyn Notifier>> {
             let cluster = Cluster { position, settled: setting.notifiers == 1 };
             match &behind {
-                Some((behind, time)) => {
-                    tocsin.then(|| Box::new(Sidecar::new(time, behind, cluster, setting.fallback)) as _)
-                }
+                Some((behind, time)) => tocsin
+                    .then(|| Box::new(Sidecar::new(time, behind, cluster, setting.fallback)) as _),
                 None if !tocsin => Some(Box::new(alertmanager(position))),
                 None => {
                     let mut sim = Sim::new(definition(0));
@@ -98,7 +97,8 @@ impl World {
         let end = self.now + length;
         while self.now < end {
             let back = self.notifiers.iter().filter_map(|seat| seat.away.map(|(_, until)| until));
-            let back = back.chain(self.behind().and_then(|behind| behind.away).map(|(_, until)| until));
+            let back =
+                back.chain(self.behind().and_then(|behind| behind.away).map(|(_, until)| until));
             let next = back.chain([self.next_evaluation(), end]).min().unwrap_or(end).min(end);
             self.run(next);
             self.now = next;
@@ -135,7 +135,8 @@ impl World {
                 continue;
             }
             // Every member of a cluster hears every rule engine.
-            let is_pair = self.behind.is_some() && self.rule_engines.len() > 1 && !self.setting.fallback;
+            let is_pair =
+                self.behind.is_some() && self.rule_engines.len() > 1 && !self.setting.fallback;
             let mut is_heard = false;
             for (place, seat) in self.notifiers.iter_mut().enumerate() {
                 let is_there = seat.away.is_none() && seat.woke_at != Some(self.now);
@@ -152,10 +153,13 @@ impl World {
                 is_heard = true;
             }
             if is_heard {
-                self.left_firing
-                    .extend(said.iter().map(|alert| (name(alert), !alert.is_resolved_at(self.now))));
+                self.left_firing.extend(
+                    said.iter().map(|alert| (name(alert), !alert.is_resolved_at(self.now))),
+                );
             }
-            for place in (0..ALERTS).filter(|place| is_heard && place % 2 == group && self.fires[*place]) {
+            for place in
+                (0..ALERTS).filter(|place| is_heard && place % 2 == group && self.fires[*place])
+            {
                 self.said[place].push(self.now);
             }
         }
@@ -212,7 +216,9 @@ impl World {
         }
         for place in 0..self.notifiers.len() {
             let seat = &mut self.notifiers[place];
-            let Some((how, _)) = seat.away.take_if(|(_, until)| *until <= self.now) else { continue };
+            let Some((how, _)) = seat.away.take_if(|(_, until)| *until <= self.now) else {
+                continue;
+            };
             seat.woke_at = (how == Absence::Frozen).then_some(self.now);
             seat.notifier.returns(how, self.now);
             for other in (0..self.notifiers.len()).filter(|other| *other != place) {
@@ -254,7 +260,8 @@ impl World {
             }
             Step::Everybody { seconds } => {
                 let until = self.now + secs(*seconds);
-                (0..self.notifiers.len()).for_each(|place| self.leaves(place, Absence::Frozen, until));
+                (0..self.notifiers.len())
+                    .for_each(|place| self.leaves(place, Absence::Frozen, until));
                 for engine in &mut self.rule_engines {
                     engine.away_until = engine.away_until.max(Some(until));
                 }
@@ -262,7 +269,9 @@ impl World {
             Step::ClockBack { .. } if self.notifiers.iter().any(|seat| seat.away.is_some()) => {}
             Step::ClockBack { seconds } => {
                 self.run(self.now);
-                self.notifiers.iter_mut().for_each(|seat| seat.notifier.clock_goes_back(secs(*seconds)));
+                self.notifiers
+                    .iter_mut()
+                    .for_each(|seat| seat.notifier.clock_goes_back(secs(*seconds)));
             }
             Step::Alertmanager { how, seconds } => {
                 if let Some(mut behind) = self.behind() {
@@ -331,13 +340,17 @@ impl World {
     pub(super) fn routed(&self, place: usize) -> Vec<(String, String)> {
         let plan = Plan::new(definition(self.variant)).unwrap();
         let labels = alert(place, START, START, START).labels;
-        let routes = plan.routes.matching(&labels).into_iter().map(|place| plan.routes.get(place).unwrap());
+        let routes =
+            plan.routes.matching(&labels).into_iter().map(|place| plan.routes.get(place).unwrap());
         let mut routed = Vec::new();
         for route in routes {
             let group = group_key(&route.key, &route.options.group_labels(&labels));
             let integrations = &plan.receiver(&route.options.receiver).unwrap().integrations;
-            routed
-                .extend(integrations.iter().map(|(integration, _)| (integration.to_string(), group.clone())));
+            routed.extend(
+                integrations
+                    .iter()
+                    .map(|(integration, _)| (integration.to_string(), group.clone())),
+            );
         }
         routed
     }
@@ -371,7 +384,10 @@ impl World {
 }
 
 /// Hands entries of a peer's notification log to a notifier.
-pub(super) fn hear(notifier: &mut dyn Notifier, entries: impl IntoIterator<Item = (LogKey, LogEntry)>) {
+pub(super) fn hear(
+    notifier: &mut dyn Notifier,
+    entries: impl IntoIterator<Item = (LogKey, LogEntry)>,
+) {
     for (key, entry) in entries {
         notifier.hears(key, LogEntry { by: NotifiedBy::Peer, ..entry });
     }

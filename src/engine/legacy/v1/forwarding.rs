@@ -30,7 +30,11 @@ pub(super) fn take_store(state: &mut State) -> Snapshot {
     let mut destinations = std::mem::take(&mut state.destinations);
     // There were Alertmanagers, but none is discovered: whichever appears inherits these changes.
     if destinations.is_empty() && state.gone.accepted > 0 {
-        destinations.push((Destination { set: [0; 16], url: "".into() }, false, Balance::default()));
+        destinations.push((
+            Destination { set: [0; 16], url: "".into() },
+            false,
+            Balance::default(),
+        ));
         for (stored, flags) in &mut alerts {
             flags.push(if stored.phase == Change::Firing { V1_FIRING } else { V1_RESOLVED });
         }
@@ -78,22 +82,31 @@ fn convert_flags(flags: u8, phase: Change, is_drained: bool) -> u8 {
 
 pub(super) fn set_destinations(engine: &mut Engine, now: Timestamp, mut active: Vec<Destination>) {
     let known = engine.ledger.balances().map(|(known, _)| known);
-    let lost = known.filter(|known| !active.iter().any(|new| new.set == known.set || new.url == known.url));
+    let lost = known
+        .filter(|known| !active.iter().any(|new| new.set == known.set || new.url == known.url));
     let lost = lost.filter(|lost| !lost.url.is_empty() || active.is_empty());
-    let undiscovered: Vec<_> = lost.map(|lost| Destination { set: lost.set, url: "".into() }).collect();
+    let undiscovered: Vec<_> =
+        lost.map(|lost| Destination { set: lost.set, url: "".into() }).collect();
     active.extend(undiscovered);
     engine.ledger.set_destinations(now, &active, &engine.alerts);
 }
 
-pub(super) fn record_outcome(engine: &mut Engine, destination: &Destination, recorded: RecordedOutcome) {
+pub(super) fn record_outcome(
+    engine: &mut Engine,
+    destination: &Destination,
+    recorded: RecordedOutcome,
+) {
     if recorded.change == Change::Resolved && recorded.outcome != Outcome::Superseded {
         // In version 1 a resolve superseded a pending firing without a record.
-        let is_resolved =
-            engine.alerts.get_by_id(recorded.id).is_some_and(|alert| alert.phase == Change::Resolved);
+        let is_resolved = engine
+            .alerts
+            .get_by_id(recorded.id)
+            .is_some_and(|alert| alert.phase == Change::Resolved);
         if !is_resolved {
             return;
         }
-        let firing = RecordedOutcome { change: Change::Firing, outcome: Outcome::Superseded, ..recorded };
+        let firing =
+            RecordedOutcome { change: Change::Firing, outcome: Outcome::Superseded, ..recorded };
         engine.ledger.record_outcome(destination, &firing, &engine.alerts);
     }
     engine.ledger.record_outcome(destination, &recorded, &engine.alerts);

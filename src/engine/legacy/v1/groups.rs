@@ -9,7 +9,9 @@ use crate::engine::engine::Engine;
 use crate::engine::group::{AggregationGroup, record_outcome};
 use crate::engine::plan::{Plan, PlannedReceiver};
 use crate::engine::route::{RouteOptions, group_key};
-use crate::model::{AlertId, Balance, Change, LogEntry, LogKey, NotifiedBy, Outcome, Suppression, Timestamp};
+use crate::model::{
+    AlertId, Balance, Change, LogEntry, LogKey, NotifiedBy, Outcome, Suppression, Timestamp,
+};
 
 /// What each integration was last sent about each alert hash.
 ///
@@ -38,7 +40,8 @@ impl Notified {
 
     fn apply_to(&self, group: &mut AggregationGroup, balance: &mut Balance, now: Timestamp) {
         for (bit, (integration, _)) in group.receiver.integrations.iter().enumerate() {
-            let key = LogKey { group_key: Arc::clone(&group.key), integration: integration.clone() };
+            let key =
+                LogKey { group_key: Arc::clone(&group.key), integration: integration.clone() };
             let Some(alerts) = self.0.get(&key) else { continue };
             let mask = 1 << bit;
             group.has_flushed = true;
@@ -60,14 +63,18 @@ impl Notified {
 
 /// A resolved alert stays while an integration waits for its resolve. Without `send_resolved` that is only the last
 /// one of a group, whose flush clears the log entry.
-fn remove_resolved(group: &mut AggregationGroup, balance: &mut Balance, now: Timestamp) -> HashSet<AlertId> {
+fn remove_resolved(
+    group: &mut AggregationGroup,
+    balance: &mut Balance,
+    now: Timestamp,
+) -> HashSet<AlertId> {
     let is_over = group.members.iter().all(|member| member.alert.is_resolved_at(now));
     let integrations = group.receiver.integrations.iter().enumerate();
     let waiting = integrations.filter(|(_, (_, send_resolved))| *send_resolved || is_over);
     let waiting = waiting.fold(0_u64, |mask, (bit, _)| mask | 1 << bit);
-    let done = group
-        .members
-        .extract_if(.., |member| member.alert.is_resolved_at(now) && member.known_to() & waiting == 0);
+    let done = group.members.extract_if(.., |member| {
+        member.alert.is_resolved_at(now) && member.known_to() & waiting == 0
+    });
     done.map(|member| {
         record_outcome(balance, Outcome::Suppressed(Suppression::NothingNew), member.pending);
         member.id
@@ -91,7 +98,8 @@ pub(super) fn restore(
     }
     // In fallback mode version 1 grouped an alert only once it was about to notify it.
     let now = engine.polled;
-    let mut alerts: Vec<_> = engine.alerts.slots().filter(|(_, stored)| stored.is_firing_at(now)).collect();
+    let mut alerts: Vec<_> =
+        engine.alerts.slots().filter(|(_, stored)| stored.is_firing_at(now)).collect();
     alerts.sort_unstable_by_key(|(_, stored)| stored.id);
     for (slot, stored) in alerts {
         let change = (!grouped.contains(&stored.id)).then_some(Change::Firing);
@@ -108,15 +116,19 @@ fn restore_group(engine: &mut Engine, plan: &Plan, old: Group) -> Result<(), Dec
         Route::Planned(place) => usize::try_from(place).unwrap_or(usize::MAX),
         Route::Removed { .. } => 0,
     };
-    let slot = delivery.dispatcher.create(plan, place, old.labels).ok_or(DecodeError::Invalid("route"))?;
+    let slot =
+        delivery.dispatcher.create(plan, place, old.labels).ok_or(DecodeError::Invalid("route"))?;
     let Some(mut group) = delivery.dispatcher.remove(slot) else { return Ok(()) };
     if let Route::Removed { key, id, options } = old.route {
-        let options: RouteOptions =
-            serde_json::from_slice(&options).map_err(|_malformed| DecodeError::Invalid("route options"))?;
-        let nobody = || PlannedReceiver { name: Arc::clone(&options.receiver), integrations: Vec::new() };
-        group.receiver = plan.receiver(&options.receiver).cloned().unwrap_or_else(|| Arc::new(nobody()));
+        let options: RouteOptions = serde_json::from_slice(&options)
+            .map_err(|_malformed| DecodeError::Invalid("route options"))?;
+        let nobody =
+            || PlannedReceiver { name: Arc::clone(&options.receiver), integrations: Vec::new() };
+        group.receiver =
+            plan.receiver(&options.receiver).cloned().unwrap_or_else(|| Arc::new(nobody()));
         group.key = group_key(&key, &group.labels).into();
-        (group.route, group.route_key, group.route_id, group.options) = (None, key, id, Arc::new(options));
+        (group.route, group.route_key, group.route_id, group.options) =
+            (None, key, id, Arc::new(options));
     }
     for (id, old) in old.members {
         let Some(stored) = alerts.get_by_id(id) else { continue };

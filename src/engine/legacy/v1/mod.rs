@@ -32,7 +32,10 @@ pub(super) struct Migration {
 }
 
 impl Migration {
-    pub(super) fn restore(limits: StoreLimits, input: impl BufRead) -> Result<(Engine, Self), DecodeError> {
+    pub(super) fn restore(
+        limits: StoreLimits,
+        input: impl BufRead,
+    ) -> Result<(Engine, Self), DecodeError> {
         let mut state = snapshot::decode(input)?;
         let mut store = Vec::new();
         let encoded = forwarding::take_store(&mut state).encode(&mut store);
@@ -54,7 +57,11 @@ impl Migration {
         Ok((engine, migration))
     }
 
-    pub(super) fn replay(&mut self, engine: &mut Engine, record: &[u8]) -> Result<Replayed, DecodeError> {
+    pub(super) fn replay(
+        &mut self,
+        engine: &mut Engine,
+        record: &[u8],
+    ) -> Result<Replayed, DecodeError> {
         let (now, record) = record::decode(record)?;
         engine.sweep(now);
         engine.polled = now;
@@ -62,13 +69,16 @@ impl Migration {
         match record {
             Record::Alerts { path, entries } => {
                 let count = entries.len();
-                let applied = entries.into_iter().map(|entry| engine.replay_entry(entry, path.clone(), now));
+                let applied =
+                    entries.into_iter().map(|entry| engine.replay_entry(entry, path.clone(), now));
                 replayed.applied = applied.map(usize::from).sum();
                 replayed.skipped = count - replayed.applied;
             }
             Record::Destinations(active) => forwarding::set_destinations(engine, now, active),
             Record::Outcomes(destination, recorded) => {
-                recorded.into_iter().for_each(|one| forwarding::record_outcome(engine, &destination, one));
+                recorded
+                    .into_iter()
+                    .for_each(|one| forwarding::record_outcome(engine, &destination, one));
             }
             Record::Plan(json) => {
                 // A reload keeps an alert in its old group only if that group has notified it.

@@ -72,7 +72,8 @@ pub(super) fn decode(mut input: impl BufRead) -> Result<State, DecodeError> {
         match section {
             1 => {
                 state.swept = reader.time("time of the last sweep")?;
-                (state.next_id, state.sequence) = (reader.number("next id")?, reader.number("sequence")?);
+                (state.next_id, state.sequence) =
+                    (reader.number("next id")?, reader.number("sequence")?);
             }
             2 => {
                 state.gone = take_balance(reader)?;
@@ -141,7 +142,10 @@ fn member(reader: &mut Reader<'_>) -> Result<(AlertId, Member), DecodeError> {
 }
 
 /// Returns the pending changes of a running flush to the members, and marks the requests that had no response.
-fn undo_flush(reader: &mut Reader<'_>, members: &mut BTreeMap<AlertId, Member>) -> Result<(), DecodeError> {
+fn undo_flush(
+    reader: &mut Reader<'_>,
+    members: &mut BTreeMap<AlertId, Member>,
+) -> Result<(), DecodeError> {
     reader.time("tick")?;
     reader.time("deadline")?;
     reader.byte("phase")?;

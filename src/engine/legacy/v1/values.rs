@@ -44,8 +44,9 @@ pub(super) fn flag(reader: &mut Reader<'_>) -> Result<bool, DecodeError> {
 
 /// A silence, and the end of its retention.
 pub(super) fn silence(reader: &mut Reader<'_>) -> Result<(Silence, Timestamp), DecodeError> {
-    let annotation =
-        |reader: &mut Reader<'_>| Ok((reader.text("annotation")?.into(), reader.text("annotation")?.into()));
+    let annotation = |reader: &mut Reader<'_>| {
+        Ok((reader.text("annotation")?.into(), reader.text("annotation")?.into()))
+    };
     let silence = Silence {
         id: reader.text("silence")?.into(),
         matcher_sets: list(reader, |reader| list(reader, matcher))?.into(),
@@ -55,28 +56,38 @@ pub(super) fn silence(reader: &mut Reader<'_>) -> Result<(Silence, Timestamp), D
         created_by: reader.text("creator")?.into(),
         comment: reader.text("comment")?.into(),
         annotations: list(reader, annotation)?.into_iter().collect(),
-        wire: Some(Bytes::copy_from_slice(reader.bytes("wire form")?)).filter(|wire| !wire.is_empty()),
+        wire: Some(Bytes::copy_from_slice(reader.bytes("wire form")?))
+            .filter(|wire| !wire.is_empty()),
     };
     Ok((silence, reader.time("expiry")?))
 }
 
 fn matcher(reader: &mut Reader<'_>) -> Result<SilenceMatcher, DecodeError> {
     let kinds = [MatchType::Equal, MatchType::NotEqual, MatchType::Regex, MatchType::NotRegex];
-    let kind = *kinds.get(usize::from(reader.byte("matcher")?)).ok_or(DecodeError::Invalid("matcher"))?;
-    Ok(SilenceMatcher { kind, name: reader.text("matcher")?.into(), value: reader.text("matcher")?.into() })
+    let kind =
+        *kinds.get(usize::from(reader.byte("matcher")?)).ok_or(DecodeError::Invalid("matcher"))?;
+    Ok(SilenceMatcher {
+        kind,
+        name: reader.text("matcher")?.into(),
+        value: reader.text("matcher")?.into(),
+    })
 }
 
 pub(super) fn integration(reader: &mut Reader<'_>) -> Result<IntegrationId, DecodeError> {
     Ok(IntegrationId {
         receiver: reader.shared_text("receiver")?,
         kind: reader.shared_text("integration")?,
-        index: reader.number("index")?.try_into().map_err(|_too_large| DecodeError::Invalid("index"))?,
+        index: reader
+            .number("index")?
+            .try_into()
+            .map_err(|_too_large| DecodeError::Invalid("index"))?,
     })
 }
 
 /// Version 1 logged only real notifications, its own and its peers'. It never estimated an Alertmanager's.
 pub(super) fn log_entry(reader: &mut Reader<'_>) -> Result<(LogKey, LogEntry), DecodeError> {
-    let key = LogKey { group_key: reader.shared_text("group key")?, integration: integration(reader)? };
+    let key =
+        LogKey { group_key: reader.shared_text("group key")?, integration: integration(reader)? };
     let hash = |reader: &mut Reader<'_>| eight_bytes(reader).map(u64::from_le_bytes);
     let entry = LogEntry {
         timestamp: reader.time("timestamp")?,

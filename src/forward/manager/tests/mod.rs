@@ -22,7 +22,8 @@ use crate::forward::set::SetConfig;
 use crate::forward::store::Clock;
 use crate::forward::tocsin::Tocsin;
 use crate::model::{
-    Alert, Destination, LabelSet, NameValidation, Owed, RelabelAction, RelabelConfig, RelabelRule, Timestamp,
+    Alert, Destination, LabelSet, NameValidation, Owed, RelabelAction, RelabelConfig, RelabelRule,
+    Timestamp,
 };
 
 /// How an Alertmanager of these tests answers.
@@ -80,7 +81,10 @@ impl Network {
 
     fn mood(&self, url: &str) -> Mood {
         let moods = self.moods.lock().expect("no panic");
-        moods.iter().find(|(host, _)| url.contains(*host)).map_or(Mood::Up, |(_, mood)| mood.clone())
+        moods
+            .iter()
+            .find(|(host, _)| url.contains(*host))
+            .map_or(Mood::Up, |(_, mood)| mood.clone())
     }
 
     /// The names of the alerts that this one took, in order.
@@ -93,7 +97,11 @@ impl Network {
 
     fn alerts(&self, host: &str) -> Vec<Value> {
         let taken = self.taken.lock().expect("no panic");
-        taken.iter().filter(|(url, _)| url.contains(host)).flat_map(|(_, alerts)| alerts.clone()).collect()
+        taken
+            .iter()
+            .filter(|(url, _)| url.contains(host))
+            .flat_map(|(_, alerts)| alerts.clone())
+            .collect()
     }
 
     fn batches(&self, host: &str) -> Vec<usize> {
@@ -102,7 +110,12 @@ impl Network {
     }
 
     fn attempts(&self, host: &str) -> usize {
-        self.attempts.lock().expect("no panic").iter().filter(|(url, ..)| url.contains(host)).count()
+        self.attempts
+            .lock()
+            .expect("no panic")
+            .iter()
+            .filter(|(url, ..)| url.contains(host))
+            .count()
     }
 }
 
@@ -126,7 +139,8 @@ impl Post for Client {
                 network.attempts.lock().expect("no panic").push(attempt);
             }
             let has = |start: &str| {
-                let mut names = alerts.iter().filter_map(|alert| alert["labels"]["alertname"].as_str());
+                let mut names =
+                    alerts.iter().filter_map(|alert| alert["labels"]["alertname"].as_str());
                 names.any(|name| name.starts_with(start))
             };
             let mut answer = status(200);
@@ -138,7 +152,10 @@ impl Post for Client {
                 }
                 Mood::Status(code) => return Ok(status(code)),
                 Mood::LoginPage => {
-                    return Ok(Answer { body: "\n<!DOCTYPE html><title>Sign in".to_owned(), ..status(200) });
+                    return Ok(Answer {
+                        body: "\n<!DOCTYPE html><title>Sign in".to_owned(),
+                        ..status(200)
+                    });
                 }
                 Mood::Hangs => {
                     let wait = async {
@@ -161,7 +178,9 @@ impl Post for Client {
                 Mood::BreaksOn(name, 0) if has(name) => return Err(failed("connection lost")),
                 Mood::BreaksOn(name, code) if has(name) => return Ok(status(code)),
                 Mood::Refuses(_) | Mood::BreaksOn(..) => {}
-                Mood::RetryAfter(pause) => return Ok(Answer { retry_after: Some(pause), ..status(429) }),
+                Mood::RetryAfter(pause) => {
+                    return Ok(Answer { retry_after: Some(pause), ..status(429) });
+                }
                 Mood::Tocsin(id) => {
                     answer.tocsin = Some(Tocsin { id: Arc::from(id), path: Arc::from(id) });
                     if request.path.split(',').any(|through| through == id) {
@@ -176,7 +195,11 @@ impl Post for Client {
         })
     }
 
-    fn started_at(&self, url: Arc<str>, _timeout: Duration) -> BoxFuture<Result<Option<Timestamp>, String>> {
+    fn started_at(
+        &self,
+        url: Arc<str>,
+        _timeout: Duration,
+    ) -> BoxFuture<Result<Option<Timestamp>, String>> {
         let network = Arc::clone(&self.0);
         network.asked.lock().expect("no panic").push(url.to_string());
         if network.mood(&url) == Mood::Down {
@@ -188,7 +211,11 @@ impl Post for Client {
         Box::pin(std::future::ready(Ok(Some(Timestamp::from_unix(at, 0)))))
     }
 
-    fn firing(&self, _url: Arc<str>, _timeout: Duration) -> BoxFuture<HashMap<LabelSet, Timestamp>> {
+    fn firing(
+        &self,
+        _url: Arc<str>,
+        _timeout: Duration,
+    ) -> BoxFuture<HashMap<LabelSet, Timestamp>> {
         let firing = self.0.firing.lock().expect("no panic");
         let labels = |name: &str| LabelSet::from_iter([("alertname", name)]);
         let firing = firing.iter().map(|(name, at)| (labels(name), *at)).collect();
@@ -224,10 +251,21 @@ impl Store for EngineStore {
         limit: usize,
     ) -> BoxFuture<Owed> {
         let mut engine = self.engine.lock().expect("no panic");
-        Box::pin(std::future::ready(engine.owed((self.clock)(), &to, works_since, has_restarted, limit)))
+        Box::pin(std::future::ready(engine.owed(
+            (self.clock)(),
+            &to,
+            works_since,
+            has_restarted,
+            limit,
+        )))
     }
 
-    fn batch(&self, to: Destination, ids: Vec<AlertId>, works_since: Timestamp) -> BoxFuture<Vec<Accepted>> {
+    fn batch(
+        &self,
+        to: Destination,
+        ids: Vec<AlertId>,
+        works_since: Timestamp,
+    ) -> BoxFuture<Vec<Accepted>> {
         let engine = self.engine.lock().expect("no panic");
         Box::pin(std::future::ready(engine.batch((self.clock)(), &to, &ids, works_since)))
     }
@@ -265,7 +303,8 @@ struct Rig {
 impl Rig {
     fn new(adjust: impl FnOnce(&mut Options)) -> Self {
         let start = Instant::now();
-        let clock: Clock = Arc::new(move || Timestamp::from_unix(1_700_000_000, 0) + start.elapsed());
+        let clock: Clock =
+            Arc::new(move || Timestamp::from_unix(1_700_000_000, 0) + start.elapsed());
         let mut options = Options {
             queue_capacity: 10_000,
             max_batch_size: 256,
@@ -288,7 +327,15 @@ impl Rig {
         let (sender, receiver) = mpsc::channel(8);
         let running = manager.clone();
         let task = tokio::spawn(async move { running.run(receiver).await });
-        Self { manager, network: Arc::default(), store, targets: Some(sender), task, clock, registry }
+        Self {
+            manager,
+            network: Arc::default(),
+            store,
+            targets: Some(sender),
+            task,
+            clock,
+            registry,
+        }
     }
 
     /// A rig with one set that has these Alertmanagers.
@@ -323,7 +370,8 @@ impl Rig {
 
     fn push_through(&self, path: &str, alerts: Vec<Alert>) {
         let mut engine = self.store.engine.lock().expect("no panic");
-        let handled = engine.handle((self.clock)(), Event::Alerts { alerts, path: Some(Arc::from(path)) });
+        let handled =
+            engine.handle((self.clock)(), Event::Alerts { alerts, path: Some(Arc::from(path)) });
         self.manager.send(handled.accepted.iter().map(|state| state.id).collect());
     }
 
@@ -332,13 +380,18 @@ impl Rig {
         let now = (self.clock)();
         names
             .into_iter()
-            .map(|name| alert(&name, Timestamp::from_unix(1_700_000_000, 0), now + Duration::from_secs(240)))
+            .map(|name| {
+                alert(&name, Timestamp::from_unix(1_700_000_000, 0), now + Duration::from_secs(240))
+            })
             .collect()
     }
 
     fn ended(&self, names: impl IntoIterator<Item = String>) -> Vec<Alert> {
         let now = (self.clock)();
-        names.into_iter().map(|name| alert(&name, Timestamp::from_unix(1_700_000_000, 0), now)).collect()
+        names
+            .into_iter()
+            .map(|name| alert(&name, Timestamp::from_unix(1_700_000_000, 0), now))
+            .collect()
     }
 
     /// The names of the alerts that were rejected, with their reasons.
@@ -402,7 +455,13 @@ fn numbered(range: std::ops::Range<usize>) -> Vec<String> {
     range.map(|number| format!("alert{number:04}")).collect()
 }
 
-fn rule(action: RelabelAction, source: &str, regex: &str, target: &str, replacement: &str) -> RelabelRule {
+fn rule(
+    action: RelabelAction,
+    source: &str,
+    regex: &str,
+    target: &str,
+    replacement: &str,
+) -> RelabelRule {
     let config = RelabelConfig {
         source_labels: Some(vec![source.into()]),
         regex: Some(crate::model::Regex::relabel(regex).expect("a regex")),

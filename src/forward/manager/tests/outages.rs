@@ -40,7 +40,8 @@ async fn an_outage_of_thirty_repeats_costs_one_state_an_alert() {
     assert_eq!(last.len(), 500);
     assert!(alerts.len() <= 600, "{} alerts", alerts.len());
     let now = (rig.clock)().to_rfc3339_millis();
-    let ended = last.values().filter(|ends| ends.as_str().is_some_and(|ends| ends < now.as_str())).count();
+    let ended =
+        last.values().filter(|ends| ends.as_str().is_some_and(|ends| ends < now.as_str())).count();
     assert_eq!(ended, 29);
     let (_, balance) = rig.stop().await;
     assert_eq!(balance.pending, 0);
@@ -139,14 +140,21 @@ async fn after_a_minute_of_refusals_each_last_state_arrives_once() {
             let going_on = [numbered(ended..40), numbered(40 + ended..100)].concat();
             let described = |alerts: Vec<Alert>| -> Vec<Alert> {
                 let annotations = LabelSet::from_iter([("round", round.to_string())]);
-                alerts.into_iter().map(|alert| Alert { annotations: annotations.clone(), ..alert }).collect()
+                alerts
+                    .into_iter()
+                    .map(|alert| Alert { annotations: annotations.clone(), ..alert })
+                    .collect()
             };
             rig.push(described(rig.firing(going_on)));
             rig.push(described(rig.ended(over)));
             tokio::time::sleep(Duration::from_secs(15)).await;
         }
         assert_eq!(rig.network.alerts("am").len(), known, "{code} takes nothing");
-        assert!((3..30).contains(&rig.network.attempts("am")), "{code}: {}", rig.network.attempts("am"));
+        assert!(
+            (3..30).contains(&rig.network.attempts("am")),
+            "{code}: {}",
+            rig.network.attempts("am")
+        );
         rig.network.set("am", Mood::Up);
         tokio::time::sleep(Duration::from_secs(30)).await;
 

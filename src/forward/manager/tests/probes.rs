@@ -43,7 +43,10 @@ async fn failed_probes_back_off_and_notice_the_return() {
         let rig = probing().await;
         rig.network.set("one", mood.clone());
         let failed = attempts(&rig, 70).await;
-        assert!((15..60).contains(&failed.len()) && !failed.contains(&true), "{mood:?}: {failed:?}");
+        assert!(
+            (15..60).contains(&failed.len()) && !failed.contains(&true),
+            "{mood:?}: {failed:?}"
+        );
         rig.network.set("one", Mood::Up);
         assert_eq!(attempts(&rig, 5).await, [true], "{mood:?}");
     }

@@ -9,7 +9,8 @@ async fn all_but_one_arrive(mood: Mood, reason: &str) {
     tokio::time::sleep(Duration::from_secs(10)).await;
     let mut names = rig.network.names("am");
     names.sort();
-    let others: Vec<String> = numbered(0..601).into_iter().filter(|name| name != "alert0100").collect();
+    let others: Vec<String> =
+        numbered(0..601).into_iter().filter(|name| name != "alert0100").collect();
     assert_eq!(names, others, "{mood:?}");
     let rejected = rig.rejected();
     assert_eq!(rejected.len(), 1, "{mood:?}");
@@ -56,8 +57,9 @@ async fn many_that_are_refused_do_not_hold_up_the_others() {
         let rig = Rig::with(&["am"], |_| {}).await;
         rig.network.set("am", Mood::BreaksOn("bad", code));
         let bad = |number: usize| format!("bad{number:02}");
-        let mut names: Vec<String> =
-            (0..600).map(|n| if n % 20 == 7 { bad(n / 20) } else { format!("good{n:03}") }).collect();
+        let mut names: Vec<String> = (0..600)
+            .map(|n| if n % 20 == 7 { bad(n / 20) } else { format!("good{n:03}") })
+            .collect();
         for round in 0..12 {
             // New ones come with those that are repeated, and some seconds later.
             names.push(format!("new{round:02}"));
@@ -68,8 +70,10 @@ async fn many_that_are_refused_do_not_hold_up_the_others() {
             names.push(later);
             tokio::time::sleep(Duration::from_secs(1)).await;
             let taken: BTreeSet<String> = rig.network.names("am").into_iter().collect();
-            let late: Vec<&String> =
-                names.iter().filter(|name| !name.starts_with("bad") && !taken.contains(*name)).collect();
+            let late: Vec<&String> = names
+                .iter()
+                .filter(|name| !name.starts_with("bad") && !taken.contains(*name))
+                .collect();
             assert!(late.is_empty(), "{code}, round {round}: {late:?}");
             assert!(rig.manager.queues().await[0].length <= 30, "{code}: each is counted once");
             tokio::time::sleep(Duration::from_secs(5)).await;
@@ -119,7 +123,11 @@ async fn an_alertmanager_that_returns_503_for_every_alert_is_not_flooded_and_los
         tokio::time::sleep(Duration::from_secs(60)).await;
         let requests = rig.network.attempts("am");
         assert!(requests < max_requests, "{mood:?}: {requests}");
-        assert_eq!(rig.store.engine.lock().expect("no panic").ledger().balance().pending, 2000, "{mood:?}");
+        assert_eq!(
+            rig.store.engine.lock().expect("no panic").ledger().balance().pending,
+            2000,
+            "{mood:?}"
+        );
         rig.network.set("am", Mood::Up);
         tokio::time::sleep(Duration::from_secs(30)).await;
         let (_, balance) = rig.stop().await;

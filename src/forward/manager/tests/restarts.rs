@@ -31,7 +31,11 @@ async fn a_closed_connection_is_no_restart() {
         rig.settle().await;
     }
     assert_eq!(rig.network.names("am").split_off(known), vec![numbered(0..1); 3].concat());
-    assert_eq!(rig.network.asked.lock().expect("no panic").len(), 4, "it is asked at each connection");
+    assert_eq!(
+        rig.network.asked.lock().expect("no panic").len(),
+        4,
+        "it is asked at each connection"
+    );
 }
 
 /// An alert without `endsAt` gets its time anew with each receipt.
@@ -109,7 +113,11 @@ async fn an_old_resolve_does_not_follow_a_newer_firing() {
         let handled = rig.store.engine.lock().expect("no panic").handle(at, event);
         rig.manager.send(handled.accepted.iter().map(|state| state.id).collect());
     }
-    rig.network.firing.lock().expect("no panic").insert(all[0].clone(), now - Duration::from_secs(10));
+    rig.network
+        .firing
+        .lock()
+        .expect("no panic")
+        .insert(all[0].clone(), now - Duration::from_secs(10));
     rig.network.set("am", Mood::Up);
     rig.push(rig.firing(["new".to_owned()]));
     tokio::time::sleep(Duration::from_secs(10)).await;

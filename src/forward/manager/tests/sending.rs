@@ -78,7 +78,8 @@ async fn a_full_queue_keeps_the_newest_and_the_rest_follows() {
     assert_eq!(rig.metric("prometheus_notifications_queue_capacity", "am"), Some(30.0));
     rig.network.set("am", Mood::Up);
     rig.settle().await;
-    let order: Vec<String> = [0..10, 20..30, 30..40, 40..50, 10..20].into_iter().flat_map(numbered).collect();
+    let order: Vec<String> =
+        [0..10, 20..30, 30..40, 40..50, 10..20].into_iter().flat_map(numbered).collect();
     assert_eq!(rig.network.names("am"), order);
     let (_, balance) = rig.stop().await;
     assert_eq!((balance.pending, balance.count(Outcome::Delivered)), (0, 50));
@@ -119,7 +120,8 @@ async fn signals_are_not_doubled() {
     for _ in 0..1000 {
         rig.manager.set_more();
     }
-    let mut more = rig.manager.0.more_receiver.lock().expect("no panic").take().expect("it has not run");
+    let mut more =
+        rig.manager.0.more_receiver.lock().expect("no panic").take().expect("it has not run");
     assert!(more.try_recv().is_ok());
     assert!(more.try_recv().is_err());
 }

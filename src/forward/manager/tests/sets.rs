@@ -35,9 +35,14 @@ async fn a_hanging_alertmanager_can_be_removed() {
 /// TestReload, TestDroppedAlertmanagers.
 #[tokio::test(start_paused = true)]
 async fn targets_become_urls_and_dropped_ones_are_listed() {
-    let rig = Rig::new(|options| options.listeners = vec!["127.0.0.1:9093".parse().expect("an address")]);
+    let rig =
+        Rig::new(|options| options.listeners = vec!["127.0.0.1:9093".parse().expect("an address")]);
     let drop = rule(RelabelAction::Drop, "__address__", "bad.*", "", "$1");
-    rig.apply(vec![SetConfig { relabel_configs: vec![drop], path_prefix: "/p".to_owned(), ..set(1) }]);
+    rig.apply(vec![SetConfig {
+        relabel_configs: vec![drop],
+        path_prefix: "/p".to_owned(),
+        ..set(1)
+    }]);
     rig.discover(&[(1, &["alertmanager", "bad", "127.0.0.1"])]).await;
     rig.settle().await;
     let shown = rig.manager.alertmanagers();
@@ -63,7 +68,11 @@ async fn stopping_drains_the_queue_unless_that_is_off() {
         rig.settle().await;
         let (network, balance) = rig.stop().await;
         assert_eq!(network.names("am").len(), expected);
-        assert_eq!(balance.pending, 2 - expected as u64, "what is left follows after the next start");
+        assert_eq!(
+            balance.pending,
+            2 - expected as u64,
+            "what is left follows after the next start"
+        );
     }
 }
 
@@ -95,7 +104,10 @@ async fn a_removed_entry_is_sent_nothing_more() {
     assert_eq!(rig.metric("prometheus_notifications_sent_total", "am"), None, "its series is gone");
     let (_, balance) = rig.stop().await;
     let gone = Outcome::Expired(crate::model::Expiry::DestinationGone);
-    assert_eq!((balance.pending, balance.count(gone), balance.count(Outcome::Delivered)), (0, 10, 10));
+    assert_eq!(
+        (balance.pending, balance.count(gone), balance.count(Outcome::Delivered)),
+        (0, 10, 10)
+    );
 }
 
 /// TestApplyConfig, TestApplyConfigSendLoopsNotStoppedOnKeyChange, TestApplyConfigDuplicateHashSharesSendLoops,
@@ -146,7 +158,8 @@ async fn the_end_of_discovery_is_not_the_end() {
 async fn series_come_and_go_with_their_alertmanager() {
     let rig = Rig::with(&["am"], |_| {}).await;
     let names = ["sent_total", "errors_total", "dropped_total", "queue_length"];
-    let values = |rig: &Rig| names.map(|name| rig.metric(&format!("prometheus_notifications_{name}"), "am"));
+    let values =
+        |rig: &Rig| names.map(|name| rig.metric(&format!("prometheus_notifications_{name}"), "am"));
     assert_eq!(values(&rig), [Some(0.0); 4]);
     rig.discover(&[(1, &[])]).await;
     rig.settle().await;
@@ -156,7 +169,8 @@ async fn series_come_and_go_with_their_alertmanager() {
     assert_eq!(values(&rig), [Some(0.0); 4]);
     rig.push(rig.firing(numbered(0..1)));
     rig.settle().await;
-    let text = prometheus::TextEncoder::new().encode_to_string(&rig.registry.gather()).expect("text");
+    let text =
+        prometheus::TextEncoder::new().encode_to_string(&rig.registry.gather()).expect("text");
     assert!(text.contains("prometheus_notifications_latency_seconds{alertmanager=\"http://am:9093/api/v2/alerts\",quantile=\"0.99\"}"), "{text}");
     assert!(text.contains("prometheus_notifications_latency_histogram_seconds_bucket{alertmanager=\"http://am:9093/api/v2/alerts\",le=\"0.01\"}"));
 }

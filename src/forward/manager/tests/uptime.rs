@@ -9,7 +9,8 @@ async fn an_uptime_that_is_not_the_latest_is_no_restart() {
     let rig = Rig::with(&["am"], |_| {}).await;
     rig.push(rig.firing(numbered(0..2)));
     rig.settle().await;
-    for (started_at, expected) in [(10, numbered(0..2)), (0, numbered(1..2)), (10, numbered(1..2))] {
+    for (started_at, expected) in [(10, numbered(0..2)), (0, numbered(1..2)), (10, numbered(1..2))]
+    {
         let known = rig.network.names("am").len();
         rig.network.started.lock().expect("no panic").insert("am".to_owned(), started_at);
         rig.network.disconnect("am");

@@ -7,7 +7,8 @@ use url::Url;
 
 use super::*;
 use crate::config::{
-    self, Authentication, Authorization, BasicAuth, HttpClientConfig, HttpHeader, Position, Secret, Source,
+    self, Authentication, Authorization, BasicAuth, HttpClientConfig, HttpHeader, Position, Secret,
+    Source,
 };
 use crate::model::Timestamp;
 use crate::net::testing::{Nobody, Server, ok};
@@ -34,7 +35,10 @@ async fn get(client: &HttpClient, url: &Url) -> Result<Response, SendError> {
 
 fn basic(username: Source<String>, password: Source<Secret>) -> HttpClientConfig {
     let basic = BasicAuth { username, password, position: Position::default() };
-    HttpClientConfig { authentication: Some(Authentication::BasicAuth(basic)), ..HttpClientConfig::default() }
+    HttpClientConfig {
+        authentication: Some(Authentication::BasicAuth(basic)),
+        ..HttpClientConfig::default()
+    }
 }
 
 fn file<T>(path: &Path) -> Source<T> {
@@ -43,8 +47,10 @@ fn file<T>(path: &Path) -> Source<T> {
 
 #[tokio::test]
 async fn a_post_arrives_as_prometheus_sends_it() {
-    let server = Server::start(|_| (503, vec![("retry-after", "7".to_owned())], "busy".to_owned())).await;
-    let options = ClientOptions { user_agent: "Prometheus/3.14.0".to_owned(), ..ClientOptions::default() };
+    let server =
+        Server::start(|_| (503, vec![("retry-after", "7".to_owned())], "busy".to_owned())).await;
+    let options =
+        ClientOptions { user_agent: "Prometheus/3.14.0".to_owned(), ..ClientOptions::default() };
     let client = HttpClient::new(&HttpClientConfig::default(), options).unwrap();
     let answer = post(&client, &server.url("/api/v2/alerts")).await.unwrap();
     assert_eq!(answer.status_text(), "503 Service Unavailable");
@@ -73,7 +79,10 @@ fn retry_after_may_be_a_date() {
         truncated: false,
     };
     let now = Timestamp::parse("1994-11-06T08:49:00Z").unwrap();
-    assert_eq!(answer("Sun, 06 Nov 1994 08:49:37 GMT").retry_after(now), Some(Duration::from_secs(37)));
+    assert_eq!(
+        answer("Sun, 06 Nov 1994 08:49:37 GMT").retry_after(now),
+        Some(Duration::from_secs(37))
+    );
     assert_eq!(answer("Sun, 06 Nov 1994 08:48:37 GMT").retry_after(now), Some(Duration::ZERO));
     assert_eq!(answer("soon").retry_after(now), None);
     assert_eq!(answer("-1").retry_after(now), None);
@@ -153,11 +162,13 @@ async fn a_redirected_post_never_becomes_a_get() {
 
 #[tokio::test]
 async fn endless_redirects_end() {
-    let server = Server::start(|_| (307, vec![("location", "/again".to_owned())], String::new())).await;
+    let server =
+        Server::start(|_| (307, vec![("location", "/again".to_owned())], String::new())).await;
     let error = post(&client(&HttpClientConfig::default()), &server.url("/")).await.unwrap_err();
     assert!(matches!(error, SendError::TooManyRedirects), "{error}");
     assert_eq!(server.seen().len(), 10);
-    let server = Server::start(|_| (307, vec![("location", "file:///etc".to_owned())], String::new())).await;
+    let server =
+        Server::start(|_| (307, vec![("location", "file:///etc".to_owned())], String::new())).await;
     let error = post(&client(&HttpClientConfig::default()), &server.url("/")).await.unwrap_err();
     assert_eq!(error.to_string(), "redirected to \"file:///etc\", which is not an HTTP URL");
 }
@@ -166,9 +177,11 @@ async fn endless_redirects_end() {
 async fn credentials_do_not_leave_the_host_and_do_not_come_back() {
     let home = Server::start(|_| ok("home")).await;
     let back = home.url("/").to_string();
-    let elsewhere = Server::start(move |_| (307, vec![("location", back.clone())], String::new())).await;
+    let elsewhere =
+        Server::start(move |_| (307, vec![("location", back.clone())], String::new())).await;
     let away = format!("http://localhost:{}/", elsewhere.address.port());
-    let first = Server::start(move |_| (307, vec![("location", away.clone())], String::new())).await;
+    let first =
+        Server::start(move |_| (307, vec![("location", away.clone())], String::new())).await;
     let mut config = basic(Source::Inline("me".to_owned()), Source::Inline(Secret::new("secret")));
     let cookie = vec![config::HeaderValue::Plain("c=1".to_owned())];
     let other = vec![config::HeaderValue::Plain("stays".to_owned())];
@@ -187,7 +200,8 @@ async fn credentials_do_not_leave_the_host_and_do_not_come_back() {
     }
     // Another port of the same host is still the same host.
     let port = home.url("/").to_string();
-    let first = Server::start(move |_| (308, vec![("location", port.clone())], String::new())).await;
+    let first =
+        Server::start(move |_| (308, vec![("location", port.clone())], String::new())).await;
     post(&client(&config), &first.url("/")).await.unwrap();
     assert!(home.seen().pop().unwrap().header("authorization").is_some());
 }
@@ -214,7 +228,8 @@ async fn failures_have_kinds() {
     let error = get(&client, &Url::parse(&nobody.url()).unwrap()).await.unwrap_err();
     assert!(matches!(error, SendError::Refused), "{error:?}");
     assert!(error.to_string().starts_with("connection refused"), "{error}");
-    let error = get(&client, &Url::parse("http://no-such-host.invalid/").unwrap()).await.unwrap_err();
+    let error =
+        get(&client, &Url::parse("http://no-such-host.invalid/").unwrap()).await.unwrap_err();
     assert!(matches!(error, SendError::Resolve(_)), "{error:?}");
     let error = get(&client, &Url::parse("foo://host/").unwrap()).await.unwrap_err();
     assert_eq!(error.to_string(), "unsupported protocol scheme \"foo\"");
@@ -236,7 +251,8 @@ async fn a_unix_socket_is_a_server_too() {
     let server = Server::start_unix(&path, |_| ok("over the socket")).await;
     let options = ClientOptions { unix_socket: Some(path), ..ClientOptions::default() };
     let client = HttpClient::new(&HttpClientConfig::default(), options).unwrap();
-    let answer = post(&client, &Url::parse("http://localhost/api/v2/alerts").unwrap()).await.unwrap();
+    let answer =
+        post(&client, &Url::parse("http://localhost/api/v2/alerts").unwrap()).await.unwrap();
     assert_eq!(answer.body, "over the socket");
     assert_eq!(server.seen()[0].uri.path(), "/api/v2/alerts");
     drop(server);

@@ -10,8 +10,8 @@ use bytes::Bytes;
 
 use super::{client, file, post};
 use crate::config::{
-    Authentication, Grant, HttpClientConfig, JwtBearer, OAuth2, Position, Secret, SignatureAlgorithm, Source,
-    TlsConfig, Url,
+    Authentication, Grant, HttpClientConfig, JwtBearer, OAuth2, Position, Secret,
+    SignatureAlgorithm, Source, TlsConfig, Url,
 };
 use crate::net::SendError;
 use crate::net::testing::{Answer, Seen, Server, ok};
@@ -50,14 +50,19 @@ fn form(seen: &Seen) -> String {
 }
 
 /// A token server that hands out `token-0`, `token-1`, … and refuses what `refuse` says.
-async fn token_server(lifetime: u64, refuse: impl Fn(&Seen) -> bool + Send + Sync + 'static) -> Server {
+async fn token_server(
+    lifetime: u64,
+    refuse: impl Fn(&Seen) -> bool + Send + Sync + 'static,
+) -> Server {
     let count = AtomicUsize::new(0);
     Server::start(move |seen| {
         if refuse(seen) {
             return (401, Vec::new(), "{\"error\":\"invalid_client\"}".to_owned());
         }
         let number = count.fetch_add(1, Ordering::Relaxed);
-        json(&format!(r#"{{"access_token":"token-{number}","token_type":"bearer","expires_in":{lifetime}}}"#))
+        json(&format!(
+            r#"{{"access_token":"token-{number}","token_type":"bearer","expires_in":{lifetime}}}"#
+        ))
     })
     .await
 }
@@ -134,7 +139,10 @@ async fn a_token_server_that_refuses_is_quoted() {
     assert!(server.seen().is_empty());
     let tokens = Server::start(|_| json("{}")).await;
     let error = post(&client(&config(&tokens, inline())), &server.url("/")).await.unwrap_err();
-    assert_eq!(error.to_string(), "oauth2: cannot fetch token: server response missing access_token");
+    assert_eq!(
+        error.to_string(),
+        "oauth2: cannot fetch token: server response missing access_token"
+    );
 }
 
 #[tokio::test]
@@ -143,10 +151,12 @@ async fn fetching_counts_in_the_timeout() {
     let (tokens, server) = (token_server(1, |_| false).await, Server::start(|_| ok("")).await);
     let mut config = config(&tokens, inline());
     if let Some(Authentication::Oauth2(oauth2)) = &mut config.authentication {
-        oauth2.token_url = Url::parse(&format!("http://{}/", silent.local_addr().unwrap())).unwrap();
+        oauth2.token_url =
+            Url::parse(&format!("http://{}/", silent.local_addr().unwrap())).unwrap();
     }
     let timeout = Duration::from_millis(100);
-    let sent = client(&config).post(&server.url("/"), Bytes::new(), "application/json", timeout).await;
+    let sent =
+        client(&config).post(&server.url("/"), Bytes::new(), "application/json", timeout).await;
     assert!(matches!(sent, Err(SendError::Timeout(_))));
 }
 
@@ -180,7 +190,10 @@ async fn a_signed_assertion_is_a_grant() {
     assert_eq!(part(0), serde_json::json!({"alg": "RS256", "typ": "JWT", "kid": "key-1"}));
     let claims = part(1);
     assert_eq!((&claims["iss"], &claims["sub"]), (&"id/1".into(), &"id/1".into()));
-    assert_eq!((&claims["aud"], &claims["scope"]), (&tokens.url("/token").to_string().into(), &"a b".into()));
+    assert_eq!(
+        (&claims["aud"], &claims["scope"]),
+        (&tokens.url("/token").to_string().into(), &"a b".into())
+    );
     assert_eq!(claims["extra"], serde_json::json!(["x"]));
     assert_eq!(claims["exp"].as_i64().unwrap() - claims["iat"].as_i64().unwrap(), 600);
 }

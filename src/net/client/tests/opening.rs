@@ -31,7 +31,8 @@ async fn keeps_to_the_open_connection(server: &Server, client: &HttpClient, url:
 #[tokio::test]
 async fn over_tcp() {
     let server = Server::start(|_| ok("")).await;
-    keeps_to_the_open_connection(&server, &client(&HttpClientConfig::default()), &server.url("/")).await;
+    keeps_to_the_open_connection(&server, &client(&HttpClientConfig::default()), &server.url("/"))
+        .await;
 }
 
 #[tokio::test]
@@ -40,7 +41,8 @@ async fn over_tls_with_and_without_http2() {
         let ca = Authority::new("ours");
         let tls = TlsServer::new(&server_tls(&ca.issue(&["localhost"])), true).unwrap();
         let server = Server::start_tls(tls, |_| ok("")).await;
-        let tls_config = TlsConfig { ca: Some(Source::Inline(ca.pem.clone())), ..TlsConfig::default() };
+        let tls_config =
+            TlsConfig { ca: Some(Source::Inline(ca.pem.clone())), ..TlsConfig::default() };
         let config = HttpClientConfig { tls_config, enable_http2, ..HttpClientConfig::default() };
         let url = Url::parse(&format!("https://localhost:{}/", server.address.port())).unwrap();
         keeps_to_the_open_connection(&server, &client(&config), &url).await;
@@ -52,8 +54,14 @@ async fn over_a_unix_socket() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("socket");
     let server = Server::start_unix(&path, |_| ok("")).await;
-    let client = HttpClient::plain(ClientOptions { unix_socket: Some(path), ..ClientOptions::default() });
-    keeps_to_the_open_connection(&server, &client.unwrap(), &Url::parse("http://localhost/").unwrap()).await;
+    let client =
+        HttpClient::plain(ClientOptions { unix_socket: Some(path), ..ClientOptions::default() });
+    keeps_to_the_open_connection(
+        &server,
+        &client.unwrap(),
+        &Url::parse("http://localhost/").unwrap(),
+    )
+    .await;
 }
 
 #[tokio::test]

@@ -10,10 +10,15 @@ use crate::net::testing::{Authority, Server, ok, server_tls};
 use crate::net::web::TlsServer;
 
 fn through(proxy_url: &str, no_proxy: &str) -> HttpClientConfig {
-    let address =
-        ProxyAddress::Url { proxy_url: Url::parse(proxy_url).unwrap(), no_proxy: no_proxy.to_owned() };
+    let address = ProxyAddress::Url {
+        proxy_url: Url::parse(proxy_url).unwrap(),
+        no_proxy: no_proxy.to_owned(),
+    };
     let connect_header = BTreeMap::from([("X-Tunnel".to_owned(), vec![Secret::new("yes")])]);
-    HttpClientConfig { proxy: Some(Proxy { address, connect_header }), ..HttpClientConfig::default() }
+    HttpClientConfig {
+        proxy: Some(Proxy { address, connect_header }),
+        ..HttpClientConfig::default()
+    }
 }
 
 #[tokio::test]
@@ -30,7 +35,8 @@ async fn plain_requests_go_to_the_proxy_whole() {
 
 #[tokio::test]
 async fn no_proxy_goes_there_directly() {
-    let (proxy, server) = (Server::start(|_| ok("proxy")).await, Server::start(|_| ok("direct")).await);
+    let (proxy, server) =
+        (Server::start(|_| ok("proxy")).await, Server::start(|_| ok("direct")).await);
     let config = through(proxy.url("/").as_str(), "127.0.0.1");
     assert_eq!(post(&client(&config), &server.url("/")).await.unwrap().body, "direct");
     let config = through(proxy.url("/").as_str(), "");
@@ -51,7 +57,9 @@ async fn tunnel(target: std::net::SocketAddr) -> (std::net::SocketAddr, Arc<Mute
             *seen.lock().unwrap() = text.to_lowercase();
             client.write_all(b"HTTP/1.1 200 OK\r\n\r\n").await.unwrap();
             let mut server = TcpStream::connect(target).await.unwrap();
-            tokio::spawn(async move { tokio::io::copy_bidirectional(&mut client, &mut server).await });
+            tokio::spawn(
+                async move { tokio::io::copy_bidirectional(&mut client, &mut server).await },
+            );
         }
     });
     (address, head)
@@ -71,7 +79,8 @@ async fn tls_goes_through_a_tunnel() {
     let head = head.lock().unwrap().clone();
     assert!(head.starts_with("connect am.invalid:9093 http/1.1\r\n"), "{head}");
     assert!(
-        head.contains("proxy-authorization: basic bwu6cgfzcw==\r\n") && head.contains("x-tunnel: yes\r\n"),
+        head.contains("proxy-authorization: basic bwu6cgfzcw==\r\n")
+            && head.contains("x-tunnel: yes\r\n"),
         "{head}"
     );
     assert_eq!(server.seen()[0].header("proxy-authorization"), None);

@@ -38,9 +38,13 @@ fn verifies(seen: &Seen) -> bool {
         &date[11..13],
         &date[13..15]
     );
-    let url = url::Url::parse(&format!("http://{}{}", seen.header("host").unwrap(), seen.uri)).unwrap();
-    let keys =
-        Credentials { access_key: "AKID".to_owned(), secret_key: Secret::new("secret"), session_token: None };
+    let url =
+        url::Url::parse(&format!("http://{}{}", seen.header("host").unwrap(), seen.uri)).unwrap();
+    let keys = Credentials {
+        access_key: "AKID".to_owned(),
+        secret_key: Secret::new("secret"),
+        session_token: None,
+    };
     let now = Timestamp::parse(&iso).unwrap();
     given == authorization(&keys, "us-east-1", "aps", now, &seen.method, &url, &signed, &seen.body)
 }
@@ -48,7 +52,8 @@ fn verifies(seen: &Seen) -> bool {
 #[tokio::test]
 async fn the_signature_covers_what_arrives() {
     let server =
-        Server::start(|seen| (if verifies(seen) { 200 } else { 403 }, Vec::new(), String::new())).await;
+        Server::start(|seen| (if verifies(seen) { 200 } else { 403 }, Vec::new(), String::new()))
+            .await;
     let keys = AwsKeys { access_key: "AKID".to_owned(), secret_key: Secret::new("secret") };
     let options = ClientOptions { sigv4: Some(config(Some(keys))), ..ClientOptions::default() };
     let client = HttpClient::new(&HttpClientConfig::default(), options).unwrap();

@@ -1,7 +1,9 @@
 use std::path::Path;
 
 use super::{TIMEOUT, client, get, post};
-use crate::config::{ClientAuth, ClientCertificate, HttpClientConfig, Secret, Source, TlsConfig, TlsVersion};
+use crate::config::{
+    ClientAuth, ClientCertificate, HttpClientConfig, Secret, Source, TlsConfig, TlsVersion,
+};
 use crate::net::testing::{Authority, Pair, Server, ok, self_signed, server_tls};
 use crate::net::web::TlsServer;
 use crate::net::{ClientOptions, HttpClient, NetError, SendError};
@@ -32,10 +34,12 @@ async fn only_the_given_authority_counts() {
     assert_eq!(post(&ours, &url(&server, "localhost")).await.unwrap().body, "secure");
     assert_eq!(post(&ours, &url(&server, "127.0.0.1")).await.unwrap().body, "secure");
     assert_eq!(server.seen()[0].version, ::http::Version::HTTP_2);
-    let error =
-        post(&client(&trusting(&Authority::new("theirs"))), &url(&server, "localhost")).await.unwrap_err();
+    let error = post(&client(&trusting(&Authority::new("theirs"))), &url(&server, "localhost"))
+        .await
+        .unwrap_err();
     assert!(matches!(error, SendError::Tls(_)), "{error:?}");
-    let error = post(&client(&HttpClientConfig::default()), &url(&server, "localhost")).await.unwrap_err();
+    let error =
+        post(&client(&HttpClientConfig::default()), &url(&server, "localhost")).await.unwrap_err();
     assert!(matches!(error, SendError::Tls(_)), "{error:?}");
     let mut careless = HttpClientConfig::default();
     careless.tls_config.insecure_skip_verify = true;
@@ -86,7 +90,10 @@ async fn server_name_is_verified_and_sent() {
             let url = url(&server, host);
             assert_eq!(get(&client, &url).await.unwrap().body, "secure");
             let seen = server.seen().pop().unwrap();
-            assert_eq!(seen.header("host"), Some(format!("{host}:{}", server.address.port()).as_str()));
+            assert_eq!(
+                seen.header("host"),
+                Some(format!("{host}:{}", server.address.port()).as_str())
+            );
         }
     }
 }
@@ -95,7 +102,8 @@ async fn server_name_is_verified_and_sent() {
 async fn changed_client_certificates_and_authorities_are_used_at_once() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("client");
-    let (ca, first, second) = (Authority::new("server"), Authority::new("first"), Authority::new("second"));
+    let (ca, first, second) =
+        (Authority::new("server"), Authority::new("first"), Authority::new("second"));
     let mut config = server_tls(&ca.issue(&["localhost"]));
     config.client_ca = Some(Source::Inline(second.pem.clone()));
     config.client_auth = ClientAuth::RequireAndVerify;
@@ -137,11 +145,11 @@ fn what_cannot_work_fails_the_build() {
         let config = HttpClientConfig { tls_config, ..HttpClientConfig::default() };
         HttpClient::new(&config, ClientOptions::default()).unwrap_err()
     };
-    let missing = TlsConfig { ca: Some(Source::File("/no/such/ca.crt".into())), ..TlsConfig::default() };
+    let missing =
+        TlsConfig { ca: Some(Source::File("/no/such/ca.crt".into())), ..TlsConfig::default() };
     let error = build(missing);
     assert!(matches!(error, NetError::File { .. }));
-    let text =
-        "(built in):1:1: unable to read CA cert /no/such/ca.crt: No such file or directory (os error 2)";
+    let text = "(built in):1:1: unable to read CA cert /no/such/ca.crt: No such file or directory (os error 2)";
     assert_eq!(error.to_string(), text);
     let empty = TlsConfig { ca: Some(Source::Inline("no pem".to_owned())), ..TlsConfig::default() };
     let text = "(built in):1:1: unable to use specified CA cert inline: no certificate in it (expected PEM)";
@@ -156,11 +164,15 @@ fn what_cannot_work_fails_the_build() {
     assert!(build(crossed).to_string().contains("max_version must be greater than or equal"));
     let pair = Authority::new("x").issue(&["x"]);
     let other = Authority::new("x").issue(&["x"]);
-    let certificate =
-        ClientCertificate { cert: Source::Inline(pair.cert), key: Source::Inline(Secret::new(&other.key)) };
+    let certificate = ClientCertificate {
+        cert: Source::Inline(pair.cert),
+        key: Source::Inline(Secret::new(&other.key)),
+    };
     let mismatched = TlsConfig { certificate: Some(certificate), ..TlsConfig::default() };
     assert!(
-        build(mismatched).to_string().contains("unable to use specified client cert (inline) & key (inline)")
+        build(mismatched)
+            .to_string()
+            .contains("unable to use specified client cert (inline) & key (inline)")
     );
 }
 

@@ -28,7 +28,11 @@ pub(super) struct Instance {
 }
 
 fn parse(config: &str, options: &Options) -> Result<Arc<AlertmanagerFile>, String> {
-    let file = AlertmanagerFile::parse(Path::new("alertmanager.yml"), config, options.features.matcher_mode);
+    let file = AlertmanagerFile::parse(
+        Path::new("alertmanager.yml"),
+        config,
+        options.features.matcher_mode,
+    );
     file.map(Arc::new).map_err(|error| error.to_string())
 }
 
@@ -50,17 +54,22 @@ impl Instance {
     }
 
     fn start_engine(&mut self, now: Timestamp) {
-        let started = DeliveryEvent::Started { cluster: self.cluster, stopped_at: self.engine.ran_until() };
+        let started =
+            DeliveryEvent::Started { cluster: self.cluster, stopped_at: self.engine.ran_until() };
         self.engine.handle(now, Event::Delivery(started));
         self.apply_config(now);
     }
 
     /// A clean stop, and a start from its snapshot.
     pub(super) fn restart(&mut self, now: Timestamp) {
-        assert!(self.runner.is_empty(), "restarting with a notification in flight is not supported");
+        assert!(
+            self.runner.is_empty(),
+            "restarting with a notification in flight is not supported"
+        );
         self.engine.handle(now, Event::Delivery(DeliveryEvent::Stopping));
         let snapshot = self.engine.snapshot().into_bytes();
-        self.engine = Engine::restore(self.options.store(), snapshot.as_slice()).expect("a valid snapshot");
+        self.engine =
+            Engine::restore(self.options.store(), snapshot.as_slice()).expect("a valid snapshot");
         self.start_engine(now);
     }
 
@@ -72,7 +81,8 @@ impl Instance {
 
     fn apply_config(&mut self, now: Timestamp) {
         let options = self.options.delivery();
-        let plan = Plan::new(PlanDefinition::from_config(&self.file, options)).expect("a valid plan");
+        let plan =
+            Plan::new(PlanDefinition::from_config(&self.file, options)).expect("a valid plan");
         let plan = Arc::new(plan);
         if self.engine.delivery().plan() != Some(&plan) || self.engine.delivery().has_failed() {
             self.engine.handle(now, Event::PlanApplied(plan));
@@ -86,8 +96,11 @@ impl Instance {
             clock: || START,
             may_execute: false,
         });
-        let built =
-            self.file.receivers.iter().map(|receiver| build_receiver_integrations(receiver, &context));
+        let built = self
+            .file
+            .receivers
+            .iter()
+            .map(|receiver| build_receiver_integrations(receiver, &context));
         self.runner.apply(built.flat_map(|built| built.expect("valid integrations")), |_| false);
     }
 
@@ -98,7 +111,8 @@ impl Instance {
         uri: &str,
         body: &[u8],
     ) -> Answer {
-        let (path, query) = uri.split_once('?').map_or((uri, None), |(path, query)| (path, Some(query)));
+        let (path, query) =
+            uri.split_once('?').map_or((uri, None), |(path, query)| (path, Some(query)));
         let mode = self.options.features.matcher_mode;
         let file = Arc::clone(&self.file);
         let view = || self.engine.delivery().view().expect("a plan");
@@ -107,7 +121,15 @@ impl Instance {
             Ok(Route::Receivers) => receivers::list_from(file, query, mode).await,
             Ok(Route::GetSilences) => silences::list_from(view(), query, mode, now).await,
             Ok(Route::GetAlerts) => {
-                alerts::list_from(self.engine.firing(now), Some(view()), Some(file), query, mode, now).await
+                alerts::list_from(
+                    self.engine.firing(now),
+                    Some(view()),
+                    Some(file),
+                    query,
+                    mode,
+                    now,
+                )
+                .await
             }
             Ok(Route::Groups) => {
                 // Transcripts leave route labels out.
@@ -135,13 +157,20 @@ impl Instance {
         let mut alerts = Vec::new();
         let mut invalid = Vec::new();
         for alert in posted {
-            match alert.validate(now, self.file.global.resolve_timeout, self.options.features.matcher_mode) {
+            match alert.validate(
+                now,
+                self.file.global.resolve_timeout,
+                self.options.features.matcher_mode,
+            ) {
                 Ok(alert) => alerts.push(alert),
                 Err(error) => invalid.push(error.to_string()),
             }
         }
         let refused = self.engine.handle(now, Event::Alerts { alerts, path: None }).refused;
-        intake::answer_push(if refused > 0 { Pushed::Full(refused) } else { Pushed::Accepted }, &invalid)
+        intake::answer_push(
+            if refused > 0 { Pushed::Full(refused) } else { Pushed::Accepted },
+            &invalid,
+        )
     }
 
     fn set_silence(&mut self, now: Timestamp, body: &[u8]) -> Answer {
@@ -151,8 +180,11 @@ impl Instance {
         };
         self.silences_set += 1;
         let new_id = uuid::Uuid::from_u128(self.silences_set).to_string().into();
-        let result =
-            self.engine.handle(now, Event::SilenceSet { silence, new_id }).silence.expect("a result");
+        let result = self
+            .engine
+            .handle(now, Event::SilenceSet { silence, new_id })
+            .silence
+            .expect("a result");
         silences::answer_set(result.map(|change| change.id).map_err(Into::into))
     }
 }

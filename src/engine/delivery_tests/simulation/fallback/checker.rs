@@ -12,7 +12,8 @@ use std::time::Duration;
 
 use super::coverage::Coverage;
 use super::{
-    ALERTS, Deployment, Fact, GROUP_INTERVAL, GROUP_WAIT, Message, NAMES, PEER_TIMEOUT, Sidecars, index_of,
+    ALERTS, Deployment, Fact, GROUP_INTERVAL, GROUP_WAIT, Message, NAMES, PEER_TIMEOUT, Sidecars,
+    index_of,
 };
 use crate::engine::delivery_tests::sim::{START, secs};
 use crate::model::Timestamp;
@@ -57,7 +58,8 @@ impl<'a> Pager<'a> {
     }
 
     pub(super) fn open_fallback_incident(&self) -> Option<IncidentKey<'a>> {
-        let is_open = |incident: &Incident| incident.sidecar.is_some() && incident.firing.contains(&true);
+        let is_open =
+            |incident: &Incident| incident.sidecar.is_some() && incident.firing.contains(&true);
         self.0.iter().find(|(_, incident)| is_open(incident)).map(|(key, _)| *key)
     }
 }
@@ -101,7 +103,10 @@ struct Checker<'a> {
 }
 
 /// Returns the first violation in `facts`, which are in the order of time.
-pub(super) fn check(deployment: Deployment, facts: &[(Timestamp, Fact)]) -> Result<Exercised, String> {
+pub(super) fn check(
+    deployment: Deployment,
+    facts: &[(Timestamp, Fact)],
+) -> Result<Exercised, String> {
     let sidecar = |_| Sidecar {
         coverage: Coverage::new(deployment),
         last_stranded: [None; ALERTS],
@@ -124,7 +129,9 @@ pub(super) fn check(deployment: Deployment, facts: &[(Timestamp, Fact)]) -> Resu
             second = second + secs(1);
         }
         checker.observe(*at)?;
-        checker.apply(*at, fact).map_err(|violation| format!("at {:?}: {violation}", at.since(START)))?;
+        checker
+            .apply(*at, fact)
+            .map_err(|violation| format!("at {:?}: {violation}", at.since(START)))?;
         checker.observe(*at)?;
     }
     match checker.pager.open_fallback_incident() {
@@ -161,7 +168,11 @@ impl<'a> Checker<'a> {
     ) -> Result<(), String> {
         let key = key_of(message);
         let site = |sidecar: Option<usize>| sidecar.map(|sidecar| self.deployment.site(sidecar));
-        if self.pager.receive(sender, message).is_some_and(|before| site(before.sidecar) != site(sender)) {
+        if self
+            .pager
+            .receive(sender, message)
+            .is_some_and(|before| site(before.sidecar) != site(sender))
+        {
             return Err(format!("{key:?} is another sender's incident"));
         }
         for (name, is_firing) in &message.alerts {
@@ -172,8 +183,8 @@ impl<'a> Checker<'a> {
                 self.exercised.timed_out += usize::from(is_stranded && !is_firing);
                 continue;
             };
-            let is_from_peer =
-                self.deployment.sidecars == Sidecars::Cluster && self.sidecars[1 - index].has_notified[alert];
+            let is_from_peer = self.deployment.sidecars == Sidecars::Cluster
+                && self.sidecars[1 - index].has_notified[alert];
             let sidecar = &mut self.sidecars[index];
             if *is_firing {
                 let resolved_at = sidecar.resolved_at.get(&(key, alert)).copied().unwrap_or(START);
@@ -232,8 +243,10 @@ mod tests {
     /// Checks these notifications of `a`, which is pushed at startup and never accepted: it is stranded at 20s.
     fn violation(notifications: &[(u64, Option<usize>, bool)]) -> Option<String> {
         let push = Push { alert: 0, is_firing: true, ends_at: START + secs(100) };
-        let mut facts =
-            vec![(START, Fact::Started(0)), (START, Fact::Pushed { sidecar: 0, pushes: vec![push] })];
+        let mut facts = vec![
+            (START, Fact::Started(0)),
+            (START, Fact::Pushed { sidecar: 0, pushes: vec![push] }),
+        ];
         for (seconds, sidecar, is_firing) in notifications {
             let at = START + secs(*seconds);
             let message = Message {

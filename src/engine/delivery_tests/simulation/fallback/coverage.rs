@@ -49,7 +49,8 @@ impl Coverage {
 
     pub(super) fn start(&mut self, now: Timestamp) {
         self.running_since = Some(now);
-        for pushes in self.alerts.iter_mut().filter(|pushes| pushes.firing_until > self.stopped_at) {
+        for pushes in self.alerts.iter_mut().filter(|pushes| pushes.firing_until > self.stopped_at)
+        {
             pushes.firing_until = now + RESTORED_FOR;
         }
     }
@@ -80,7 +81,9 @@ impl Coverage {
         for push in accepted {
             let pushes = &mut self.alerts[push.alert];
             pushes.accepted[alertmanager] = Some(*push);
-            if let Some(index) = pushes.unaccepted.iter().position(|(unaccepted, _)| unaccepted == push) {
+            if let Some(index) =
+                pushes.unaccepted.iter().position(|(unaccepted, _)| unaccepted == push)
+            {
                 pushes.unaccepted.drain(..=index);
             }
         }

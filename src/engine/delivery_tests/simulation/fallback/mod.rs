@@ -177,9 +177,13 @@ fn deployment() -> impl Strategy<Value = Deployment> {
     use Alertmanagers::{One, Pair, TwoEntries};
     let sidecars = prop::sample::select(vec![Sidecars::One, Sidecars::TwoSites, Sidecars::Cluster]);
     let alertmanagers = prop::sample::select(vec![One, One, One, Pair, TwoEntries]);
-    (sidecars, alertmanagers, prop::bool::weighted(0.2)).prop_map(|(sidecars, alertmanagers, has_trigger)| {
-        Deployment { sidecars, alertmanagers, has_trigger }
-    })
+    (sidecars, alertmanagers, prop::bool::weighted(0.2)).prop_map(
+        |(sidecars, alertmanagers, has_trigger)| Deployment {
+            sidecars,
+            alertmanagers,
+            has_trigger,
+        },
+    )
 }
 
 fn scenario() -> impl Strategy<Value = Scenario> {
@@ -188,7 +192,8 @@ fn scenario() -> impl Strategy<Value = Scenario> {
     let outage = || 1_u64..100;
     let absence = prop::sample::select(vec![Absence::Stop, Absence::Kill, Absence::Frozen]);
     let condition = prop::sample::select(vec![Cut, Cut, Unavailable, LosesResponses, Slow]);
-    let answer = prop::sample::select(vec![Answer::Retry, Answer::Refuse, Answer::Lost, Answer::Never]);
+    let answer =
+        prop::sample::select(vec![Answer::Retry, Answer::Refuse, Answer::Lost, Answer::Never]);
     let step = prop_oneof![
         8 => (0..ALERTS).prop_map(Step::Fire),
         4 => (0..ALERTS).prop_map(Step::Resolve),
@@ -221,9 +226,11 @@ fn run(deployment: Deployment, scenario: &Scenario) -> Result<Exercised, String>
     let facts = world.finish();
     check(deployment, &facts).map_err(|violation| {
         let steps = lines.iter().map(|(at, step)| (*at, format!("{step:?}")));
-        let mut lines: Vec<_> = steps.chain(facts.iter().map(|(at, fact)| (*at, describe(fact)))).collect();
+        let mut lines: Vec<_> =
+            steps.chain(facts.iter().map(|(at, fact)| (*at, describe(fact)))).collect();
         lines.sort_by_key(|(at, _)| *at);
-        let lines = lines.iter().map(|(at, line)| format!("{:>8.3} {line}", at.since(START).as_secs_f64()));
+        let lines =
+            lines.iter().map(|(at, line)| format!("{:>8.3} {line}", at.since(START).as_secs_f64()));
         format!("{violation}\n{}\n", lines.collect::<Vec<_>>().join("\n"))
     })
 }
@@ -239,7 +246,8 @@ fn describe(fact: &Fact) -> String {
             format!("    accepted from {sidecar} by {alertmanager}: {}", list(pushes))
         }
         Fact::Notified { sidecar, message } => {
-            let alerts: String = message.alerts.iter().map(|(name, fires)| signed(name, *fires)).collect();
+            let alerts: String =
+                message.alerts.iter().map(|(name, fires)| signed(name, *fires)).collect();
             format!("        notified by {sidecar:?}: {} {} {alerts}", message.to, message.group)
         }
         other => format!("    {other:?}"),
@@ -249,10 +257,11 @@ fn describe(fact: &Fact) -> String {
 fn simulate(runs: u32) {
     let total = RefCell::new(Exercised::default());
     let config = ProptestConfig { max_shrink_iters: 1000, ..fixed_seed(runs) };
-    let result = TestRunner::new(config).run(&(deployment(), scenario()), |(deployment, scenario)| {
-        total.borrow_mut().add(&run(deployment, &scenario).map_err(TestCaseError::fail)?);
-        Ok(())
-    });
+    let result =
+        TestRunner::new(config).run(&(deployment(), scenario()), |(deployment, scenario)| {
+            total.borrow_mut().add(&run(deployment, &scenario).map_err(TestCaseError::fail)?);
+            Ok(())
+        });
     if let Err(error) = result {
         panic!("{error}");
     }
@@ -272,7 +281,12 @@ fn every_accepted_request_keeps_an_alertmanager_up() {
             (0, Step::Reject { alert: 5, status: 500, seconds: 60 }),
             (
                 cut_at,
-                Step::Link { sidecar: None, alertmanager: None, condition: Condition::Cut, seconds: 40 },
+                Step::Link {
+                    sidecar: None,
+                    alertmanager: None,
+                    condition: Condition::Cut,
+                    seconds: 40,
+                },
             ),
         ];
         run(SINGLE, &scenario).unwrap_or_else(|violation| panic!("{violation}"));

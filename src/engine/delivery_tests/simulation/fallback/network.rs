@@ -63,14 +63,16 @@ impl Network {
                 upstream.alertmanager.advance(now);
             }
             let messages = upstream.alertmanager.messages().into_iter();
-            self.facts
-                .extend(messages.map(|message| (message.at, Fact::Notified { sidecar: None, message })));
+            self.facts.extend(
+                messages.map(|message| (message.at, Fact::Notified { sidecar: None, message })),
+            );
         }
     }
 
     /// Hands alerts to an Alertmanager, and returns the status of its response.
     fn receive(&mut self, index: usize, alerts: Vec<Alert>, now: Timestamp) -> u16 {
-        let mut rejections = alerts.iter().filter_map(|alert| self.rejections[Push::of(alert).alert]);
+        let mut rejections =
+            alerts.iter().filter_map(|alert| self.rejections[Push::of(alert).alert]);
         if let Some((status, _)) = rejections.find(|(_, until)| now < *until) {
             return status;
         }
@@ -124,8 +126,9 @@ impl Client {
             return Err(PostError::NoConnection);
         }
         let alerts = decode_alerts(&request.body).unwrap().into_iter();
-        let alerts: Vec<Alert> =
-            alerts.map(|alert| alert.validate(now, secs(300), MatcherMode::Utf8Strict).unwrap()).collect();
+        let alerts: Vec<Alert> = alerts
+            .map(|alert| alert.validate(now, secs(300), MatcherMode::Utf8Strict).unwrap())
+            .collect();
         let pushes = alerts.iter().map(Push::of).collect();
         let status = match (condition, started_at) {
             (Some(Condition::Cut), _) => None,
@@ -155,7 +158,11 @@ impl Post for Client {
         Box::pin(async move { status.await.map(|status| Answer { status, ..Answer::default() }) })
     }
 
-    fn started_at(&self, url: Arc<str>, timeout: Duration) -> BoxFuture<Result<Option<Timestamp>, String>> {
+    fn started_at(
+        &self,
+        url: Arc<str>,
+        timeout: Duration,
+    ) -> BoxFuture<Result<Option<Timestamp>, String>> {
         let this = self.clone();
         Box::pin(async move {
             this.process.runs().await;
@@ -172,7 +179,11 @@ impl Post for Client {
     }
 
     /// Only a sidecar sends each alert to these Alertmanagers, and an empty result is always allowed.
-    fn firing(&self, _url: Arc<str>, _timeout: Duration) -> BoxFuture<HashMap<LabelSet, Timestamp>> {
+    fn firing(
+        &self,
+        _url: Arc<str>,
+        _timeout: Duration,
+    ) -> BoxFuture<HashMap<LabelSet, Timestamp>> {
         Box::pin(std::future::ready(HashMap::new()))
     }
 }

@@ -10,8 +10,8 @@ use super::super::world::hear;
 use super::checker::Pager;
 use super::network::{Client, Network, Upstream, address};
 use super::{
-    ALERTS, Alertmanagers, Deployment, FALLBACK_AFTER, Fact, GROUP_INTERVAL, GROUP_WAIT, NAMES, PEER_TIMEOUT,
-    Push, Sidecars, Step, TRIGGER,
+    ALERTS, Alertmanagers, Deployment, FALLBACK_AFTER, Fact, GROUP_INTERVAL, GROUP_WAIT, NAMES,
+    PEER_TIMEOUT, Push, Sidecars, Step, TRIGGER,
 };
 use crate::engine::delivery_tests::sim::{Answer, START, Sim, matcher, plan, receiver, root, secs};
 use crate::engine::delivery_tests::stages::silence;
@@ -107,9 +107,13 @@ impl World {
 
     /// Variant 3 changes only the fallback name.
     fn definition(&self, sidecar: usize) -> PlanDefinition {
-        let name =
-            format!("site{}{}", self.deployment.site(sidecar), if self.variant == 3 { "b" } else { "" });
-        let trigger = self.deployment.has_trigger.then(|| vec![matcher(&format!("name={}", NAMES[TRIGGER]))]);
+        let name = format!(
+            "site{}{}",
+            self.deployment.site(sidecar),
+            if self.variant == 3 { "b" } else { "" }
+        );
+        let trigger =
+            self.deployment.has_trigger.then(|| vec![matcher(&format!("name={}", NAMES[TRIGGER]))]);
         let options = Options {
             fallback_after: Some(FALLBACK_AFTER),
             fallback_name: Some(name.into()),
@@ -117,8 +121,9 @@ impl World {
             peer_timeout: PEER_TIMEOUT,
             ..Options::default()
         };
-        let entry =
-            |(set, rules): (u8, &Vec<_>)| EntryDefinition::new([set; 16], rules, NameValidation::Utf8);
+        let entry = |(set, rules): (u8, &Vec<_>)| {
+            EntryDefinition::new([set; 16], rules, NameValidation::Utf8)
+        };
         PlanDefinition {
             options,
             entries: (0..).zip(&self.entries).map(entry).collect(),
@@ -135,7 +140,8 @@ impl World {
     }
 
     fn running(&self) -> impl Iterator<Item = (usize, &Daemon)> {
-        let running = self.sidecars.iter().enumerate().filter(|(_, sidecar)| sidecar.down.is_none());
+        let running =
+            self.sidecars.iter().enumerate().filter(|(_, sidecar)| sidecar.down.is_none());
         running.map(|(index, sidecar)| (index, &sidecar.daemon))
     }
 
@@ -156,11 +162,16 @@ impl World {
         }
         let (network, entries, deployment) = (&self.network, &self.entries, self.deployment);
         self.sidecars[index].daemon.start(Some(FALLBACK_AFTER), |process| {
-            let client: Arc<dyn Post> = Arc::new(Client::new(index, process.clone(), Arc::clone(network)));
+            let client: Arc<dyn Post> =
+                Arc::new(Client::new(index, process.clone(), Arc::clone(network)));
             let set = |(set, rules): (u8, &Vec<RelabelConfig>)| {
-                let rules = rules.iter().map(|rule| rule.clone().compile(NameValidation::Utf8).unwrap());
-                let config =
-                    SetConfig { timeout: secs(3), alert_relabel_configs: rules.collect(), ..set_config(set) };
+                let rules =
+                    rules.iter().map(|rule| rule.clone().compile(NameValidation::Utf8).unwrap());
+                let config = SetConfig {
+                    timeout: secs(3),
+                    alert_relabel_configs: rules.collect(),
+                    ..set_config(set)
+                };
                 let members = (0..deployment.alertmanager_count())
                     .filter(|alertmanager| alertmanager % entries.len() == usize::from(set));
                 (config, Arc::clone(&client), members.map(address).collect::<Vec<_>>())
@@ -194,7 +205,8 @@ impl World {
     fn gossip(&self) {
         for (index, daemon) in self.running() {
             let entries = daemon.sim().gossip();
-            let is_peer = |other: usize| other != index && self.deployment.sidecars == Sidecars::Cluster;
+            let is_peer =
+                |other: usize| other != index && self.deployment.sidecars == Sidecars::Cluster;
             for (_, peer) in self.running().filter(|(other, _)| is_peer(*other)) {
                 hear(&mut *peer.sim(), entries.iter().cloned());
             }
@@ -204,8 +216,8 @@ impl World {
     fn collect_messages(&self) {
         for (index, sidecar) in self.sidecars.iter().enumerate() {
             let messages = sidecar.daemon.sim().messages().into_iter();
-            let facts =
-                messages.map(|message| (message.at, Fact::Notified { sidecar: Some(index), message }));
+            let facts = messages
+                .map(|message| (message.at, Fact::Notified { sidecar: Some(index), message }));
             self.network().facts.extend(facts);
         }
     }
@@ -220,10 +232,16 @@ impl World {
         if rule_engine.away_until.is_some_and(|until| until > self.now) {
             return;
         }
-        let alerts = rule_engine.evaluate(group, &self.fires, secs(4 * EVALUATION_INTERVAL), self.now);
+        let alerts =
+            rule_engine.evaluate(group, &self.fires, secs(4 * EVALUATION_INTERVAL), self.now);
         for (sidecar, daemon) in self.running() {
-            if !alerts.is_empty() && (self.deployment.sidecars != Sidecars::TwoSites || sidecar == group) {
-                self.record(Fact::Pushed { sidecar, pushes: alerts.iter().map(Push::of).collect() });
+            if !alerts.is_empty()
+                && (self.deployment.sidecars != Sidecars::TwoSites || sidecar == group)
+            {
+                self.record(Fact::Pushed {
+                    sidecar,
+                    pushes: alerts.iter().map(Push::of).collect(),
+                });
                 daemon.push(alerts.clone());
             }
         }
@@ -317,7 +335,8 @@ impl World {
         // A kill loses the journal's last second. If that has a response, the network no longer shows what
         // tocsin can know, so the process gets to write it.
         let is_recent_response = |(at, fact): &(Timestamp, Fact)| {
-            *at + secs(1) >= self.now && matches!(fact, Fact::Accepted { sidecar, .. } if *sidecar == index)
+            *at + secs(1) >= self.now
+                && matches!(fact, Fact::Accepted { sidecar, .. } if *sidecar == index)
         };
         let must_sync = how == Absence::Kill && self.network().facts.iter().any(is_recent_response);
         let how = if must_sync { Absence::Stop } else { how };
@@ -352,7 +371,9 @@ impl World {
         // An alert whose resolve tocsin missed keeps firing for 15 minutes after a startup.
         for _ in 0..120 {
             self.advance(EVALUATION_INTERVAL);
-            self.network().facts.sort_by_key(|(at, fact)| (*at, matches!(fact, Fact::Notified { .. })));
+            self.network()
+                .facts
+                .sort_by_key(|(at, fact)| (*at, matches!(fact, Fact::Notified { .. })));
             let is_down = self.sidecars.iter().any(|sidecar| sidecar.down.is_some());
             if !is_down && Pager::after(&self.network().facts).open_fallback_incident().is_none() {
                 break;
