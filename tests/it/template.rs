@@ -10,7 +10,6 @@ use tocsin::template::{Alert, Data, Environment, Error, Kv, TemplateSet, Time, Z
 const DATA: &str = include_str!("../fixtures/template/data.json");
 const GENERATED: &str = include_str!("../fixtures/template/generated.jsonl");
 const DEFAULTS: &str = include_str!("../fixtures/template/defaults.jsonl");
-const WRITTEN: &str = include_str!("../fixtures/template/written.jsonl");
 
 fn text(value: &Value, name: &str) -> String {
     value.get(name).and_then(Value::as_str).unwrap_or_default().to_owned()
@@ -88,17 +87,18 @@ fn render(
 ) -> Result<String, Error> {
     let set = template_set(case, defaults)?;
     let source = text(case, "text");
-    let html = case.get("html").and_then(Value::as_bool).unwrap();
+    let html = case.get("html").and_then(Value::as_bool).unwrap_or_default();
     let template = if html { set.html(&source)? } else { set.text(&source)? };
-    let index = usize::try_from(case.get("data").and_then(Value::as_u64).unwrap()).unwrap();
+    let index =
+        usize::try_from(case.get("data").and_then(Value::as_u64).unwrap_or_default()).unwrap();
     template.render(&datasets[index], environment)
 }
 
-/// Runs the cases of a file: the same output, or both an error. Returns how many errors had the same text too.
-fn check(file: &str, least: usize) -> (usize, usize) {
+/// Runs the cases of a file: the same output, or both an error. Returns the number of errors.
+fn check(file: &str, least: usize) -> usize {
     let datasets = datasets();
     let (environment, defaults) = (environment(), TemplateSet::with_defaults().unwrap());
-    let (mut count, mut errors, mut same_text, mut report) = (0, 0, 0, String::new());
+    let (mut count, mut errors, mut report) = (0, 0, String::new());
     for line in file.lines() {
         let case: Value = serde_json::from_str(line).unwrap();
         count += 1;
@@ -108,7 +108,6 @@ fn check(file: &str, least: usize) -> (usize, usize) {
             (None, Err(error)) => {
                 errors += 1;
                 let same = text(&case, "error") == error.to_string();
-                same_text += usize::from(same);
                 if !same && std::env::var_os("TEMPLATE_ERRORS").is_some() {
                     println!(
                         "{}\n  Go:   {}\n  ours: {error}",
@@ -141,24 +140,83 @@ fn check(file: &str, least: usize) -> (usize, usize) {
         report.chars().take(12_000).collect::<String>()
     );
     assert!(count >= least, "only {count} cases");
-    (errors, same_text)
+    errors
 }
 
 #[test]
 fn generated_templates_render_as_in_go() {
-    let (errors, _) = check(GENERATED, 1_000);
+    let errors = check(GENERATED, 1_000);
     assert!(errors * 5 <= 1_600, "too many errors to mean much: {errors}");
 }
 
+fn fixture(name: &str) -> String {
+    let path = format!("{}/tests/fixtures/template/{name}", env!("CARGO_MANIFEST_DIR"));
+    std::fs::read_to_string(path).unwrap()
+}
+
+/// Runs the cases that `record.py` wrote to a file. Output and error texts must both match Go's.
+fn check_recorded(name: &str) {
+    let samples: Vec<Value> = serde_json::from_str(&fixture("samples.json")).unwrap();
+    let samples: Vec<Arc<Data>> = samples.iter().map(data).collect();
+    let environment = environment();
+    let cases = fixture(name);
+    assert!(!cases.is_empty(), "{name} has no cases");
+    let mut failures = Vec::new();
+    for line in cases.lines() {
+        let case: Value = serde_json::from_str(line).unwrap();
+        let expected = |field: &str| case.get(field).and_then(Value::as_str);
+        let actual = render(&case, &TemplateSet::empty(), &samples, &environment)
+            .map_err(|error| error.to_string());
+        let agrees = match (&actual, expected("error_prefix")) {
+            (Ok(out), _) => expected("out") == Some(out.as_str()),
+            (Err(error), Some(prefix)) => error.starts_with(prefix),
+            (Err(error), None) => expected("error") == Some(error.as_str()),
+        };
+        if !agrees {
+            failures.push(format!("{line}\n  actual: {actual:?}"));
+        }
+    }
+    assert!(failures.is_empty(), "{} cases differ:\n{}", failures.len(), failures.join("\n"));
+}
+
 #[test]
-fn written_templates_render_as_in_go() {
-    let (errors, same) = check(WRITTEN, 0);
-    println!("{same} of {errors} errors have the same text");
+fn typical_notifications_render_as_in_go() {
+    check_recorded("notifications.jsonl");
+}
+
+#[test]
+fn syntax_and_its_errors_match_go() {
+    check_recorded("syntax.jsonl");
+}
+
+#[test]
+fn functions_match_go() {
+    check_recorded("functions.jsonl");
+}
+
+#[test]
+fn printf_matches_go() {
+    check_recorded("printf.jsonl");
+}
+
+#[test]
+fn time_layouts_match_go() {
+    check_recorded("times.jsonl");
+}
+
+#[test]
+fn regexes_match_go() {
+    check_recorded("regexes.jsonl");
+}
+
+#[test]
+fn html_escaping_matches_go() {
+    check_recorded("markup.jsonl");
 }
 
 #[test]
 fn default_templates_print_what_alertmanagers_print() {
-    let (errors, _) = check(DEFAULTS, 400);
+    let errors = check(DEFAULTS, 400);
     assert_eq!(errors, 0);
 }
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Writes the golden files of the template language: templates generated over generated data, and hand-written ones, each
+"""Writes the golden files of the template language: templates generated over generated data, each
 with what Go makes of it. Usage: generate.py ORACLE [DEFAULTS], where ORACLE is the built program of this folder (see README.md) and
 DEFAULTS is Alertmanager's default.tmpl, to write anew what its templates print."""
 
@@ -12,8 +12,6 @@ import sys
 from pathlib import Path
 
 import constructs
-import go_cases
-import written
 
 FIXTURES = Path(__file__).resolve().parent.parent / "fixtures" / "template"
 WANTED = 1600
@@ -129,10 +127,6 @@ def main():
     print(len(kept), "generated,", len(kept) - len(good), "of them errors,", sum(c["html"] for c in kept), "HTML; too rare:", rare)
     write("generated.jsonl", kept)
     (FIXTURES / "coverage.txt").write_text("".join("%5d %s\n" % (counts[n], n) for n in sorted(counts)), encoding="utf-8")
-    hand = written.cases() + go_cases.cases()
-    ask(oracle, hand, datasets)
-    print(len(hand), "written,", sum("error" in case for case in hand), "of them errors")
-    write("written.jsonl", hand)
     if len(sys.argv) > 2:
         source = Path(sys.argv[2]).read_text(encoding="utf-8")
         defaults(oracle, source, datasets)
