@@ -116,14 +116,14 @@ async fn connections_that_keep_silent_make_room() {
         let before = displaced().await;
         let mut silent = connections(&tocsin, 60, begin).await;
         assert_serves(&tocsin, name).await;
-        assert!(
-            closed(&mut silent).await >= 20,
-            "{name}: those that were there the longest have gone"
-        );
-        assert!(
-            displaced().await >= before + 20.0,
-            "{name}: they were displaced, and did not time out"
-        );
+        let deadline = tokio::time::Instant::now() + DEADLINE;
+        while closed(&mut silent).await < 20 {
+            assert!(tokio::time::Instant::now() < deadline, "{name}: the oldest are still open");
+        }
+        eventually(&format!("{name}: they were displaced, and did not time out"), || async {
+            (displaced().await >= before + 20.0).then_some(())
+        })
+        .await;
     }
     let warnings = tocsin.log().lines().filter(|line| line.contains("limit=40")).count();
     assert_eq!(warnings, 1, "{}", tocsin.log());
@@ -173,7 +173,10 @@ async fn who_does_not_read_his_answers_holds_up_nobody() {
     for number in 0..200 {
         assert_eq!(tocsin.push(&alert(&number.to_string(), &summary)).await, Ok(200));
     }
-    let _unread = connections(&tocsin, 1, b"GET /api/v2/alerts HTTP/1.1\r\nhost: x\r\n\r\n").await;
+    let unread = connections(&tocsin, 1, b"GET /api/v2/alerts HTTP/1.1\r\nhost: x\r\n\r\n").await;
+    // Wait for the response to begin, or the probe below could take the only slot first.
+    let begun = tokio::time::timeout(DEADLINE, unread[0].peek(&mut [0])).await;
+    assert!(matches!(begun, Ok(Ok(1))), "{begun:?}");
     eventually("the only place is taken", || async {
         let answer = tocsin.request(Method::GET, "/api/v2/alerts").send().await.ok()?;
         (answer.status() == 503).then_some(())

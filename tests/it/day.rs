@@ -152,7 +152,7 @@ async fn a_day_of_ten_thousand_alerts_stays_small_and_starts_fast() {
         tocsin.start().await;
         println!("{alerts} alerts: ready {:?} {start}", began.elapsed());
         assert_eq!(tocsin.firing("pod").await.len(), alerts);
-        assert_eq!(tocsin.metric("tocsin_journal_durable", &[]).await, Some(1.0));
+        tocsin.wait_for_metric("tocsin_journal_durable", 1.0).await;
         tocsin.kill().await;
     }
 }

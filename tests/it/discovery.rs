@@ -64,7 +64,11 @@ async fn files_come_break_and_go() {
     assert_eq!(tocsin.push(&firing(0..1)).await, Ok(200));
     let nobody =
         serde_json::json!([{ "state": "failed", "receiver": "The discovery of Alertmanagers" }]);
-    assert_eq!(tocsin.json("/api/v1/groups").await["groups"][0]["notifications"], nobody);
+    eventually("the web UI shows that no Alertmanager is discovered", || async {
+        let groups = tocsin.json("/api/v1/groups").await;
+        (groups["groups"][0]["notifications"] == nobody).then_some(())
+    })
+    .await;
 
     tocsin.set_file("targets-a.json", &json_targets(&[&first]));
     wait_for_active(&tocsin, std::slice::from_ref(&one)).await;

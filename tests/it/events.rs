@@ -124,7 +124,12 @@ async fn events_of_tocsin(sink: &Peer) -> BTreeSet<String> {
     let before = events(ours.directory());
     std::fs::rename(&log, &old).expect("a file to move");
     assert_eq!(ours.stop().await, Some(0));
-    assert_eq!(std::fs::read_to_string(&log).expect("a new file").lines().count(), 1);
+    // A group may flush between the rename and the shutdown.
+    let new = std::fs::read_to_string(&log).expect("a new file");
+    assert!(
+        new.lines().last().is_some_and(|last| last.contains("alertmanagerShutdownEvent")),
+        "{new}"
+    );
     let mut all = before;
     all.extend(events(ours.directory()));
     for kind in
@@ -142,7 +147,8 @@ async fn events_of_tocsin(sink: &Peer) -> BTreeSet<String> {
             _ => {}
         }
     }
-    let written = std::fs::read_to_string(old).expect("the events").lines().count() + 1;
+    let written =
+        std::fs::read_to_string(old).expect("the events").lines().count() + new.lines().count();
     assert_eq!((one_by_one, together), (written, written));
     all
 }

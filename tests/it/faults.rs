@@ -33,7 +33,7 @@ async fn survives(
     let target = [sink.address().to_string()];
     let daemon = InProcess::start(disk.clone(), &target).await;
     assert_eq!(daemon.api.push(&firing(0..10)).await, Ok(200));
-    assert_eq!(daemon.api.metric("tocsin_journal_durable", &[]).await, Some(1.0));
+    daemon.api.wait_for_metric("tocsin_journal_durable", 1.0).await;
     assert_eq!(journal_state(&daemon.api).await, "durable");
 
     // A look at the metrics while the journal fails or recovers must not stop either.

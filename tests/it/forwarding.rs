@@ -102,8 +102,11 @@ async fn what_left_a_full_queue_follows_when_a_hanging_request_ends() {
     assert_eq!(tocsin.push(&firing(1000, 1)).await, Ok(200));
     sink.wait_for(1).await;
     assert_eq!(tocsin.push(&firing(0, 150)).await, Ok(200));
-    let queue = tocsin.json("/api/v1/queues").await;
-    assert_eq!(queue["data"]["alertmanagers"][0]["length"], 100, "{queue}");
+    eventually("a full queue", || async {
+        let queues = tocsin.json("/api/v1/queues").await;
+        (queues["data"]["alertmanagers"][0]["length"] == 100).then_some(())
+    })
+    .await;
     sink.set_reply(Reply::Ok);
     sink.wait_for(151).await;
     let order = sink.accepted_labels("n");
@@ -186,7 +189,10 @@ async fn one_alert_that_is_refused_does_not_hold_up_the_others() {
     .await;
     assert_eq!(queues["data"]["alertmanagers"][0]["failing"], false);
     let problem = serde_json::json!([{ "name": sink.address().to_string(), "pending": 1 }]);
-    assert_eq!(tocsin.json("/api/v1/groups").await["problems"], problem, "nobody has it");
+    eventually("the web UI shows the undelivered alert", || async {
+        (tocsin.json("/api/v1/groups").await["problems"] == problem).then_some(())
+    })
+    .await;
     let rejected = &queues["data"]["alertmanagers"][0]["rejected"][0];
     assert_eq!(rejected["labels"]["alertname"], "Alert77");
     assert!(

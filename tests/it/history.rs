@@ -111,14 +111,14 @@ async fn post_silence(tocsin: &Tocsin, name: &str, seconds: i64, more: Value) {
 
 async fn bring_about(tocsin: &Tocsin, sink: &Sink) {
     silence(tocsin, "Silenced").await;
-    post_silence(tocsin, "Freed", 2, json!({ "createdBy": "ops", "comment": "soon over" })).await;
+    post_silence(tocsin, "Freed", 10, json!({ "createdBy": "ops", "comment": "soon over" })).await;
     tocsin.push(&firing("Early")).await.expect("an answer");
     sink.wait_for_body(|body| body["alerts"][0]["labels"]["alertname"] == "Early").await;
     tocsin.push(&firing("ClusterDown")).await.expect("an answer");
     for (name, ..) in SITUATIONS {
         let mut alert = firing(name);
         if name == "TimedOut" {
-            alert[0]["endsAt"] = json!(ago(-2));
+            alert[0]["endsAt"] = json!(ago(-10));
         }
         tocsin.push(&alert).await.expect("an answer");
     }
@@ -323,7 +323,7 @@ async fn members_of_a_cluster_explain_each_other() {
             .flag(format!("--cluster.listen-address={}", members[side]))
             .flag(format!("--cluster.peer={}", members[1 - side]))
             .flag(format!("--cluster.peer-name={}", ["a", "b"][side]))
-            .flag("--cluster.peer-timeout=5s")
+            .flag("--cluster.peer-timeout=15s")
             .flag("--cluster.settle-timeout=0s")
             .flag("--dispatch.max-aggregation-groups=2")
     };

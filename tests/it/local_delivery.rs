@@ -83,6 +83,8 @@ async fn an_alert_reaches_the_webhook_firing_and_resolved() {
     assert_eq!(first.body["groupKey"], "{}:{alertname=\"Down\"}");
     assert_eq!(first.body["receiver"], "team");
     assert_eq!(first.body["alerts"][0]["endsAt"], "0001-01-01T00:00:00Z");
+    // The sink records a request before it responds.
+    tocsin.wait_for_metric("tocsin_changes_pending", 0.0).await;
     tocsin.assert_balance().await;
     assert_eq!(
         tocsin.metric("alertmanager_notifications_total", &["integration=\"webhook\""]).await,
@@ -93,7 +95,6 @@ async fn an_alert_reaches_the_webhook_firing_and_resolved() {
         Some(2.0)
     );
     assert_eq!(tocsin.metric("alertmanager_receivers", &[]).await, Some(1.0));
-    assert_eq!(tocsin.metric("tocsin_changes_pending", &[]).await, Some(0.0));
 }
 
 #[tokio::test]

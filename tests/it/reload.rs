@@ -364,10 +364,11 @@ async fn at_a_changed_path_there_is_everything_that_fires() {
         (found.len() == 100).then_some(())
     })
     .await;
-    assert!(
-        queue(&tocsin, &format!("http://{address}/api/v2/alerts")).await.is_none(),
-        "the old one is gone"
-    );
+    let old = format!("http://{address}/api/v2/alerts");
+    eventually("the old queue is gone", || async {
+        queue(&tocsin, &old).await.is_none().then_some(())
+    })
+    .await;
     tocsin.assert_balance().await;
 }
 

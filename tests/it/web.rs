@@ -209,6 +209,7 @@ async fn systemd_hears_of_start_reload_and_stop() {
     let socket = UnixDatagram::bind(&path).expect("a socket");
     let mut tocsin = TocsinBuilder::new(NO_ALERTMANAGERS)
         .environment("NOTIFY_SOCKET", path.to_str().expect("a path"))
+        .flag("--no-config.auto-reload")
         .start()
         .await;
     assert_eq!(received(&socket).await.trim(), "READY=1");

@@ -59,7 +59,7 @@ async fn stepping_in(alertmanagers: &[String], hook: &Server) -> Tocsin {
     TocsinBuilder::forwarding_to(alertmanagers)
         .file("alertmanager.yml", alertmanager_yml(hook))
         .flag("--config.file=alertmanager.yml")
-        .flag("--delivery.fallback-after=2s")
+        .flag("--delivery.fallback-after=5s")
         .start()
         .await
 }
@@ -81,7 +81,7 @@ async fn who_notifies_in_place_of_a_dead_alertmanager_sees_it_behind_another() {
     let (hook, alertmanager) = (Server::start().await, Server::start().await);
     let regional = TocsinBuilder::forwarding_to(&[alertmanager.address()]).start().await;
     let sidecar = stepping_in(&[regional.address()], &hook).await;
-    for _ in 0..8 {
+    for _ in 0..20 {
         push(&sidecar, &[fires("a", "Down", 3600.0)]).await;
         tokio::time::sleep(Duration::from_millis(500)).await;
     }

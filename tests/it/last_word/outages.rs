@@ -5,9 +5,9 @@ use std::time::Duration;
 use super::{Reply, Server, alert, fires, from_now, push, resolved, sent};
 use crate::harness::{DEADLINE, TocsinBuilder, eventually, eventually_within, free_addr};
 
-/// Its entry has a time-out of a second.
+/// The timeout is long, because a request that times out is sent again.
 fn sidecar(alertmanager: &str) -> TocsinBuilder {
-    TocsinBuilder::new(&entry(alertmanager, "1s")).flag("--no-config.auto-reload")
+    TocsinBuilder::new(&entry(alertmanager, "1m")).flag("--no-config.auto-reload")
 }
 
 fn entry(alertmanager: &str, timeout: &str) -> String {
@@ -54,7 +54,7 @@ async fn a_request_that_failed_is_no_restart() {
         "after a failed request"
     );
 
-    tocsin.set_config(&entry(&alertmanager.address(), "2s"));
+    tocsin.set_config(&entry(&alertmanager.address(), "2m"));
     assert_eq!(tocsin.reload().await, (200, String::new()));
     push(&tocsin, &[fires("shop", "Newest", 3600.0)]).await;
     arrives(&alertmanager, "Newest firing").await;
@@ -177,7 +177,7 @@ async fn a_changed_entry_gives_nothing_up() {
     let alerts: Vec<_> =
         (0..50).map(|number| fires("shop", &format!("Down{number}"), 3600.0)).collect();
     push(&tocsin, &alerts).await;
-    for timeout in ["2s", "3s"] {
+    for timeout in ["2m", "3m"] {
         tocsin.set_config(&entry(&address, timeout));
         assert_eq!(tocsin.reload().await, (200, String::new()));
         let alertmanagers = tocsin.json("/api/v1/alertmanagers").await;

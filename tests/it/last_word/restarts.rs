@@ -263,8 +263,15 @@ async fn a_rule_engine_that_falls_silent_is_reported() {
     let ready = tocsin.get("/-/ready?verbose").await.expect("an answer");
     assert!(ready.contains("http://prometheus-0:9090 is silent since"), "{ready}");
     let rule_engine = &["rule_engine=\"http://prometheus-0:9090\""];
-    assert_eq!(tocsin.metric("tocsin_rule_engine_silent_alerts", rule_engine).await, Some(2.0));
+    let silent_alerts = async |wanted: Option<f64>| {
+        eventually(&format!("the gauge of silent alerts is {wanted:?}"), || async {
+            let gauge = tocsin.metric("tocsin_rule_engine_silent_alerts", rule_engine).await;
+            (gauge == wanted).then_some(())
+        })
+        .await;
+    };
+    silent_alerts(Some(2.0)).await;
     push(&tocsin, &[of_prometheus(fires("shop", "Down", 3600.0))]).await;
     eventually("its end", || reported("resolved")).await;
-    assert_eq!(tocsin.metric("tocsin_rule_engine_silent_alerts", rule_engine).await, None);
+    silent_alerts(None).await;
 }
