@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use crate::harness::{
-    DEADLINE, Reply, Sink, Tocsin, TocsinBuilder, ago, eventually, free_port, scaled,
+    DEADLINE, Reply, Sink, Tocsin, TocsinBuilder, ago, eventually, free_port, numbers, scaled,
 };
 
 /// Firing alerts `first..first + count`, each with its own label `n`.
@@ -32,10 +32,6 @@ fn alerts(first: usize, count: usize, ends_at: &str) -> Value {
             })
         })
         .collect()
-}
-
-fn numbers(range: std::ops::Range<usize>) -> Vec<String> {
-    range.map(|number| number.to_string()).collect()
 }
 
 async fn start(sinks: &[&Sink]) -> Tocsin {

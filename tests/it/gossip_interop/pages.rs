@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use serde_json::json;
 use tocsin::gossip::StateKey;
 use tokio::time::Instant;
 
@@ -40,7 +39,7 @@ async fn deliver(ours: &Node, sink: &Sink, alertname: &str) -> bool {
         assert_eq!(firing, [hash(alertname)]);
         return false;
     }
-    sink.take_page(json!({ "groupLabels": { "alertname": alertname }, "externalURL": "tocsin" }));
+    sink.notify(alertname).await;
     ours.log.broadcast(mesh_entry(alertname, hash(alertname))).expect("a log entry");
     true
 }
