@@ -1,4 +1,5 @@
-//! Alertmanager's metrics: each is there with its labels, or dashboards and rules find nothing.
+//! tocsin exports each of Alertmanager's metrics with the same labels, so that existing dashboards
+//! and rules work.
 
 use std::path::Path;
 
@@ -7,8 +8,8 @@ use tokio::process::Command;
 
 use crate::harness::{Tocsin, TocsinBuilder, eventually, free_port, program};
 
-/// The name, then the labels as the page shows them. Left out is what only appears with a peer, or with TLS in the
-/// cluster.
+/// Each line has a metric's name and its labels. Metrics that need a peer or cluster TLS are left
+/// out.
 const METRICS: &str = r#"
 alertmanager_alerts state="active"
 alertmanager_alerts state="suppressed"
@@ -105,8 +106,8 @@ alertmanager_oversize_gossip_message_duration_seconds_bucket key="nfl",le="10"
 const YAML: &str = "route: {receiver: team, group_wait: 0s}\nreceivers: [{name: team, webhook_configs: \
                     [{url: 'http://127.0.0.1:1/'}]}]\n";
 
-/// One with a cluster and a limit, in which each part has had something to do; and its page of metrics.
-async fn busy() -> (Tocsin, String) {
+/// Starts a clustered tocsin with an alert limit and exercises it. Returns it with its metrics.
+async fn exercised_tocsin() -> (Tocsin, String) {
     let cluster = format!("--cluster.listen-address=127.0.0.1:{}", free_port());
     let tocsin =
         TocsinBuilder::new(YAML).flag(cluster).flag("--alerts.per-alertname-limit=2").start().await;
@@ -121,25 +122,25 @@ async fn busy() -> (Tocsin, String) {
         (requests > 0.0).then_some(())
     })
     .await;
-    let page = tocsin.get("/metrics").await.expect("a page");
-    (tocsin, page)
+    let exposition = tocsin.get("/metrics").await.expect("a response");
+    (tocsin, exposition)
 }
 
 #[tokio::test]
-async fn every_metric_of_alertmanager_is_there_with_its_labels() {
-    let (tocsin, page) = busy().await;
+async fn every_alertmanager_metric_is_exported_with_its_labels() {
+    let (tocsin, exposition) = exercised_tocsin().await;
     let missing: Vec<&str> = METRICS
         .lines()
         .filter(|wanted| {
             let (name, labels) = wanted.split_once(' ').unwrap_or((wanted, ""));
-            !page.lines().any(|line| {
+            !exposition.lines().any(|line| {
                 line.strip_prefix(name).is_some_and(|rest| rest.starts_with(['{', ' ']))
                     && labels.split(',').all(|label| line.contains(label))
             })
         })
         .filter(|wanted| !wanted.is_empty())
         .collect();
-    assert!(missing.is_empty(), "{missing:#?} not in\n{page}");
+    assert!(missing.is_empty(), "{missing:#?} not in\n{exposition}");
     for (name, labels, value) in [
         ("alertmanager_alerts_per_alert_limit", "", 2.0),
         ("alertmanager_alerts_limited_total", "", 1.0),
@@ -151,16 +152,16 @@ async fn every_metric_of_alertmanager_is_there_with_its_labels() {
     }
 }
 
-/// As with Alertmanager, which says so too.
+/// Alertmanager also exports this metric with clustering disabled.
 #[tokio::test]
-async fn one_alone_says_that_it_has_no_cluster() {
+async fn cluster_enabled_is_0_without_a_cluster() {
     let tocsin = TocsinBuilder::new(YAML).flag("--cluster.listen-address=").start().await;
     assert_eq!(tocsin.metric("alertmanager_cluster_enabled", &[]).await, Some(0.0));
 }
 
 const RULES: &str = include_str!("../../examples/alertmanager.rules.yml");
 
-/// The expressions in [`RULES`], one after the other: what stands between `expr:` and the next key.
+/// The expressions in [`RULES`]: the text between each `expr:` and the next key.
 fn expressions() -> Vec<String> {
     let after = RULES.split("expr: ").skip(1);
     let ends = ["\n        for:", "\n        labels:"];
@@ -177,10 +178,10 @@ fn lists<'a>(text: &'a str, open: &str, close: char) -> Vec<&'a str> {
     parts.flat_map(|list| list.split(',')).map(str::trim).filter(|word| !word.is_empty()).collect()
 }
 
-/// What the mixin's rules ask about is there: rules about names that nobody exports never fire and never say so.
+/// A rule on a metric that is not exported never fires, and nothing reports that.
 #[tokio::test]
-async fn the_rules_name_only_metrics_and_labels_that_are_there() {
-    let (_tocsin, page) = busy().await;
+async fn the_rules_use_only_exported_metrics_and_labels() {
+    let (_tocsin, exposition) = exercised_tocsin().await;
     let expressions = expressions();
     assert_eq!(expressions.len(), RULES.matches("- alert:").count());
     for expression in expressions {
@@ -190,17 +191,17 @@ async fn the_rules_name_only_metrics_and_labels_that_are_there() {
                 .rsplit(|c: char| !c.is_ascii_alphanumeric() && c != '_')
                 .next()
                 .unwrap_or_default();
-            // Prometheus makes it.
+            // Prometheus generates this metric itself.
             if name == "up" {
                 continue;
             }
-            let lines: String = page
+            let lines: String = exposition
                 .lines()
                 .filter(|line| {
                     line.strip_prefix(name).is_some_and(|rest| rest.starts_with(['{', ' ']))
                 })
                 .collect();
-            assert!(!lines.is_empty(), "no {name} in\n{page}");
+            assert!(!lines.is_empty(), "no {name} in\n{exposition}");
             for matcher in selector.split('}').next().unwrap_or_default().split(", ") {
                 let label = matcher.split(['=', '!']).next().unwrap_or_default();
                 assert!(
@@ -213,9 +214,9 @@ async fn the_rules_name_only_metrics_and_labels_that_are_there() {
         for label in
             ["by (", "on (", "without ("].iter().flat_map(|word| lists(&expression, word, ')'))
         {
-            let there =
+            let exists =
                 ["job", "instance"].contains(&label) || series.contains(&format!("{label}=\""));
-            assert!(there, "no {label} in {series}");
+            assert!(exists, "no {label} in {series}");
         }
     }
     for label in RULES.split("$labels.").skip(1).filter_map(|rest| rest.split(' ').next()) {
@@ -223,10 +224,9 @@ async fn the_rules_name_only_metrics_and_labels_that_are_there() {
     }
 }
 
-/// Prometheus's own tool reads the rules, and they fire when they should.
 #[tokio::test]
 #[ignore = "needs real peers"]
-async fn the_rules_fire_when_they_should() {
+async fn the_example_rules_pass_promtool() {
     let promtool = program("prometheus", "2.42", "promtool");
     let examples = Path::new(env!("CARGO_MANIFEST_DIR")).join("examples");
     for arguments in [

@@ -1,4 +1,5 @@
-//! amtool: the real one drives tocsin as it drives a real Alertmanager, and tocsin's own commands print what it prints.
+//! The real amtool works the same against tocsin and Alertmanager, and tocsin's own commands print
+//! what amtool prints.
 
 use std::path::{Path, PathBuf};
 use std::process::{Output, Stdio};
@@ -31,9 +32,9 @@ receivers:
   - name: db
 ";
 
-/// Calls one after the other, words between blanks (`_` for a blank within a word). `$1` is the first id that was
-/// printed. After `<` comes what is read from standard input. A call before `|` is compared by its exit code only, one
-/// before `~` not at all: amtool 0.28 counts what failed while others still fail.
+/// One invocation per line. `_` is a space within an argument, `$1` is the first ID that was
+/// printed, and the text after `<` is stdin. A trailing `|` compares only the exit code. A trailing
+/// `~` compares nothing: amtool 0.28 counts failures while requests are still in flight.
 const SCRIPT: &str = r#"
 alert
 alert add foo bar=baz --annotation=summary=hi_there --annotation runbook=http://x --start=2001-01-01T00:00:00Z --end=2090-01-01T00:00:00Z --generator-url=http://gen/
@@ -112,25 +113,26 @@ config routes test x!=y
 config routes test {foo=bar}
 "#;
 
-/// A program that speaks as amtool does.
+/// amtool, or tocsin with the same commands.
 struct Program {
     path: PathBuf,
-    /// How its errors begin.
+    /// The prefix of its error messages.
     prefix: &'static str,
     home: PathBuf,
 }
 
-/// What a call came to: exit code, standard output, standard error.
-type Answer = (Option<i32>, String, String);
+/// Exit code, stdout and stderr.
+type Outcome = (Option<i32>, String, String);
 
 impl Program {
-    /// Runs the script at `url`; what each call printed, with ids and times of today made equal.
-    async fn run(&self, url: &str) -> Vec<(String, Answer)> {
+    /// Runs the script against `url`. Returns each line's outcome, with IDs and current times
+    /// normalized.
+    async fn run(&self, url: &str) -> Vec<(String, Outcome)> {
         let id = Regex::new("[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}").expect("a pattern");
         let today =
             Regex::new(r"20[012]\d-\d\d-\d\d[ T]\d\d:\d\d:\d\d(\.\d{3})?").expect("a pattern");
         let mut ids: Vec<String> = Vec::new();
-        let mut answers = Vec::new();
+        let mut outcomes = Vec::new();
         for line in SCRIPT.lines().filter(|line| !line.is_empty()) {
             let mut call = line.trim_end_matches(['|', '~']).trim().to_owned();
             for (number, id) in ids.iter().enumerate().rev() {
@@ -141,7 +143,7 @@ impl Program {
                 None => (call, String::new()),
             };
             let (code, output, errors) = self.call(url, &call, &input).await;
-            // amtool logs how it reads matchers.
+            // amtool logs how it parses matchers.
             let output: String =
                 output.split_inclusive('\n').filter(|line| !line.starts_with("time=")).collect();
             for found in id.find_iter(&output) {
@@ -149,7 +151,7 @@ impl Program {
                     ids.push(found.as_str().to_owned());
                 }
             }
-            let equal = |text: &str| {
+            let normalize = |text: &str| {
                 let mut text = today
                     .replace_all(text, |found: &regex::Captures<'_>| {
                         if found[0].starts_with("2001") {
@@ -171,14 +173,14 @@ impl Program {
                 (code, String::new(), String::new())
             } else {
                 let output = if line == "config show" { unquoted(&output) } else { output };
-                (code, equal(&output), equal(&errors))
+                (code, normalize(&output), normalize(&errors))
             };
-            answers.push((line.to_owned(), compared));
+            outcomes.push((line.to_owned(), compared));
         }
-        answers
+        outcomes
     }
 
-    async fn call(&self, url: &str, call: &str, input: &str) -> Answer {
+    async fn call(&self, url: &str, call: &str, input: &str) -> Outcome {
         let words = call.split(' ').map(|word| word.replace('_', " "));
         let mut child = Command::new(&self.path)
             .arg(format!("--alertmanager.url={url}"))
@@ -192,71 +194,72 @@ impl Program {
             .kill_on_drop(true)
             .spawn()
             .expect("the program");
-        let mut stdin = child.stdin.take().expect("its input");
-        // A call that reads nothing may have ended.
+        let mut stdin = child.stdin.take().expect("stdin");
+        // A command that does not read stdin may have exited already.
         let _ended = stdin.write_all(input.as_bytes()).await;
         drop(stdin);
-        let Output { status, stdout, stderr } = child.wait_with_output().await.expect("its end");
-        let text = |bytes| String::from_utf8(bytes).expect("text");
+        let Output { status, stdout, stderr } =
+            child.wait_with_output().await.expect("the process exits");
+        let text = |bytes| String::from_utf8(bytes).expect("UTF-8");
         (status.code(), text(stdout), text(stderr))
     }
 }
 
-/// YAML without what one program may write in another way: quotes and how far lists are indented.
+/// Removes what may differ between equivalent YAML: quotes and indentation.
 fn unquoted(yaml: &str) -> String {
     let lines = yaml.lines().map(|line| line.trim_start().replace(['"', '\'', '\\'], ""));
     lines.collect::<Vec<_>>().join("\n")
 }
 
-fn assert_same(theirs: &[(String, Answer)], ours: &[(String, Answer)], who: &str) {
+fn assert_same(theirs: &[(String, Outcome)], ours: &[(String, Outcome)], who: &str) {
     for ((call, theirs), (_, ours)) in theirs.iter().zip(ours) {
         assert_eq!(ours, theirs, "{who}: {call}");
     }
     assert_eq!(theirs.len(), ours.len());
 }
 
-fn own(home: &Path) -> Program {
+fn tocsin_as_amtool(home: &Path) -> Program {
     Program { path: env!("CARGO_BIN_EXE_tocsin").into(), prefix: "tocsin: ", home: home.into() }
 }
 
-/// A home without a configuration file of its own, and the configuration beside it.
+/// A home directory without an amtool config, and with [`CONFIG`] in `am.yml`.
 fn home() -> tempfile::TempDir {
     let home = tempfile::tempdir().expect("a directory");
     std::fs::write(home.path().join("am.yml"), CONFIG).expect("the configuration");
     home
 }
 
-async fn at_tocsin(program: &Program) -> Vec<(String, Answer)> {
+async fn run_against_tocsin(program: &Program) -> Vec<(String, Outcome)> {
     let tocsin = TocsinBuilder::new(CONFIG).start().await;
     program.run(&tocsin.url("/")).await
 }
 
 #[tokio::test]
 #[ignore = "needs real peers"]
-async fn tocsin_answers_amtool_and_prints_as_it_does() {
+async fn tocsin_serves_amtool_and_prints_the_same_output() {
     let home = home();
     let path = program("prometheus-alertmanager", "0.33", "amtool");
     let real = Program { path, prefix: "amtool: error: ", home: home.path().into() };
     let alertmanager = Alertmanager::start("0.33", CONFIG).await;
-    let (theirs, answered, printed) = tokio::join!(
+    let (theirs, against_tocsin, printed) = tokio::join!(
         async { real.run(&format!("http://{}/", alertmanager.address())).await },
-        at_tocsin(&real),
-        async { at_tocsin(&own(home.path())).await },
+        run_against_tocsin(&real),
+        async { run_against_tocsin(&tocsin_as_amtool(home.path())).await },
     );
-    assert_same(&theirs, &answered, "amtool at tocsin");
+    assert_same(&theirs, &against_tocsin, "amtool at tocsin");
     assert_same(&theirs, &printed, "tocsin's own commands");
 }
 
 #[tokio::test]
 #[ignore = "needs real peers"]
-async fn tocsin_answers_an_older_amtool_too() {
+async fn tocsin_serves_an_older_amtool() {
     let home = home();
     let path = program("prometheus-alertmanager", "0.28", "amtool");
     let real = Program { path, prefix: "amtool: error: ", home: home.path().into() };
     let alertmanager = Alertmanager::start("0.33", CONFIG).await;
     let url = format!("http://{}/", alertmanager.address());
-    let (theirs, answered) = tokio::join!(real.run(&url), at_tocsin(&real));
-    assert_same(&theirs, &answered, "amtool at tocsin");
+    let (theirs, against_tocsin) = tokio::join!(real.run(&url), run_against_tocsin(&real));
+    assert_same(&theirs, &against_tocsin, "amtool at tocsin");
 }
 
 #[tokio::test]
@@ -275,7 +278,7 @@ async fn flags_come_from_amtools_file_and_the_command_line_wins() {
         let command = command.args(arguments).env("HOME", home.path()).kill_on_drop(true);
         let output = command.output().await.expect("the binary");
         assert!(output.status.success(), "{arguments:?}: {output:?}");
-        String::from_utf8(output.stdout).expect("text")
+        String::from_utf8(output.stdout).expect("UTF-8")
     };
     let first = run(&["silence", "add", "one"]).await;
     run(&["silence", "add", "two", "-a", "me", "-c", "why"]).await;
@@ -290,7 +293,7 @@ async fn flags_come_from_amtools_file_and_the_command_line_wins() {
     let output =
         command.env("HOME", home.path()).kill_on_drop(true).output().await.expect("the binary");
     assert_eq!(output.status.code(), Some(1));
-    let errors = String::from_utf8(output.stderr).expect("text");
+    let errors = String::from_utf8(output.stderr).expect("UTF-8");
     assert!(errors.contains("Error adding silence id='':"), "{errors}");
     assert!(errors.contains("couldn't import 1 out of 1 silences"), "{errors}");
 }

@@ -1,4 +1,4 @@
-//! API v2 of a tocsin with an `alertmanager.yml`: bodies, status codes and errors, beside the real Alertmanager's.
+//! Compares the bodies, status codes and errors of API v2 with those of the real Alertmanager.
 
 use std::collections::BTreeSet;
 
@@ -22,13 +22,13 @@ receivers: [{name: default}, {name: team-a}, {name: team-ab}, {name: unused}]
 time_intervals: [{name: always, time_intervals: [{}]}]
 ";
 
-const NOBODY: &str = "4b0bd0e3-4f6a-4c7e-8a3d-0d7f3c1c9a01";
+const UNKNOWN_ID: &str = "4b0bd0e3-4f6a-4c7e-8a3d-0d7f3c1c9a01";
 const TIMES: &str = r#""startsAt":"2026-01-01T00:00:00Z","endsAt":"2100-01-01T00:00:00Z","createdBy":"me","comment":"c""#;
 const MATCHER: &str = r#"{"name":"a","value":"b","isRegex":false}"#;
 
-/// Bodies of `POST /api/v2/silences`, and what is answered.
+/// Bodies of `POST /api/v2/silences`, each with the expected response.
 fn silences() -> Vec<(String, &'static str)> {
-    let whole = |matchers: &str| format!("{{\"matchers\":{matchers},{TIMES}}}");
+    let with_matchers = |matchers: &str| format!("{{\"matchers\":{matchers},{TIMES}}}");
     let during = |starts_at: &str, ends_at: &str| {
         format!(
             "{{\"matchers\":[{MATCHER}],\"startsAt\":\"{starts_at}\",\"endsAt\":\"{ends_at}\",\"createdBy\":\"\",\"comment\":\"\"}}"
@@ -39,29 +39,32 @@ fn silences() -> Vec<(String, &'static str)> {
         ("null".to_owned(), r#"422 {"code":602,"message":"comment in body is required"}"#),
         (format!("{{{TIMES}}}"), r#"422 {"code":602,"message":"matchers in body is required"}"#),
         (
-            whole("[]"),
+            with_matchers("[]"),
             r#"422 {"code":612,"message":"matchers in body should have at least 1 items"}"#,
         ),
-        (whole("null"), r#"422 {"code":602,"message":"matchers in body is required"}"#),
-        (whole("[{}]"), r#"422 {"code":602,"message":"matchers.0.isRegex in body is required"}"#),
+        (with_matchers("null"), r#"422 {"code":602,"message":"matchers in body is required"}"#),
         (
-            whole(&format!(r#"[{MATCHER},{{"isRegex":true,"value":"x"}}]"#)),
+            with_matchers("[{}]"),
+            r#"422 {"code":602,"message":"matchers.0.isRegex in body is required"}"#,
+        ),
+        (
+            with_matchers(&format!(r#"[{MATCHER},{{"isRegex":true,"value":"x"}}]"#)),
             r#"422 {"code":602,"message":"matchers.1.name in body is required"}"#,
         ),
         (
-            whole(r#"[{"name":"","value":"b","isRegex":false}]"#),
+            with_matchers(r#"[{"name":"","value":"b","isRegex":false}]"#),
             r#"400 "invalid silence: invalid label matcher 0 in set 0: invalid label name \"\"""#,
         ),
         (
-            whole(r#"[{"name":"a","value":"","isRegex":false}]"#),
+            with_matchers(r#"[{"name":"a","value":"","isRegex":false}]"#),
             r#"400 "invalid silence: matcher set 0: at least one matcher must not match the empty string""#,
         ),
         (
-            whole(r#"[{"name":"a","value":"[","isRegex":true}]"#),
+            with_matchers(r#"[{"name":"a","value":"[","isRegex":true}]"#),
             r#"400 "invalid silence: invalid label matcher 0 in set 0: invalid regular expression \"[\": error parsing regexp: missing closing ]: `[`""#,
         ),
         (
-            whole(r#"[{"name":"a","value":"x(","isRegex":true,"isEqual":false}]"#),
+            with_matchers(r#"[{"name":"a","value":"x(","isRegex":true,"isEqual":false}]"#),
             r#"400 "invalid silence: invalid label matcher 0 in set 0: invalid regular expression \"x(\": error parsing regexp: missing closing ): `x(`""#,
         ),
         (
@@ -77,7 +80,7 @@ fn silences() -> Vec<(String, &'static str)> {
             r#"404 "silence not found""#,
         ),
         (
-            whole(r#"[{"name":"team","value":"<b>","isRegex":false,"unknown":[]}]"#) + "{",
+            with_matchers(r#"[{"name":"team","value":"<b>","isRegex":false,"unknown":[]}]"#) + "{",
             r#"200 {"silenceID":"ID"}"#,
         ),
         (during("0001-01-01T00:00:00Z", "2101-01-01T00:00:00Z"), r#"200 {"silenceID":"ID"}"#),
@@ -85,10 +88,10 @@ fn silences() -> Vec<(String, &'static str)> {
     ]
 }
 
-/// Requests without a body, and what is answered.
+/// Requests without a body, each with the expected response.
 fn requests() -> Vec<(Method, String, &'static str)> {
     let silence = |id: &str| format!("/api/v2/silence/{id}");
-    let get = |path: &str, answer| (Method::GET, path.to_owned(), answer);
+    let get = |path: &str, response| (Method::GET, path.to_owned(), response);
     vec![
         get(
             &silence("foo"),
@@ -99,8 +102,8 @@ fn requests() -> Vec<(Method, String, &'static str)> {
             silence("foo"),
             r#"422 {"code":601,"message":"silenceID in path must be of type uuid: \"foo\""}"#,
         ),
-        get(&silence(NOBODY), "404 "),
-        (Method::DELETE, silence(NOBODY), "404 "),
+        get(&silence(UNKNOWN_ID), "404 "),
+        (Method::DELETE, silence(UNKNOWN_ID), "404 "),
         get(&silence(""), r#"404 {"code":404,"message":"path /api/v2/silence/ was not found"}"#),
         get("/api/v2/", r#"404 {"code":404,"message":"path /api/v2/ was not found"}"#),
         (
@@ -144,30 +147,30 @@ fn requests() -> Vec<(Method, String, &'static str)> {
     ]
 }
 
-/// Status and body, ids and times of today made equal.
-async fn ask(api: &Api, method: Method, path: &str, body: Option<&str>) -> String {
+/// Returns the status and the body, with IDs and current times normalized.
+async fn send(api: &Api, method: Method, path: &str, body: Option<&str>) -> String {
     let mut request = api.request(method, path);
     if let Some(body) = body {
         request = request.header("Content-Type", "application/json").body(body.to_owned());
     }
-    let answer = request.send().await.expect("an answer");
-    let status = answer.status().as_u16();
-    let text = answer.text().await.expect("a text");
+    let response = request.send().await.expect("a response");
+    let status = response.status().as_u16();
+    let text = response.text().await.expect("a body");
     let id = Regex::new("[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}").expect("a pattern");
     let today = Regex::new(r"20[012]\d-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z").expect("a pattern");
     let text = today.replace_all(&text, "TODAY").into_owned();
     format!("{status} {}", id.replace_all(&text, "ID"))
 }
 
-async fn assert_answers(who: &str, api: &Api) {
+async fn assert_responses(who: &str, api: &Api) {
     for (body, expected) in silences() {
-        let answer = ask(api, Method::POST, "/api/v2/silences", Some(&body)).await;
-        assert_eq!(answer.trim_end_matches('\n'), expected, "{who}: {body}");
+        let response = send(api, Method::POST, "/api/v2/silences", Some(&body)).await;
+        assert_eq!(response.trim_end_matches('\n'), expected, "{who}: {body}");
     }
     for (method, path, expected) in requests() {
-        let answer = ask(api, method.clone(), &path, None).await;
+        let response = send(api, method.clone(), &path, None).await;
         assert_eq!(
-            answer.trim_end_matches('\n'),
+            response.trim_end_matches('\n'),
             expected.trim_end_matches('\n'),
             "{who}: {method} {path}"
         );
@@ -175,51 +178,51 @@ async fn assert_answers(who: &str, api: &Api) {
 }
 
 #[tokio::test]
-async fn refusals_are_those_of_alertmanager() {
+async fn error_responses_match_alertmanager() {
     let tocsin = TocsinBuilder::new(CONFIG).start().await;
-    assert_answers("tocsin", &tocsin).await;
+    assert_responses("tocsin", &tocsin).await;
 }
 
 #[tokio::test]
 #[ignore = "needs real peers"]
 async fn a_real_alertmanager_gives_the_expected_responses() {
     let real = Alertmanager::start("0.33", CONFIG).await;
-    assert_answers("Alertmanager", &Api::new(real.port())).await;
+    assert_responses("Alertmanager", &Api::new(real.port())).await;
 }
 
 #[tokio::test]
-async fn a_list_that_is_asked_for_again_in_gzip_is_what_is_so() {
+async fn cached_gzip_lists_are_never_stale() {
     let tocsin = TocsinBuilder::new(CONFIG).start().await;
-    let unpacked = async |path: &str| {
-        let answer =
+    let decompressed = async |path: &str| {
+        let response =
             tocsin.request(Method::GET, path).header("accept-encoding", "gzip").send().await;
-        let packed = answer.expect("an answer").bytes().await.expect("a body");
-        std::io::read_to_string(flate2::read::GzDecoder::new(&packed[..])).ok()
+        let compressed = response.expect("a response").bytes().await.expect("a body");
+        std::io::read_to_string(flate2::read::GzDecoder::new(&compressed[..])).ok()
     };
-    let assert_true = async |after: &str| {
+    let assert_matches_plain = async |after: &str| {
         let paths =
             ["/api/v2/alerts", "/api/v2/alerts/groups", "/api/v2/alerts?receiver_matchers=tier=1"];
         for path in paths.iter().chain(&paths) {
-            assert_eq!(unpacked(path).await, tocsin.get(path).await, "{path} after {after}");
+            assert_eq!(decompressed(path).await, tocsin.get(path).await, "{path} after {after}");
         }
     };
-    assert_true("the start").await;
+    assert_matches_plain("startup").await;
     for summary in ["new", "repeated"] {
         let alerts = json!([{ "labels": { "a": "b" }, "annotations": { "summary": summary } }]);
         assert_eq!(tocsin.push(&alerts).await, Ok(200));
-        assert_true(summary).await;
+        assert_matches_plain(summary).await;
     }
     let silence = format!("{{\"matchers\":[{MATCHER}],{TIMES}}}");
     assert!(
-        ask(&tocsin, Method::POST, "/api/v2/silences", Some(&silence)).await.starts_with("200")
+        send(&tocsin, Method::POST, "/api/v2/silences", Some(&silence)).await.starts_with("200")
     );
-    assert_true("a silence").await;
+    assert_matches_plain("a silence").await;
     tocsin.set_config(&CONFIG.replace("{name: default}", "{name: default, labels: {tier: '1'}}"));
     assert_eq!(tocsin.reload().await.0, 200);
-    assert_true("a reload").await;
+    assert_matches_plain("a reload").await;
 }
 
-/// Alerts in every state: silenced, inhibited, muted, in two groups, ended.
+/// Pushes alerts in every state: silenced, inhibited, muted, in two groups, and resolved.
 async fn fill(api: &Api) {
     let alert = |labels: Value, starts_at: &str, ends_at: &str| json!({ "labels": labels, "startsAt": starts_at, "endsAt": ends_at });
     let (then, later) = ("2040-01-01T00:00:00Z", "2041-01-01T00:00:00Z");
@@ -239,18 +242,19 @@ async fn fill(api: &Api) {
     let silence = json!({ "matchers": [{ "name": "alertname", "value": "silen.*", "isRegex": true }],
         "startsAt": "2026-01-01T00:00:00Z", "endsAt": "2100-01-01T00:00:00Z", "createdBy": "<me>", "comment": "" });
     let silence = silence.to_string();
-    assert!(ask(api, Method::POST, "/api/v2/silences", Some(&silence)).await.starts_with("200 "));
+    assert!(send(api, Method::POST, "/api/v2/silences", Some(&silence)).await.starts_with("200 "));
     assert_eq!(api.push(&alerts).await, Ok(200));
-    eventually("the group of a route that a time interval mutes has been flushed", || async {
+    eventually("the muted route's group has been flushed", || async {
         let groups = api.json("/api/v2/alerts/groups?muted=false&receiver=team-ab").await;
         groups.as_array().is_some_and(Vec::is_empty).then_some(())
     })
     .await;
 }
 
-/// The order that needs no other words: every query, and of every group what 0.33 knows too.
-async fn shown(api: &Api) -> Vec<(String, String)> {
-    let mut shown = Vec::new();
+/// Runs every list query, and returns each with its response. `routeLabels` is removed, because
+/// Alertmanager 0.33 lacks it.
+async fn query_all(api: &Api) -> Vec<(String, String)> {
+    let mut results = Vec::new();
     let switches = ["active", "silenced", "inhibited", "unprocessed", "muted"];
     let mut queries = vec![String::new(), "active=no&silenced=NO&inhibited=f".to_owned()];
     queries.extend(
@@ -268,21 +272,21 @@ async fn shown(api: &Api) -> Vec<(String, String)> {
     queries.extend(filters.map(str::to_owned));
     for path in ["/api/v2/alerts", "/api/v2/alerts/groups"] {
         for query in &queries {
-            let answer = ask(api, Method::GET, &format!("{path}?{query}"), None).await;
-            shown.push((format!("{path}?{query}"), answer.replace(",\"routeLabels\":{}", "")));
+            let response = send(api, Method::GET, &format!("{path}?{query}"), None).await;
+            results.push((format!("{path}?{query}"), response.replace(",\"routeLabels\":{}", "")));
         }
     }
-    shown.push(("silences".to_owned(), ask(api, Method::GET, "/api/v2/silences", None).await));
-    shown
+    results.push(("silences".to_owned(), send(api, Method::GET, "/api/v2/silences", None).await));
+    results
 }
 
 #[tokio::test]
 async fn queries_filter_alerts_by_state() {
     let tocsin = TocsinBuilder::new(CONFIG).start().await;
     fill(&tocsin).await;
-    let ours = shown(&tocsin).await;
-    let names = |answer: &str| -> BTreeSet<String> {
-        let list: Value = serde_json::from_str(&answer[4..]).expect("JSON");
+    let ours = query_all(&tocsin).await;
+    let names = |response: &str| -> BTreeSet<String> {
+        let list: Value = serde_json::from_str(&response[4..]).expect("JSON");
         let names = list.as_array().expect("a list").iter();
         names
             .map(|alert| alert["labels"]["alertname"].as_str().unwrap_or_default().to_owned())
@@ -295,24 +299,26 @@ async fn queries_filter_alerts_by_state() {
 
 #[tokio::test]
 #[ignore = "needs real peers"]
-async fn queries_show_what_alertmanager_shows() {
+async fn query_results_match_alertmanager() {
     let tocsin = TocsinBuilder::new(CONFIG).start().await;
     let real = Alertmanager::start("0.33", CONFIG).await;
     let api = Api::new(real.port());
     fill(&tocsin).await;
     fill(&api).await;
-    for ((query, ours), (_, theirs)) in shown(&tocsin).await.into_iter().zip(shown(&api).await) {
+    for ((query, ours), (_, theirs)) in
+        query_all(&tocsin).await.into_iter().zip(query_all(&api).await)
+    {
         assert_eq!(ours, theirs, "{query}");
     }
 }
 
 #[tokio::test]
-async fn silences_are_listed_by_state_and_changed_in_place_or_made_anew() {
+async fn silences_are_listed_by_state_and_updated_or_replaced() {
     let tocsin = TocsinBuilder::new(CONFIG).start().await;
     let post = async |silence: Value| {
-        let answer = tocsin.request(Method::POST, "/api/v2/silences").json(&silence).send().await;
-        let answer: Value = answer.expect("an answer").json().await.expect("JSON");
-        answer["silenceID"].as_str().unwrap_or_else(|| panic!("{answer}")).to_owned()
+        let response = tocsin.request(Method::POST, "/api/v2/silences").json(&silence).send().await;
+        let response: Value = response.expect("a response").json().await.expect("JSON");
+        response["silenceID"].as_str().unwrap_or_else(|| panic!("{response}")).to_owned()
     };
     let silence = |comment: &str, starts_at: &str, ends_at: &str| {
         json!({ "matchers": [{ "name": "a", "value": comment, "isRegex": false }], "startsAt": starts_at,
@@ -325,14 +331,15 @@ async fn silences_are_listed_by_state_and_changed_in_place_or_made_anew() {
     post(silence("pending", "2080-01-01T00:00:00Z", "2092-01-01T00:00:00Z")).await;
     for comment in ["ended-first", "ended"] {
         let id = post(silence(comment, now, "2093-01-01T00:00:00Z")).await;
-        let answer = tocsin.request(Method::DELETE, &format!("/api/v2/silence/{id}")).send().await;
-        assert_eq!(answer.expect("an answer").status(), 200);
+        let response =
+            tocsin.request(Method::DELETE, &format!("/api/v2/silence/{id}")).send().await;
+        assert_eq!(response.expect("a response").status(), 200);
     }
     let listed = async |query: &str| {
         let list = tocsin.json(&format!("/api/v2/silences?{query}")).await;
         let list = list.as_array().expect("a list").clone();
         list.iter()
-            .map(|silence| silence["comment"].as_str().expect("one").to_owned())
+            .map(|silence| silence["comment"].as_str().expect("a comment").to_owned())
             .collect::<Vec<_>>()
     };
     assert_eq!(
@@ -346,10 +353,10 @@ async fn silences_are_listed_by_state_and_changed_in_place_or_made_anew() {
 
     let mut known = tocsin.json(&format!("/api/v2/silence/{late}")).await;
     known["comment"] = json!("changed");
-    assert_eq!(post(known.clone()).await, late, "words and end change in place");
+    assert_eq!(post(known.clone()).await, late, "the comment is updated in place");
     known["matchers"][0]["value"] = json!("other");
-    let anew = post(known).await;
-    assert_ne!(anew, late, "what it silenced stays as it was");
+    let new_id = post(known).await;
+    assert_ne!(new_id, late, "changed matchers create a new silence");
     let old = tocsin.json(&format!("/api/v2/silence/{late}")).await;
     assert_eq!((&old["status"]["state"], &old["comment"]), (&json!("expired"), &json!("changed")));
 }
@@ -362,7 +369,7 @@ async fn route_labels_are_rendered_and_silences_survive_a_kill() {
     let groups = tocsin.json("/api/v2/alerts/groups").await;
     assert_eq!(groups[0]["routeLabels"], json!({ "who": "Down" }), "{groups}");
     let body = format!("{{\"matchers\":[{MATCHER}],{TIMES}}}");
-    assert!(ask(&tocsin, Method::POST, "/api/v2/silences", Some(&body)).await.starts_with("200 "));
+    assert!(send(&tocsin, Method::POST, "/api/v2/silences", Some(&body)).await.starts_with("200 "));
     let before = tocsin.json("/api/v2/silences").await;
     tocsin.kill().await;
     tocsin.start().await;
@@ -370,17 +377,16 @@ async fn route_labels_are_rendered_and_silences_survive_a_kill() {
 }
 
 #[tokio::test]
-async fn browsers_clients_and_scrapers_find_their_way() {
-    let tocsin = TocsinBuilder::new(CONFIG).flag("--web.route-prefix=/am").build();
-    let mut tocsin = tocsin;
+async fn route_prefix_cors_and_http_metrics_work() {
+    let mut tocsin = TocsinBuilder::new(CONFIG).flag("--web.route-prefix=/am").build();
     tocsin.spawn();
-    let document = eventually("the document below the prefix", || async {
+    let document = eventually("the OpenAPI document under the prefix", || async {
         let text = tocsin.get("/am/api/v2/swagger.json").await?;
         serde_json::from_str::<Value>(&text).ok()
     })
     .await;
     assert_eq!(document["basePath"], "/am/api/v2/");
-    let root = tocsin.get("/am/").await.expect("a page");
+    let root = tocsin.get("/am/").await.expect("a response");
     assert_eq!(root.lines().count(), 1);
     for word in ["amtool", "karma", "/api/v2"] {
         assert!(root.contains(word), "{root}");
@@ -393,9 +399,9 @@ async fn browsers_clients_and_scrapers_find_their_way() {
             .send()
     };
     for method in ["POST", "DELETE"] {
-        let refused = preflight(method).await.expect("an answer");
-        assert_eq!(refused.status(), 204);
-        assert!(!refused.headers().contains_key("access-control-allow-origin"), "{method}");
+        let rejected = preflight(method).await.expect("a response");
+        assert_eq!(rejected.status(), 204);
+        assert!(!rejected.headers().contains_key("access-control-allow-origin"), "{method}");
     }
     drop(tocsin.get("/am/api/v2/silence/foo").await);
     for (metric, labels) in [
@@ -409,8 +415,9 @@ async fn browsers_clients_and_scrapers_find_their_way() {
         ("alertmanager_alerts_received_total", "status=\"firing\",version=\"v2\""),
         ("alertmanager_alerts_invalid_total", "version=\"v2\""),
     ] {
-        let page = tocsin.get("/am/metrics").await.expect("a page");
-        let is_there = page.lines().any(|line| line.starts_with(metric) && line.contains(labels));
-        assert!(is_there, "{metric}{{{labels}}} in\n{page}");
+        let exposition = tocsin.get("/am/metrics").await.expect("a response");
+        let is_exported =
+            exposition.lines().any(|line| line.starts_with(metric) && line.contains(labels));
+        assert!(is_exported, "{metric}{{{labels}}} in\n{exposition}");
     }
 }

@@ -1,4 +1,4 @@
-//! Everything that may come from outside at its worst, beside alerts that have to arrive.
+//! Hostile input of every kind must not delay or lose the alerts of well-behaved senders.
 
 mod attack;
 mod services;
@@ -15,11 +15,12 @@ use crate::harness::{Alertmanager, Api, Sink, TocsinBuilder, eventually, full};
 use attack::Attack;
 pub(crate) use attack::bomb;
 
-/// Within what somebody is notified at the latest, on a machine that is busy with the attackers and with other tests.
-const LATEST: Duration = Duration::from_secs(60);
+/// The maximum latency of a notification, on a machine that also runs the attackers and other
+/// tests.
+const MAX_LATENCY: Duration = Duration::from_secs(60);
 
-/// The alerts of the team `good` go to `good`, all others through many integrations to `other`, or by `more` routes to
-/// more receivers.
+/// Routes the team `good` to `good`, and everything else through many integrations to `other`.
+/// `more` holds additional routes and receivers.
 fn alertmanager_yml(good: &Sink, other: &Sink, more: (&str, &str)) -> String {
     let (routes, receivers) = more;
     let (good, other) = (good.address(), other.address());
@@ -55,29 +56,29 @@ receivers:
     )
 }
 
-/// What well-behaved senders saw.
+/// What well-behaved senders observed.
 #[derive(Debug, Default)]
-struct Seen {
-    /// The longest that a push waited for its answer.
+struct SenderStats {
+    /// The highest latency of a push.
     push: Duration,
-    /// Pushes without a good answer in time, and what the last of them saw.
-    unanswered: usize,
+    /// Pushes that did not get a 200 in time. `failure` describes the last one.
+    failed_pushes: usize,
     failure: String,
-    /// The longest from a push to the notification.
+    /// The highest latency from a push to its notification.
     notification: Duration,
-    /// How many notifications did not come.
+    /// Notifications that never arrived.
     missing: usize,
-    /// Health was not answered within a second.
+    /// Health checks that did not succeed within 1s.
     unhealthy: usize,
 }
 
-/// Pushes an alert each tenth of a second, and looks at what becomes of it.
-async fn behave(port: u16, good: &Sink, length: Duration, patience: Duration) -> Seen {
+/// Pushes an alert every 100ms, and tracks its response and its notification.
+async fn push_steadily(port: u16, good: &Sink, length: Duration, timeout: Duration) -> SenderStats {
     const TICK: Duration = Duration::from_millis(100);
     let known = good.received().len();
     let began = Instant::now();
     let mut pushes = JoinSet::new();
-    let mut seen = Seen::default();
+    let mut stats = SenderStats::default();
     let api = Api::new(port);
     let mut ticks = tokio::time::interval(TICK);
     for number in 0.. {
@@ -90,31 +91,31 @@ async fn behave(port: u16, good: &Sink, length: Duration, patience: Duration) ->
         pushes.spawn(async move {
             let sent = Instant::now();
             let alert = json!([{ "labels": { "alertname": "Good", "team": "good", "n": n } }]);
-            let answer = tokio::time::timeout(patience, api.push(&alert)).await;
+            let response = tokio::time::timeout(timeout, api.push(&alert)).await;
             let took = sent.elapsed();
             let health =
                 api.request(Method::GET, "/-/healthy").timeout(Duration::from_secs(1)).send().await;
-            (n, sent, took, answer, health.is_ok_and(|answer| answer.status() == 200))
+            (n, sent, took, response, health.is_ok_and(|response| response.status() == 200))
         });
     }
     let mut sent = BTreeMap::new();
     while let Some(pushed) = pushes.join_next().await {
-        let (n, at, took, answer, is_healthy) = pushed.expect("a push");
-        seen.unhealthy += usize::from(!is_healthy);
-        if answer == Ok(Ok(200)) {
-            seen.push = seen.push.max(took);
+        let (n, at, took, response, is_healthy) = pushed.expect("a push");
+        stats.unhealthy += usize::from(!is_healthy);
+        if response == Ok(Ok(200)) {
+            stats.push = stats.push.max(took);
             sent.insert(n, at);
         } else {
-            seen.unanswered += 1;
-            seen.failure = format!("{answer:?}");
+            stats.failed_pushes += 1;
+            stats.failure = format!("{response:?}");
         }
     }
-    let deadline = Instant::now() + patience;
+    let deadline = Instant::now() + timeout;
     loop {
         for request in good.received().iter().skip(known) {
             for alert in request.body["alerts"].as_array().into_iter().flatten() {
                 if let Some(at) = sent.remove(alert["labels"]["n"].as_str().unwrap_or_default()) {
-                    seen.notification = seen.notification.max(request.at.duration_since(at));
+                    stats.notification = stats.notification.max(request.at.duration_since(at));
                 }
             }
         }
@@ -123,11 +124,11 @@ async fn behave(port: u16, good: &Sink, length: Duration, patience: Duration) ->
         }
         tokio::time::sleep(TICK).await;
     }
-    seen.missing = sent.len();
-    seen
+    stats.missing = sent.len();
+    stats
 }
 
-/// The memory of a process in MB: now, and the most that it had.
+/// The current and the peak resident memory of a process, in MB.
 fn memory(id: u32) -> Option<(usize, usize)> {
     let status = std::fs::read_to_string(format!("/proc/{id}/status")).ok()?;
     let value = |name: &str| {
@@ -137,23 +138,23 @@ fn memory(id: u32) -> Option<(usize, usize)> {
     Some((value("VmRSS:")?, value("VmHWM:")?))
 }
 
-/// The median of each third of the time: large bodies come and go.
+/// The median memory in each third of the run. Medians hide the spikes from large bodies.
 async fn watch_memory(id: u32, length: Duration) -> [usize; 3] {
     let mut thirds = [[0; 100]; 3];
     for sample in thirds.iter_mut().flatten() {
         tokio::time::sleep(length / 300).await;
-        *sample = memory(id).expect("it runs").0;
+        *sample = memory(id).expect("a running process").0;
     }
     thirds.map(|mut samples| *samples.select_nth_unstable(50).1)
 }
 
-/// Ten seconds; a minute in a full run; `TOCSIN_ATTACK_SECONDS=1800` for as long as one likes.
+/// Runs for 10s, for 1m with `TOCSIN_TESTS=full`, or for `TOCSIN_ATTACK_SECONDS`.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn all_at_once_hold_up_nobody() {
-    let asked =
+async fn all_at_once_lose_no_push_or_notification() {
+    let requested =
         std::env::var("TOCSIN_ATTACK_SECONDS").ok().and_then(|seconds| seconds.parse().ok());
-    let length = Duration::from_secs(asked.unwrap_or_else(|| if full() { 60 } else { 10 }));
-    let (good, other) = (Sink::start().await, Sink::forgetful().await);
+    let length = Duration::from_secs(requested.unwrap_or_else(|| if full() { 60 } else { 10 }));
+    let (good, other) = (Sink::start().await, Sink::discarding().await);
     let mut attackers = JoinSet::new();
     let receivers =
         services::receivers(other.address(), services::mail_server(&mut attackers).await);
@@ -169,35 +170,35 @@ async fn all_at_once_hold_up_nobody() {
     for attack in Attack::ALL {
         attackers.spawn(attack.run(tocsin.address()));
     }
-    let (seen, thirds) =
-        tokio::join!(behave(port, &good, length, LATEST), watch_memory(id, length));
+    let (stats, thirds) =
+        tokio::join!(push_steadily(port, &good, length, MAX_LATENCY), watch_memory(id, length));
     eventually("requests of every kind of integration", || async {
-        let page = tocsin.get("/metrics").await?;
-        let requests = page
+        let body = tocsin.get("/metrics").await?;
+        let requests = body
             .lines()
             .filter(|line| line.starts_with("alertmanager_notification_requests_total{"));
         requests.map(|line| !line.ends_with(" 0")).min()?.then_some(())
     })
     .await;
     attackers.shutdown().await;
-    eprintln!("{length:?} of everything: {seen:?}; {thirds:?} MB");
-    assert_eq!((seen.unanswered, seen.missing), (0, 0), "{seen:?}");
-    assert!(seen.notification < LATEST, "{seen:?}");
+    eprintln!("{length:?} of everything: {stats:?}; {thirds:?} MB");
+    assert_eq!((stats.failed_pushes, stats.missing), (0, 0), "{stats:?}");
+    assert!(stats.notification < MAX_LATENCY, "{stats:?}");
     assert!(thirds[2] < thirds[0] + 200, "memory grows: {thirds:?} MB");
-    eventually("all is as before", || async {
-        tocsin.get("/-/ready").await.filter(|page| page == "OK")
+    eventually("tocsin is still ready", || async {
+        tocsin.get("/-/ready").await.filter(|body| body == "OK")
     })
     .await;
 }
 
-/// Prints the table of `docs/attacks.md`:
+/// Prints a Markdown table that compares tocsin and Alertmanager under each attack:
 /// `cargo test --test it attacks::long_side_by_side -- --ignored --nocapture`
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "long"]
 async fn long_side_by_side() {
-    let nobody = [None].into_iter();
+    let baseline = [None].into_iter();
     println!("| attack | tocsin | Alertmanager 0.33 |\n|---|---|---|");
-    for attack in nobody.chain(Attack::ALL.map(Some)) {
+    for attack in baseline.chain(Attack::ALL.map(Some)) {
         let mut row = Vec::new();
         let (good, other) = (Sink::start().await, Sink::start().await);
         let yaml = alertmanager_yml(&good, &other, ("", ""));
@@ -212,21 +213,21 @@ async fn long_side_by_side() {
 
 async fn measure(attack: Option<Attack>, port: u16, id: u32, good: &Sink) -> String {
     let attacker = attack.map(|attack| tokio::spawn(attack.run(format!("127.0.0.1:{port}"))));
-    let seen = behave(port, good, Duration::from_secs(10), Duration::from_secs(10)).await;
+    let stats = push_steadily(port, good, Duration::from_secs(10), Duration::from_secs(10)).await;
     let memory = memory(id);
     if let Some(attacker) = attacker {
         attacker.abort();
-        // Its hands end with it.
+        // Waiting for the task also drops its clients.
         drop(attacker.await);
     }
-    let Some((_, most)) = memory else { return "**the process has ended**".to_owned() };
+    let Some((_, peak)) = memory else { return "**the process exited**".to_owned() };
     let failures = [
-        (seen.unanswered, "pushes without an answer"),
-        (seen.missing, "notifications missing"),
-        (seen.unhealthy, "checks of health failed"),
+        (stats.failed_pushes, "failed pushes"),
+        (stats.missing, "notifications missing"),
+        (stats.unhealthy, "failed health checks"),
     ];
     let failures = failures.iter().filter(|(count, _)| *count > 0);
     let failures: String = failures.map(|(count, what)| format!("; **{count} {what}**")).collect();
-    let (push, notification) = (seen.push.as_secs_f64(), seen.notification.as_secs_f64());
-    format!("{push:.2} s, {notification:.2} s, {most} MB{failures}")
+    let (push, notification) = (stats.push.as_secs_f64(), stats.notification.as_secs_f64());
+    format!("{push:.2}s, {notification:.2}s, {peak} MB{failures}")
 }

@@ -1,4 +1,4 @@
-//! A cluster under TLS whose certificates, and then their authority, are renewed while it runs.
+//! Cluster TLS: certificates and their CA are renewed without a restart.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -20,13 +20,13 @@ const TLS: &str = "tls_server_config:\n  cert_file: cert.pem\n  key_file: key.pe
                    client_auth_type: RequireAndVerifyClientCert\ntls_client_config:\n  ca_file: ca.pem\n  \
                    cert_file: cert.pem\n  key_file: key.pem\n";
 
-struct Member {
+struct Node {
     tocsin: Tocsin,
     addr: SocketAddr,
 }
 
-impl Member {
-    /// One with this certificate that trusts these authorities and joins `peer`.
+impl Node {
+    /// Starts a peer with this certificate. It trusts the CAs in `trusted` and joins `peer`.
     async fn start(name: &str, pair: &Pair, trusted: &str, peer: Option<SocketAddr>) -> Self {
         let addr = free_addr();
         let mut builder =
@@ -38,7 +38,7 @@ impl Member {
                 .flag("--cluster.tls-config=tls.yml")
                 .flag(format!("--cluster.listen-address={addr}"))
                 .flag(format!("--cluster.peer-name={name}"))
-                // A connection each second, whatever happens.
+                // Opens a new connection every second, so that handshakes keep happening.
                 .flag("--cluster.pushpull-interval=1s")
                 .flag("--cluster.reconnect-interval=1s");
         if let Some(peer) = peer {
@@ -47,7 +47,7 @@ impl Member {
         Self { tocsin: builder.start().await, addr }
     }
 
-    /// Replaces its certificate and key, as a renewal does it: one file after the other.
+    /// Replaces the certificate and then the key, as a renewal does.
     fn renew(&self, pair: &Pair) {
         self.tocsin.set_file("cert.pem", &pair.cert);
         self.tocsin.set_file("key.pem", &pair.key);
@@ -57,55 +57,56 @@ impl Member {
         self.tocsin.set_file("ca.pem", authorities);
     }
 
-    async fn number(&self, metric: &str) -> f64 {
+    async fn metric_or_zero(&self, metric: &str) -> f64 {
         self.tocsin.metric(metric, &[]).await.unwrap_or(0.0)
     }
 
-    async fn sees(&self, members: usize) {
-        eventually(&format!("{members} members"), || async {
-            (self.number("alertmanager_cluster_members").await == members as f64).then_some(())
+    async fn wait_for_peers(&self, nodes: usize) {
+        eventually(&format!("{nodes} peers"), || async {
+            (self.metric_or_zero("alertmanager_cluster_members").await == nodes as f64)
+                .then_some(())
         })
         .await;
     }
 
-    /// Makes a silence and gives its id.
+    /// Creates a silence and returns its ID.
     async fn silence(&self, comment: &str) -> String {
         let body = json!({
             "matchers": [{"name": "alertname", "value": "Foo", "isRegex": false}],
             "startsAt": ago(0), "endsAt": "2100-01-01T00:00:00Z", "createdBy": "test", "comment": comment,
         });
         let request = self.tocsin.request(reqwest::Method::POST, "/api/v2/silences").json(&body);
-        let answer: serde_json::Value =
-            request.send().await.expect("an answer").json().await.expect("JSON");
-        answer["silenceID"].as_str().expect("an id").to_owned()
+        let response: serde_json::Value =
+            request.send().await.expect("a response").json().await.expect("JSON");
+        response["silenceID"].as_str().expect("an id").to_owned()
     }
 
     async fn has_silence(&self, id: &str) -> bool {
-        let page = self.tocsin.get(&format!("/api/v2/silence/{id}")).await;
-        page.is_some_and(|page| page.contains(id))
+        let body = self.tocsin.get(&format!("/api/v2/silence/{id}")).await;
+        body.is_some_and(|body| body.contains(id))
     }
 
-    async fn wait_silence(&self, id: &str) {
+    async fn wait_for_silence(&self, id: &str) {
         eventually("the silence", || async { self.has_silence(id).await.then_some(()) }).await;
     }
 
-    /// Waits until it shows this certificate to a client that has `own` and trusts everybody here.
-    async fn wait_shows(&self, pair: &Pair, own: &Pair, trusted: &str) {
+    /// Waits until it presents `pair` to a client that has the certificate `own`.
+    async fn wait_for_certificate(&self, pair: &Pair, own: &Pair, trusted: &str) {
         let wanted = certificate(pair);
-        eventually("the certificate is shown", || async {
-            (shown(self.addr, own, trusted).await? == wanted).then_some(())
+        eventually("the certificate is presented", || async {
+            (presented_certificate(self.addr, own, trusted).await? == wanted).then_some(())
         })
         .await;
     }
 }
 
-/// The certificate of a pair, as it is shown.
+/// The certificate of `pair`, in DER.
 pub(crate) fn certificate(pair: &Pair) -> CertificateDer<'static> {
     CertificateDer::from_pem_slice(pair.cert.as_bytes()).expect("a certificate")
 }
 
-/// A connection to the member at `addr`, as far as the client can tell: it has shown its own certificate, but does not
-/// know yet what the member thinks of that.
+/// Connects to the peer at `addr`. With TLS 1.3, this returns before the server has verified the
+/// client's certificate.
 async fn connect(addr: SocketAddr, own: &Pair, trusted: &str) -> Option<TlsStream<TcpStream>> {
     let mut roots = RootCertStore::empty();
     for authority in CertificateDer::pem_slice_iter(trusted.as_bytes()) {
@@ -124,8 +125,8 @@ async fn connect(addr: SocketAddr, own: &Pair, trusted: &str) -> Option<TlsStrea
     TlsConnector::from(Arc::new(client)).connect(name, connection).await.ok()
 }
 
-/// The certificate of the member at `addr`.
-pub(crate) async fn shown(
+/// The certificate that the peer at `addr` presents.
+pub(crate) async fn presented_certificate(
     addr: SocketAddr,
     own: &Pair,
     trusted: &str,
@@ -134,22 +135,22 @@ pub(crate) async fn shown(
     Some(connection.get_ref().1.peer_certificates()?.first()?.clone().into_owned())
 }
 
-/// New connections are made in both directions and carry the whole state; what one makes the other has.
-async fn assert_together(members: [&Member; 2], what: &str) {
-    const CAME: &str = "alertmanager_tls_transport_stream_connections_received_total";
-    for [one, other] in [members, [members[1], members[0]]] {
-        let came = other.number(CAME).await;
-        eventually(&format!("connections come: {what}"), || async {
-            (other.number(CAME).await >= came + 3.0).then_some(())
+/// Asserts that new connections succeed in both directions, and that silences replicate.
+async fn assert_connected(nodes: [&Node; 2], what: &str) {
+    const RECEIVED: &str = "alertmanager_tls_transport_stream_connections_received_total";
+    for [one, other] in [nodes, [nodes[1], nodes[0]]] {
+        let before = other.metric_or_zero(RECEIVED).await;
+        eventually(&format!("new connections: {what}"), || async {
+            (other.metric_or_zero(RECEIVED).await >= before + 3.0).then_some(())
         })
         .await;
         let id = one.silence(what).await;
-        other.wait_silence(&id).await;
+        other.wait_for_silence(&id).await;
     }
-    for member in members {
-        member.sees(2).await;
-        let left = member.number("alertmanager_cluster_peers_left_total").await;
-        assert_eq!(left, 0.0, "{what}: {}", member.tocsin.log());
+    for node in nodes {
+        node.wait_for_peers(2).await;
+        let left = node.metric_or_zero("alertmanager_cluster_peers_left_total").await;
+        assert_eq!(left, 0.0, "{what}: {}", node.tocsin.log());
     }
 }
 
@@ -157,77 +158,77 @@ async fn assert_together(members: [&Member; 2], what: &str) {
 async fn certificates_and_their_authority_are_renewed_without_a_restart() {
     let (old, new) = (Authority::new("old"), Authority::new("new"));
     let both = format!("{}{}", old.pem, new.pem);
-    let visitor = old.issue(LOOPBACK);
-    let first = Member::start("first", &old.issue(LOOPBACK), &old.pem, None).await;
-    let mut second =
-        Member::start("second", &old.issue(LOOPBACK), &old.pem, Some(first.addr)).await;
-    assert_together([&first, &second], "as started").await;
+    let client = old.issue(LOOPBACK);
+    let first = Node::start("first", &old.issue(LOOPBACK), &old.pem, None).await;
+    let mut second = Node::start("second", &old.issue(LOOPBACK), &old.pem, Some(first.addr)).await;
+    assert_connected([&first, &second], "as started").await;
 
     let renewed = old.issue(LOOPBACK);
     first.renew(&renewed);
-    first.wait_shows(&renewed, &visitor, &both).await;
-    assert_together([&first, &second], "one is renewed").await;
+    first.wait_for_certificate(&renewed, &client, &both).await;
+    assert_connected([&first, &second], "one is renewed").await;
 
     first.trust(&both);
     second.trust(&both);
-    for member in [&first, &second] {
+    for node in [&first, &second] {
         let renewed = new.issue(LOOPBACK);
-        member.renew(&renewed);
-        member.wait_shows(&renewed, &visitor, &both).await;
-        assert_together([&first, &second], "renewed by another authority").await;
+        node.renew(&renewed);
+        node.wait_for_certificate(&renewed, &client, &both).await;
+        assert_connected([&first, &second], "renewed by another authority").await;
     }
     first.trust(&new.pem);
     second.trust(&new.pem);
-    assert_together([&first, &second], "the old authority is gone").await;
+    assert_connected([&first, &second], "the old authority is gone").await;
 
-    // Connections that have stayed open go with the process; new ones take their place.
+    // The kill closes the pooled connections, so the peers need new handshakes.
     second.tocsin.kill().await;
-    let id = first.silence("while one was away").await;
+    let id = first.silence("while one was down").await;
     second.tocsin.start().await;
-    second.wait_silence(&id).await;
-    second.sees(2).await;
-    first.sees(2).await;
-    let mut connection = connect(first.addr, &visitor, &new.pem).await.expect("a connection");
-    connection.read_u8().await.expect_err("the old authority is trusted no more");
+    second.wait_for_silence(&id).await;
+    second.wait_for_peers(2).await;
+    first.wait_for_peers(2).await;
+    let mut connection = connect(first.addr, &client, &new.pem).await.expect("a connection");
+    connection.read_u8().await.expect_err("the old CA is not trusted");
     first.tocsin.wait_for_log(&["level=WARN", "refused", "UnknownIssuer"]).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_certificate_of_an_unknown_authority_is_refused_and_said_so() {
+async fn a_certificate_from_an_unknown_ca_is_rejected_and_logged() {
     let (known, unknown) = (Authority::new("known"), Authority::new("unknown"));
     let both = format!("{}{}", known.pem, unknown.pem);
-    let first = Member::start("first", &known.issue(LOOPBACK), &known.pem, None).await;
+    let first = Node::start("first", &known.issue(LOOPBACK), &known.pem, None).await;
     let id = first.silence("not for everybody").await;
 
-    // It would trust us; we do not trust it.
-    let stranger =
-        Member::start("stranger", &unknown.issue(LOOPBACK), &both, Some(first.addr)).await;
+    // The new peer trusts the first, but the first does not trust it.
+    let stranger = Node::start("stranger", &unknown.issue(LOOPBACK), &both, Some(first.addr)).await;
     first
         .tocsin
         .wait_for_log(&["level=WARN", "refused", "UnknownIssuer", "component=cluster", "127.0.0.1"])
         .await;
-    // Whether the reason arrives before the connection is gone is chance.
+    // The connection may close before the TLS alert arrives, so the reason is not checked.
     stranger.tocsin.wait_for_log(&["level=WARN", "could not join peer"]).await;
-    // We would trust it; it does not trust us.
-    let wary = Member::start("wary", &known.issue(LOOPBACK), &unknown.pem, Some(first.addr)).await;
-    wary.tocsin
+    // The first trusts the new peer, but the new peer does not trust it.
+    let distrusting =
+        Node::start("wary", &known.issue(LOOPBACK), &unknown.pem, Some(first.addr)).await;
+    distrusting
+        .tocsin
         .wait_for_log(&["level=WARN", "TLS to a peer failed", "UnknownIssuer", "component=cluster"])
         .await;
-    wary.tocsin.wait_for_log(&["level=WARN", "could not join peer", "UnknownIssuer"]).await;
+    distrusting.tocsin.wait_for_log(&["level=WARN", "could not join peer", "UnknownIssuer"]).await;
 
-    // They go on trying; the log does not.
+    // The peers keep retrying, but the log is rate-limited.
     eventually("further attempts", || async {
-        let errors = first.number("alertmanager_tls_transport_read_errors_total").await;
+        let errors = first.metric_or_zero("alertmanager_tls_transport_read_errors_total").await;
         (errors >= 5.0).then_some(())
     })
     .await;
     let log = first.tocsin.log();
     let lines = log.lines().filter(|line| line.contains("TLS handshake failed")).count();
     assert!(lines <= 2, "{log}");
-    for member in [&first, &stranger, &wary] {
-        assert_eq!(member.number("alertmanager_cluster_members").await, 1.0);
+    for node in [&first, &stranger, &distrusting] {
+        assert_eq!(node.metric_or_zero("alertmanager_cluster_members").await, 1.0);
     }
-    for member in [&stranger, &wary] {
-        assert!(!member.has_silence(&id).await);
+    for node in [&stranger, &distrusting] {
+        assert!(!node.has_silence(&id).await);
     }
 }

@@ -1,4 +1,4 @@
-//! The command line: what it says of itself, what it refuses and with which exit code, and its commands.
+//! The command line: help, errors, exit codes and subcommands.
 
 use std::path::Path;
 use std::process::{Output, Stdio};
@@ -10,7 +10,7 @@ use tokio::process::Command;
 
 use crate::harness::{Reply, Sink, TocsinBuilder, eventually, firing, free_port};
 
-/// Runs the program to its end; gives its exit code and what it printed on both outputs.
+/// Runs tocsin to completion. Returns the exit code, stdout and stderr.
 async fn run(directory: &Path, arguments: &[&str]) -> (Option<i32>, String, String) {
     let mut command = Command::new(env!("CARGO_BIN_EXE_tocsin"));
     let Output { status, stdout, stderr } = command
@@ -20,7 +20,7 @@ async fn run(directory: &Path, arguments: &[&str]) -> (Option<i32>, String, Stri
         .output()
         .await
         .expect("the binary");
-    let text = |bytes| String::from_utf8(bytes).expect("text");
+    let text = |bytes| String::from_utf8(bytes).expect("UTF-8");
     (status.code(), text(stdout), text(stderr))
 }
 
@@ -35,46 +35,47 @@ fn directory_with(files: &[(&str, &str)]) -> TempDir {
 #[tokio::test]
 async fn the_help_shows_every_flag_and_command() {
     let here = Path::new(".");
-    let mut pages = Vec::new();
+    let mut help_texts = Vec::new();
     for arguments in [
         &["--help"][..],
         &["check-config", "--help"],
         &["queues", "--help"],
         &["notify", "test", "--help"],
     ] {
-        let (code, page, errors) = run(here, arguments).await;
+        let (code, stdout_text, errors) = run(here, arguments).await;
         assert_eq!((code, errors.as_str()), (Some(0), ""));
-        pages.push(format!("$ tocsin {}\n{page}\n", arguments.join(" ")));
+        help_texts.push(format!("$ tocsin {}\n{stdout_text}\n", arguments.join(" ")));
     }
-    insta::assert_snapshot!("help", pages.concat());
+    insta::assert_snapshot!("help", help_texts.concat());
     let (code, version, _) = run(here, &["--version"]).await;
     assert_eq!((code, version), (Some(0), format!("tocsin {}\n", env!("CARGO_PKG_VERSION"))));
 }
 
 #[tokio::test]
-async fn the_demo_ends_when_people_were_notified_and_leaves_nothing_behind() {
+async fn the_demo_exits_after_notifying_and_leaves_no_files() {
     let (temporary, set_up) = (directory_with(&[]), directory_with(&[]));
     let mut demo = Command::new(env!("CARGO_BIN_EXE_tocsin"));
     demo.arg("demo").env("TMPDIR", temporary.path()).stdin(Stdio::null()).kill_on_drop(true);
     let Output { status, stdout, stderr } = demo.output().await.expect("the binary");
-    let (page, errors) = (String::from_utf8_lossy(&stdout), String::from_utf8_lossy(&stderr));
-    assert!(status.success() && errors.is_empty(), "{page}{errors}");
+    let (stdout_text, errors) =
+        (String::from_utf8_lossy(&stdout), String::from_utf8_lossy(&stderr));
+    assert!(status.success() && errors.is_empty(), "{stdout_text}{errors}");
     for arrived in ["alertmanager  firing ", "pager         firing ", "pager         resolved "] {
-        assert!(page.contains(arrived), "{arrived:?} is not in {page}");
+        assert!(stdout_text.contains(arrived), "{arrived:?} is not in {stdout_text}");
     }
     assert_eq!(std::fs::read_dir(temporary.path()).expect("a directory").count(), 0);
 
-    // The same set-up as files, which are not written over.
-    let (code, page, errors) = run(set_up.path(), &["demo", "--write=mine"]).await;
+    // `--write` saves the demo's config files, and does not overwrite them.
+    let (code, stdout_text, errors) = run(set_up.path(), &["demo", "--write=mine"]).await;
     assert_eq!((code, errors.as_str()), (Some(0), ""));
-    assert!(page.contains("--config.file=mine/prometheus.yml"), "{page}");
+    assert!(stdout_text.contains("--config.file=mine/prometheus.yml"), "{stdout_text}");
     let files = ["check-config", "mine/prometheus.yml", "mine/alertmanager.yml"];
     assert_eq!(run(set_up.path(), &files).await.0, Some(0));
     assert_eq!(run(set_up.path(), &["demo", "--write=mine"]).await.0, Some(1));
 }
 
 #[tokio::test]
-async fn a_wrong_command_line_is_2() {
+async fn invalid_arguments_exit_with_2() {
     let cases: [(&[&str], &str); 9] = [
         (&["--no-such-flag"], "--no-such-flag"),
         (&["no-such-command"], "no-such-command"),
@@ -98,12 +99,12 @@ async fn a_wrong_command_line_is_2() {
     assert_eq!(
         std::fs::read_dir(nowhere.path()).expect("the directory").count(),
         0,
-        "nothing was made"
+        "no file was created"
     );
 }
 
 #[tokio::test]
-async fn a_start_that_fails_is_1_and_says_why() {
+async fn a_failed_startup_exits_with_1_and_gives_the_reason() {
     let directory = directory_with(&[
         ("bad.yml", "alerting:\n  alertmanagers:\n    - tiemout: 3s\n"),
         ("v1.yml", "alerting:\n  alertmanagers:\n    - api_version: v1\n"),
@@ -111,8 +112,8 @@ async fn a_start_that_fails_is_1_and_says_why() {
         ("good.yml", "alerting: {}\n"),
     ]);
     let listen = format!("--web.listen-address=127.0.0.1:{}", free_port());
-    let taken = std::net::TcpListener::bind("127.0.0.1:0").expect("a loopback port");
-    let busy = format!("--web.listen-address={}", taken.local_addr().expect("its address"));
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("a loopback port");
+    let busy = format!("--web.listen-address={}", listener.local_addr().expect("a local address"));
     let cases: [(&[&str], &[&str]); 6] = [
         (&["--config.file=missing.yml", &listen], &["missing.yml"]),
         (&["--config.file=bad.yml", &listen], &["bad.yml:3:7", "tiemout", "timeout"]),
@@ -131,7 +132,7 @@ async fn a_start_that_fails_is_1_and_says_why() {
 }
 
 #[tokio::test]
-async fn check_config_finds_what_a_start_would_find() {
+async fn check_config_reports_the_errors_of_a_startup() {
     let directory = directory_with(&[
         (
             "good.yml",
@@ -162,7 +163,7 @@ async fn check_config_finds_what_a_start_would_find() {
 }
 
 #[tokio::test]
-async fn queues_shows_what_waits_and_why() {
+async fn queues_shows_pending_alerts_and_the_last_error() {
     let sink = Sink::start().await;
     sink.set_reply(Reply::Status(503));
     let tocsin = TocsinBuilder::forwarding_to(&[sink.address().to_string()]).start().await;
@@ -173,21 +174,23 @@ async fn queues_shows_what_waits_and_why() {
     let by_tcp = format!("--tocsin.url=http://{}", tocsin.address());
     let by_socket = format!("--tocsin.url=unix:{}", tocsin.socket().display());
     for url in [&by_tcp, &by_socket] {
-        let page = eventually("the failure is shown", || async {
-            let (code, page, errors) = run(&here, &["queues", url]).await;
+        let stdout_text = eventually("the failure is shown", || async {
+            let (code, stdout_text, errors) = run(&here, &["queues", url]).await;
             assert_eq!((code, errors.as_str()), (Some(0), ""));
             // Alerts in flight do not count as queued.
-            (page.contains("503") && page.contains("queued     3 ")).then_some(page)
+            (stdout_text.contains("503") && stdout_text.contains("queued     3 "))
+                .then_some(stdout_text)
         })
         .await;
-        let lines: Vec<_> = page.lines().map(str::trim).collect();
+        let lines: Vec<_> = stdout_text.lines().map(str::trim).collect();
         assert_eq!(lines[0], format!("http://{}/api/v2/alerts", sink.address()));
-        assert!(lines[1].starts_with("queued     3 of 10000, "), "{page}");
+        assert!(lines[1].starts_with("queued     3 of 10000, "), "{stdout_text}");
         assert!(
-            page.contains("answer     failed at 2") && page.contains("503 Service Unavailable"),
-            "{page}"
+            stdout_text.contains("answer     failed at 2")
+                && stdout_text.contains("503 Service Unavailable"),
+            "{stdout_text}"
         );
-        assert!(page.contains("oldest     2"), "{page}");
+        assert!(stdout_text.contains("oldest     2"), "{stdout_text}");
     }
     let (code, json) = eventually("no request in flight", || async {
         let (code, json, _) = run(&here, &["queues", &by_tcp, "--json"]).await;
@@ -200,9 +203,9 @@ async fn queues_shows_what_waits_and_why() {
     sink.set_reply(Reply::Ok);
     sink.wait_for(3).await;
     eventually("the delivery is shown", || async {
-        let (_, page, _) = run(&here, &["queues", &by_tcp]).await;
-        (page.contains("queued     0 of 10000, 0 in flight")
-            && page.contains("answer     delivered at 2"))
+        let (_, stdout_text, _) = run(&here, &["queues", &by_tcp]).await;
+        (stdout_text.contains("queued     0 of 10000, 0 in flight")
+            && stdout_text.contains("answer     delivered at 2"))
         .then_some(())
     })
     .await;
@@ -222,7 +225,7 @@ async fn the_help_of_a_command_names_its_exit_codes() {
 }
 
 #[tokio::test]
-async fn queues_of_nobody_is_1() {
+async fn queues_exits_with_1_without_a_tocsin() {
     let (code, output, errors) =
         run(Path::new("."), &["queues", &format!("--tocsin.url=http://127.0.0.1:{}", free_port())])
             .await;
@@ -249,7 +252,7 @@ async fn logs_are_logfmt_or_json() {
     assert_eq!(line["msg"], "Server is ready to receive alerts.");
     let quiet = TocsinBuilder::forwarding_to(&[]).flag("--log.level=error").start().await;
     assert_eq!(
-        quiet.request(Method::GET, "/-/healthy").send().await.expect("an answer").status(),
+        quiet.request(Method::GET, "/-/healthy").send().await.expect("a response").status(),
         200
     );
     assert_eq!(quiet.log(), "");

@@ -1,4 +1,5 @@
-//! The dashboard for Grafana: a real Prometheus that watches a busy tocsin answers every query of it.
+//! The Grafana dashboard: every query returns data from a real Prometheus that scrapes a busy
+//! tocsin.
 
 use std::collections::BTreeSet;
 
@@ -12,33 +13,33 @@ fn panels(dashboard: &Value) -> &[Value] {
     dashboard["panels"].as_array().expect("panels")
 }
 
-/// Grafana takes panels that lie over each other and shows one of them.
+/// Grafana accepts overlapping panels and shows only one of them.
 #[test]
-fn every_panel_has_its_place() {
+fn panels_have_unique_ids_and_do_not_overlap() {
     let dashboard: Value = serde_json::from_str(DASHBOARD).expect("JSON");
-    let (mut ids, mut taken) = (BTreeSet::new(), BTreeSet::new());
+    let (mut ids, mut occupied) = (BTreeSet::new(), BTreeSet::new());
     for panel in panels(&dashboard) {
         assert!(ids.insert(panel["id"].as_u64().expect("an id")), "{panel}");
         let [x, y, width, height] =
             ["x", "y", "w", "h"].map(|key| panel["gridPos"][key].as_u64().expect("a number"));
         assert!(x + width <= 24, "{panel}");
         for cell in (x..x + width).flat_map(|x| (y..y + height).map(move |y| (x, y))) {
-            assert!(taken.insert(cell), "{panel}");
+            assert!(occupied.insert(cell), "{panel}");
         }
     }
 }
 
 #[tokio::test]
 #[ignore = "needs real peers"]
-async fn every_query_finds_something() {
-    let (works, refuses, alertmanager) =
+async fn every_query_returns_data() {
+    let (healthy, rejecting, alertmanager) =
         (Sink::start().await, Sink::start().await, Sink::start().await);
-    refuses.set_reply(Reply::Status(400));
+    rejecting.set_reply(Reply::Status(400));
     let receivers = format!(
         "route: {{receiver: a, group_wait: 0s}}\nreceivers:\n  - name: a\n    webhook_configs: [{{url: 'http://{}/'}}]\n    \
          discord_configs: [{{webhook_url: 'http://{}/'}}]\n",
-        works.address(),
-        refuses.address()
+        healthy.address(),
+        rejecting.address()
     );
     let tocsin = TocsinBuilder::forwarding_to(&[alertmanager.address().to_string()])
         .file("alertmanager.yml", receivers)
@@ -52,15 +53,15 @@ async fn every_query_finds_something() {
         tocsin.address()
     );
     let prometheus = Prometheus::start("3.", &yaml, "").await;
-    let ask = async |query: &str| {
+    let count_series = async |query: &str| {
         let query: String = url::form_urlencoded::byte_serialize(query.as_bytes()).collect();
-        let answer = prometheus.api().json(&format!("/api/v1/query?query={query}")).await;
-        assert_eq!(answer["status"], "success", "{query}: {answer}");
-        answer["data"]["result"].as_array().expect("series").len()
+        let response = prometheus.api().json(&format!("/api/v1/query?query={query}")).await;
+        assert_eq!(response["status"], "success", "{query}: {response}");
+        response["data"]["result"].as_array().expect("series").len()
     };
-    // Counters have to be seen before they grow.
-    eventually("tocsin is watched", || async {
-        (ask("tocsin_journal_durable").await > 0).then_some(())
+    // `rate` needs a sample from before the counters increase.
+    eventually("tocsin is scraped", || async {
+        (count_series("tocsin_journal_durable").await > 0).then_some(())
     })
     .await;
     assert_eq!(tocsin.push(&firing(0..3)).await, Ok(200));
@@ -73,7 +74,7 @@ async fn every_query_finds_something() {
         let query = target["expr"].as_str().expect("a query").replace("$__rate_interval", "1m");
         let query = query.replace("$job", "tocsin").replace("$instance", ".*");
         assert!(!query.contains('$'), "{query}");
-        eventually(&query, || async { (ask(&query).await > 0).then_some(()) }).await;
+        eventually(&query, || async { (count_series(&query).await > 0).then_some(()) }).await;
         count += 1;
     }
     assert!(count > 20, "{count}");

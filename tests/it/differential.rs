@@ -1,5 +1,6 @@
-//! Differential tests: the same scripts of alerts, silences and reloads must give the same notifications and API responses
-//! from tocsin as from Alertmanager. `docs/dev/differential.md` explains how to run them and renew the recordings.
+//! Differential tests: the same scripts of alerts, silences and reloads must give the same
+//! notifications and API responses from tocsin as from Alertmanager. `docs/dev/differential.md`
+//! explains how to run them and renew the recordings.
 
 mod player;
 mod processes;
@@ -18,8 +19,8 @@ use processes::Program;
 use script::Script;
 use transcript::Transcript;
 
-/// The scripts that CI runs against real processes. They cover what the virtual-time run leaves out: gossip, flags, the
-/// HTTP server, reading files on reload, the journal and real timers.
+/// The scripts that CI runs against real processes. They cover what the virtual-time run leaves
+/// out: gossip, flags, the HTTP server, reading files on reload, the journal and real timers.
 const SUBSET: [&str; 9] = [
     "add_silence",
     "cluster_deduplication",
@@ -58,7 +59,8 @@ fn scripts() -> Vec<Script> {
     names.iter().map(|name| script(name)).collect()
 }
 
-/// Compares a transcript with Alertmanager's recording, or with the script's summary where tocsin deliberately differs.
+/// Compares a transcript with Alertmanager's recording, or with the script's summary where tocsin
+/// deliberately differs.
 fn check(program: Program, script: &Script, transcript: &Transcript) -> Result<(), String> {
     let recording = recording::read(script)?;
     let result = match (program, &script.upstream) {

@@ -1,11 +1,13 @@
-//! Where Alertmanagers are found: files, HTTP, DNS; which are dropped; and what stays when the source breaks.
+//! Discovery of Alertmanagers through files, HTTP and DNS: dropped targets, and what happens when a
+//! source fails.
 
 use std::collections::BTreeMap;
 use std::os::unix::fs::symlink;
 use std::sync::{Arc, Mutex};
 
 use crate::harness::{
-    Answer, Peer, Sink, Tocsin, TocsinBuilder, eventually, firing, numbers, swap,
+    MockResponse, MockServer, Sink, Tocsin, TocsinBuilder, eventually, firing, numbers,
+    swap_config_map,
 };
 
 fn alertmanagers(entry: &str) -> String {
@@ -14,9 +16,9 @@ fn alertmanagers(entry: &str) -> String {
 }
 
 async fn urls(tocsin: &Tocsin, list: &str) -> Vec<String> {
-    let page = tocsin.json("/api/v1/alertmanagers").await;
-    assert_eq!(page["status"], "success");
-    let urls = page["data"][list].as_array().expect("a list").iter();
+    let body = tocsin.json("/api/v1/alertmanagers").await;
+    assert_eq!(body["status"], "success");
+    let urls = body["data"][list].as_array().expect("a list").iter();
     urls.map(|entry| entry["url"].as_str().expect("a URL").to_owned()).collect()
 }
 
@@ -24,7 +26,7 @@ fn url(address: impl std::fmt::Display) -> String {
     format!("http://{address}/api/v2/alerts")
 }
 
-/// Waits until exactly these are active.
+/// Waits until exactly these Alertmanagers are active.
 async fn wait_for_active(tocsin: &Tocsin, addresses: &[String]) {
     let mut wanted: Vec<_> = addresses.iter().map(url).collect();
     wanted.sort();
@@ -36,8 +38,8 @@ async fn wait_for_active(tocsin: &Tocsin, addresses: &[String]) {
     .await;
 }
 
-/// Pushes `number` and waits until it is at each of the sinks.
-async fn reaches(tocsin: &Tocsin, sinks: &[&Sink], number: usize) {
+/// Pushes the alert `number` and waits until every sink has it.
+async fn push_and_wait(tocsin: &Tocsin, sinks: &[&Sink], number: usize) {
     assert_eq!(tocsin.push(&firing(number..number + 1)).await, Ok(200));
     for sink in sinks {
         eventually("the alert at the sink", || async {
@@ -53,7 +55,7 @@ fn json_targets(addresses: &[&Sink]) -> String {
 }
 
 #[tokio::test]
-async fn files_come_break_and_go() {
+async fn target_files_are_added_broken_and_removed() {
     let (first, second) = (Sink::start().await, Sink::start().await);
     let [one, two] = [first.address().to_string(), second.address().to_string()];
     let config = alertmanagers(
@@ -62,11 +64,11 @@ async fn files_come_break_and_go() {
     let tocsin = TocsinBuilder::new(&config).start().await;
     wait_for_active(&tocsin, &[]).await;
     assert_eq!(tocsin.push(&firing(0..1)).await, Ok(200));
-    let nobody =
+    let undiscovered =
         serde_json::json!([{ "state": "failed", "receiver": "The discovery of Alertmanagers" }]);
     eventually("the web UI shows that no Alertmanager is discovered", || async {
         let groups = tocsin.json("/api/v1/groups").await;
-        (groups["groups"][0]["notifications"] == nobody).then_some(())
+        (groups["groups"][0]["notifications"] == undiscovered).then_some(())
     })
     .await;
 
@@ -75,7 +77,7 @@ async fn files_come_break_and_go() {
     first.wait_for(1).await;
     tocsin.set_file("targets.yml", &format!("- targets: ['{two}']\n  labels: {{ site: b }}\n"));
     wait_for_active(&tocsin, &[one.clone(), two.clone()]).await;
-    reaches(&tocsin, &[&first, &second], 1).await;
+    push_and_wait(&tocsin, &[&first, &second], 1).await;
 
     let errors = "prometheus_sd_file_read_errors_total";
     assert_eq!(tocsin.metric(errors, &[]).await, Some(0.0));
@@ -85,7 +87,7 @@ async fn files_come_break_and_go() {
     })
     .await;
     tocsin.wait_for_log(&["targets.yml", "tragets"]).await;
-    reaches(&tocsin, &[&first, &second], 2).await;
+    push_and_wait(&tocsin, &[&first, &second], 2).await;
 
     tocsin.set_file("targets.yml", "[]\n");
     wait_for_active(&tocsin, std::slice::from_ref(&one)).await;
@@ -93,7 +95,7 @@ async fn files_come_break_and_go() {
     wait_for_active(&tocsin, &[]).await;
     assert_eq!(tocsin.push(&firing(3..4)).await, Ok(200));
     tocsin.set_file("targets-b.json", &json_targets(&[&first]));
-    reaches(&tocsin, &[&first], 3).await;
+    push_and_wait(&tocsin, &[&first], 3).await;
     tocsin.assert_balance().await;
 }
 
@@ -106,24 +108,24 @@ async fn a_config_map_with_targets_is_swapped() {
     let builder = TocsinBuilder::new(&config);
     let mounted = builder.directory().join("mounted");
     std::fs::create_dir(&mounted).expect("a directory");
-    swap(&mounted, "targets.json", "1", &json_targets(&[&first]));
+    swap_config_map(&mounted, "targets.json", "1", &json_targets(&[&first]));
     symlink("..data/targets.json", mounted.join("targets.json")).expect("a link");
     let tocsin = builder.start().await;
     wait_for_active(&tocsin, &[first.address().to_string()]).await;
-    reaches(&tocsin, &[&first], 0).await;
-    swap(&mounted, "targets.json", "2", &json_targets(&[&first, &second]));
+    push_and_wait(&tocsin, &[&first], 0).await;
+    swap_config_map(&mounted, "targets.json", "2", &json_targets(&[&first, &second]));
     std::fs::remove_dir_all(mounted.join("..1")).expect("the old directory");
     wait_for_active(&tocsin, &[first.address().to_string(), second.address().to_string()]).await;
     second.wait_for(1).await;
-    swap(&mounted, "targets.json", "3", &json_targets(&[&second]));
+    swap_config_map(&mounted, "targets.json", "3", &json_targets(&[&second]));
     wait_for_active(&tocsin, &[second.address().to_string()]).await;
-    reaches(&tocsin, &[&second], 1).await;
-    assert_eq!(first.accepted_labels("n"), ["0"], "sent nothing twice, and nothing after it left");
+    push_and_wait(&tocsin, &[&second], 1).await;
+    assert_eq!(first.accepted_labels("n"), ["0"], "no duplicate, and nothing after its removal");
     tocsin.assert_balance().await;
 }
 
 #[tokio::test]
-async fn relabelling_makes_drops_and_joins_targets() {
+async fn relabeling_rewrites_drops_and_merges_targets() {
     let (kept, dropped) = (Sink::start().await, Sink::start().await);
     let config = alertmanagers(
         "file_sd_configs:\n  - files: [targets.yml]\nrelabel_configs:\n  - { source_labels: [role], regex: standby, action: drop }\n  - { source_labels: [port], regex: (.+), target_label: __address__, replacement: '127.0.0.1:$1' }\n  - { source_labels: [role], regex: renamed, target_label: __alerts_path__, replacement: /elsewhere }",
@@ -153,25 +155,26 @@ async fn relabelling_makes_drops_and_joins_targets() {
     tocsin.assert_balance().await;
 }
 
-/// An HTTP server whose answer the test sets.
-async fn list_server() -> (Peer, Arc<Mutex<Answer>>) {
-    let answer = Arc::new(Mutex::new((200, Vec::new(), "[]".to_owned())));
-    let given = Arc::clone(&answer);
-    let server = Peer::start(move |_| {
-        let (status, _, body) = given.lock().expect("no poison").clone();
+/// An HTTP server whose response the test can change.
+async fn list_server() -> (MockServer, Arc<Mutex<MockResponse>>) {
+    let response = Arc::new(Mutex::new((200, Vec::new(), "[]".to_owned())));
+    let given = Arc::clone(&response);
+    let server = MockServer::start(move |_| {
+        let (status, _, body) = given.lock().expect("an unpoisoned lock").clone();
         (status, vec![("content-type", "application/json".to_owned())], body)
     })
     .await;
-    (server, answer)
+    (server, response)
 }
 
 #[tokio::test]
-async fn an_http_list_is_asked_again_and_again() {
+async fn http_discovery_refreshes_and_keeps_targets_on_errors() {
     let (first, second) = (Sink::start().await, Sink::start().await);
     let [one, two] = [first.address().to_string(), second.address().to_string()];
-    let (server, answer) = list_server().await;
-    let set =
-        |status: u16, body: String| *answer.lock().expect("no poison") = (status, Vec::new(), body);
+    let (server, response) = list_server().await;
+    let set = |status: u16, body: String| {
+        *response.lock().expect("an unpoisoned lock") = (status, Vec::new(), body)
+    };
     let config = alertmanagers(&format!(
         "http_sd_configs:\n  - url: http://{}/targets\n    refresh_interval: 1s\n    basic_auth: {{ username: someone, password: some-secret }}",
         server.address()
@@ -179,12 +182,12 @@ async fn an_http_list_is_asked_again_and_again() {
     set(200, json_targets(&[&first]));
     let tocsin = TocsinBuilder::new(&config).start().await;
     wait_for_active(&tocsin, std::slice::from_ref(&one)).await;
-    reaches(&tocsin, &[&first], 0).await;
-    let asked = server.seen().remove(0);
-    assert_eq!(asked.uri, "/targets");
-    assert_eq!(asked.header("accept"), "application/json");
-    assert_eq!(asked.header("x-prometheus-refresh-interval-seconds"), "1");
-    assert_eq!(asked.header("authorization"), "Basic c29tZW9uZTpzb21lLXNlY3JldA==");
+    push_and_wait(&tocsin, &[&first], 0).await;
+    let request = server.requests().remove(0);
+    assert_eq!(request.uri, "/targets");
+    assert_eq!(request.header("accept"), "application/json");
+    assert_eq!(request.header("x-prometheus-refresh-interval-seconds"), "1");
+    assert_eq!(request.header("authorization"), "Basic c29tZW9uZTpzb21lLXNlY3JldA==");
 
     set(200, json_targets(&[&first, &second]));
     wait_for_active(&tocsin, &[one.clone(), two.clone()]).await;
@@ -199,7 +202,7 @@ async fn an_http_list_is_asked_again_and_again() {
             tocsin.metric(failures, &[]).await.filter(|after| *after > before)
         })
         .await;
-        reaches(&tocsin, &[&first, &second], 10 + count).await;
+        push_and_wait(&tocsin, &[&first, &second], 10 + count).await;
     }
     set(200, json_targets(&[&second]));
     wait_for_active(&tocsin, std::slice::from_ref(&two)).await;
@@ -219,10 +222,11 @@ mod dns {
 
     use super::*;
 
-    /// The names that exist, with their records; `None` breaks the server.
+    /// The records of each name. With `None`, the server responds with SERVFAIL.
     type Zone = Arc<Mutex<Option<HashMap<&'static str, Vec<RData>>>>>;
 
-    /// Answers from the zone, at an address of 127.0.0.0/8 of its own and the port that `resolv.conf` means.
+    /// Serves the zone on port 53, which `resolv.conf` implies, at a loopback address that is
+    /// unique to this process.
     async fn serve(zone: Zone) -> Ipv4Addr {
         let id = std::process::id().to_be_bytes();
         let address = Ipv4Addr::new(127, id[2] | 1, id[3], 53);
@@ -230,17 +234,22 @@ mod dns {
         tokio::spawn(async move {
             let mut buffer = [0; 4096];
             while let Ok((length, peer)) = socket.recv_from(&mut buffer).await {
-                let asked = Message::from_vec(&buffer[..length]).expect("a question");
-                let query = asked.queries[0].clone();
-                let mut answer = Message::response(asked.metadata.id, asked.metadata.op_code);
-                answer.add_query(query.clone());
+                let request = Message::from_vec(&buffer[..length]).expect("a DNS query");
+                let query = request.queries[0].clone();
+                let mut response = Message::response(request.metadata.id, request.metadata.op_code);
+                response.add_query(query.clone());
                 let name = query.name().to_ascii().to_lowercase();
-                match zone.lock().expect("no poison").as_ref().map(|zone| zone.get(name.as_str())) {
-                    None => answer.metadata.response_code = ResponseCode::ServFail,
-                    Some(None) => answer.metadata.response_code = ResponseCode::NXDomain,
+                match zone
+                    .lock()
+                    .expect("an unpoisoned lock")
+                    .as_ref()
+                    .map(|zone| zone.get(name.as_str()))
+                {
+                    None => response.metadata.response_code = ResponseCode::ServFail,
+                    Some(None) => response.metadata.response_code = ResponseCode::NXDomain,
                     Some(Some(records)) => {
                         for data in records {
-                            answer.add_answer(Record::from_rdata(
+                            response.add_answer(Record::from_rdata(
                                 query.name().clone(),
                                 1,
                                 data.clone(),
@@ -249,7 +258,7 @@ mod dns {
                     }
                 }
                 socket
-                    .send_to(&answer.to_vec().expect("an answer"), peer)
+                    .send_to(&response.to_vec().expect("a response"), peer)
                     .await
                     .expect("a datagram");
             }
@@ -257,7 +266,8 @@ mod dns {
         address
     }
 
-    /// Starts the program with its own `/etc/resolv.conf`, in a mount namespace that ends with the process.
+    /// Starts the program with its own `/etc/resolv.conf`, in a mount namespace that ends with the
+    /// process.
     const WITH_RESOLV_CONF: [&str; 5] = [
         "unshare",
         "--mount",
@@ -276,7 +286,7 @@ mod dns {
 
     #[tokio::test]
     #[ignore = "needs root"]
-    async fn records_are_looked_up_again_and_again() {
+    async fn dns_discovery_refreshes_and_keeps_targets_on_errors() {
         let (first, second) = (Sink::start().await, Sink::start().await);
         let loopback = || vec![RData::A(A(Ipv4Addr::LOCALHOST))];
         let both = || {
@@ -290,7 +300,7 @@ mod dns {
         };
         let zone: Zone = Arc::new(Mutex::new(Some(HashMap::new())));
         let server = serve(Arc::clone(&zone)).await;
-        let set = |records| *zone.lock().expect("no poison") = records;
+        let set = |records| *zone.lock().expect("an unpoisoned lock") = records;
         let config = format!(
             "{}{}",
             alertmanagers(
@@ -327,14 +337,14 @@ mod dns {
         })
         .await;
         wait_for_active(&tocsin, &[one.clone(), two.clone(), discard]).await;
-        reaches(&tocsin, &[&first, &second], 5).await;
+        push_and_wait(&tocsin, &[&first, &second], 5).await;
 
         let mut less = both();
         less.remove("am.example.test.");
         less.insert("_am._tcp.example.test.", vec![srv(&second, "am2.example.test.")]);
         set(Some(less));
         wait_for_active(&tocsin, std::slice::from_ref(&two)).await;
-        reaches(&tocsin, &[&second], 6).await;
+        push_and_wait(&tocsin, &[&second], 6).await;
         tocsin.assert_balance().await;
     }
 }

@@ -14,7 +14,7 @@ fn alert(number: usize) -> Value {
 }
 
 #[tokio::test]
-async fn nothing_that_was_answered_is_lost_by_kill_9() {
+async fn no_accepted_alert_is_lost_by_kill_9() {
     let rounds = scaled(100);
     let address = format!("127.0.0.1:{}", free_port());
     let mut tocsin = TocsinBuilder::forwarding_to(std::slice::from_ref(&address)).start().await;
@@ -32,7 +32,7 @@ async fn nothing_that_was_answered_is_lost_by_kill_9() {
 }
 
 #[tokio::test]
-async fn resolved_alerts_that_were_not_acknowledged_are_sent_after_a_restart() {
+async fn undelivered_resolves_are_sent_after_a_restart() {
     let address = format!("127.0.0.1:{}", free_port());
     let mut tocsin = TocsinBuilder::forwarding_to(std::slice::from_ref(&address)).start().await;
     let sink = Sink::start_at(address.parse().unwrap()).await;
@@ -50,12 +50,12 @@ async fn resolved_alerts_that_were_not_acknowledged_are_sent_after_a_restart() {
 
     let sink = Sink::start_at(address.parse().unwrap()).await;
     tocsin.start().await;
-    let taken = sink.wait_for(1).await;
-    assert_eq!(taken[0]["endsAt"], ended);
+    let accepted = sink.wait_for(1).await;
+    assert_eq!(accepted[0]["endsAt"], ended);
     tocsin.assert_balance().await;
 }
 
-/// What a newer version wrote is kept for it, and nobody waits.
+/// A newer version's files are kept for that version, and do not block startup.
 #[tokio::test]
 async fn a_journal_that_cannot_be_read_is_set_aside() {
     let sink = Sink::start().await;
@@ -74,7 +74,7 @@ async fn a_journal_that_cannot_be_read_is_set_aside() {
     std::fs::write(&snapshot, &bytes).unwrap();
 
     tocsin.start().await;
-    let ready = tocsin.get("/-/ready?verbose").await.expect("an answer");
+    let ready = tocsin.get("/-/ready?verbose").await.expect("a response");
     assert!(
         ready.contains("could not be read") && ready.contains("journal/set-aside-1"),
         "{ready}"
@@ -89,23 +89,24 @@ async fn a_journal_that_cannot_be_read_is_set_aside() {
     tocsin.wait_for_metric("tocsin_journal_durable", 1.0).await;
     assert_eq!(tocsin.stop().await, Some(0));
     tocsin.start().await;
-    let ready = tocsin.get("/-/ready?verbose").await.expect("an answer");
+    let ready = tocsin.get("/-/ready?verbose").await.expect("a response");
     assert!(ready.contains("journal: durable\n"), "{ready}");
 }
 
-/// The kernel lets a process go on writing files that are deleted: nobody would find the alerts there.
+/// Writes to deleted files succeed, but the alerts in them would be lost at the next restart.
 #[tokio::test]
-async fn a_storage_directory_that_is_deleted_is_noticed_and_made_again() {
+async fn a_deleted_storage_directory_is_detected_and_recreated() {
     let mut tocsin =
         TocsinBuilder::forwarding_to(&[format!("127.0.0.1:{}", free_port())]).start().await;
     assert_eq!(tocsin.push(&alert(1)).await, Ok(200));
     let storage = tocsin.directory().join("data");
-    // The history may just be making a file there.
-    eventually("it is deleted", || async { std::fs::remove_dir_all(&storage).ok() }).await;
+    // The deletion fails if the history creates a file at the same time.
+    eventually("the directory is deleted", || async { std::fs::remove_dir_all(&storage).ok() })
+        .await;
     assert_eq!(tocsin.push(&alert(2)).await, Ok(200));
     tocsin.wait_for_log(&["kept in memory only", "somebody has deleted it"]).await;
     tocsin.wait_for_metric("tocsin_journal_durable", 1.0).await;
-    eventually("the history is there again", || async {
+    eventually("the history is recreated", || async {
         storage.join("history.db").exists().then_some(())
     })
     .await;

@@ -1,13 +1,14 @@
-//! Alertmanager's event recorder: the real Alertmanager and tocsin write down the same life as the same events.
+//! The event recorder: tocsin and the real Alertmanager record the same events for the same
+//! scenario.
 
 use std::collections::BTreeSet;
 use std::path::Path;
 
 use serde_json::{Value, json};
 
-use crate::harness::{Alertmanager, Api, Peer, TocsinBuilder, ago, eventually, ok};
+use crate::harness::{Alertmanager, Api, MockServer, TocsinBuilder, ago, eventually, ok};
 
-fn alertmanager_yml(sink: &Peer, more: &str) -> String {
+fn alertmanager_yml(sink: &MockServer, more: &str) -> String {
     format!(
         "route:\n  receiver: team\n  group_by: [alertname]\n  group_wait: 1s\n  group_interval: 1s\n  \
          routes: [{{matchers: ['alertname=~\"A|B\"']}}]\n\
@@ -18,8 +19,8 @@ fn alertmanager_yml(sink: &Peer, more: &str) -> String {
     )
 }
 
-/// Lives through something of every kind, and waits until it is written in `directory`.
-async fn live(api: &Api, directory: &Path) {
+/// Triggers every kind of event, and waits until each is written in `directory`.
+async fn run_scenario(api: &Api, directory: &Path) {
     let written = async |parts: &'static [&'static str]| {
         eventually(parts[0], || async {
             let events =
@@ -30,8 +31,8 @@ async fn live(api: &Api, directory: &Path) {
     };
     let silence = async |silence: Value| {
         let request = api.request(reqwest::Method::POST, "/api/v2/silences").json(&silence);
-        let answer: Value = request.send().await.expect("an answer").json().await.expect("JSON");
-        answer["silenceID"].clone()
+        let response: Value = request.send().await.expect("a response").json().await.expect("JSON");
+        response["silenceID"].clone()
     };
     let matching =
         |name: &str, value: &str| json!([{ "name": name, "value": value, "isRegex": true }]);
@@ -41,7 +42,8 @@ async fn live(api: &Api, directory: &Path) {
         "createdBy": "ops", "comment": "moving" }),
     )
     .await;
-    // Pending, because a start in the past is moved to now, and an edit with another start replaces an active silence.
+    // Pending, because a start in the past is moved to now, and an edit with another start replaces
+    // an active silence.
     let unused = json!({ "matchers": matching("instance", "x.*"), "startsAt": "2098-01-01T00:00:00Z",
         "endsAt": ends_at, "createdBy": "ops", "comment": "once" });
     let id = silence(unused.clone()).await;
@@ -56,37 +58,37 @@ async fn live(api: &Api, directory: &Path) {
             "startsAt": ago(0) })
     };
     let first = alert("A", "1");
-    api.push(&json!([first, alert("A", "2")])).await.expect("an answer");
+    api.push(&json!([first, alert("A", "2")])).await.expect("a response");
     written(&["FIRST_NOTIFICATION", "mutedAlerts"]).await;
     written(&["silenceMutedAlert"]).await;
-    api.push(&json!([{ "labels": { "alertname": "Source" } }])).await.expect("an answer");
+    api.push(&json!([{ "labels": { "alertname": "Source" } }])).await.expect("a response");
     written(&["\"notification\"", "Source"]).await;
-    api.push(&json!([{ "labels": { "alertname": "Target" } }])).await.expect("an answer");
+    api.push(&json!([{ "labels": { "alertname": "Target" } }])).await.expect("a response");
     written(&["inhibitionMutedAlert"]).await;
     let mut resolved = first;
     resolved["endsAt"] = json!(ago(0));
-    api.push(&json!([resolved])).await.expect("an answer");
+    api.push(&json!([resolved])).await.expect("a response");
     written(&["alertResolved"]).await;
 }
 
-/// What is written in `directory`, each event once, without what differs from life to life.
+/// The distinct events in `directory`, without the fields that differ between runs.
 fn events(directory: &Path) -> BTreeSet<String> {
     let text = std::fs::read_to_string(directory.join("events.jsonl")).expect("the events");
     let events = text.lines().map(|line| {
         let mut event: Value = serde_json::from_str(line).expect("JSON");
         assert!(event["@timestamp"].is_string() && event["instance"].is_string(), "{event}");
         let mut data = event["data"].take();
-        remove_life(&mut data);
+        remove_variable_fields(&mut data);
         data.to_string()
     });
-    // Alertmanager writes it for each state of an alert that comes in.
+    // Alertmanager records this event for every update of an alert.
     events
         .filter(|event| !(event.contains("alertGrouped") && event.contains("\"resolved\":true")))
         .collect()
 }
 
-fn remove_life(value: &mut Value) {
-    const OF_A_LIFE: [&str; 8] = [
+fn remove_variable_fields(value: &mut Value) {
+    const VARIABLE_FIELDS: [&str; 8] = [
         "id",
         "startsAt",
         "updatedAt",
@@ -99,17 +101,17 @@ fn remove_life(value: &mut Value) {
     match value {
         Value::Object(fields) => {
             fields.retain(|name, value| {
-                !OF_A_LIFE.contains(&name.as_str()) || *value == "0001-01-01T00:00:00Z"
+                !VARIABLE_FIELDS.contains(&name.as_str()) || *value == "0001-01-01T00:00:00Z"
             });
-            fields.values_mut().for_each(remove_life);
+            fields.values_mut().for_each(remove_variable_fields);
         }
-        Value::Array(items) => items.iter_mut().for_each(remove_life),
+        Value::Array(items) => items.iter_mut().for_each(remove_variable_fields),
         _ => {}
     }
 }
 
 /// The events that tocsin writes, checked to have reached the file and both webhooks.
-async fn events_of_tocsin(sink: &Peer) -> BTreeSet<String> {
+async fn events_of_tocsin(sink: &MockServer) -> BTreeSet<String> {
     let webhook = format!(
         ", webhook_outputs: [{{url: 'http://{}/events', batch: true}}, {{url: 'http://{0}/each'}}], stdout_outputs: [{{}}]",
         sink.address()
@@ -118,8 +120,8 @@ async fn events_of_tocsin(sink: &Peer) -> BTreeSet<String> {
         .flag("--enable-feature=event-recorder")
         .start()
         .await;
-    live(&ours, ours.directory()).await;
-    // Whoever moves the file away finds the next event in a new one.
+    run_scenario(&ours, ours.directory()).await;
+    // After the file is rotated, the next event goes to a new file.
     let (log, old) = (ours.directory().join("events.jsonl"), ours.directory().join("old"));
     let before = events(ours.directory());
     std::fs::rename(&log, &old).expect("a file to move");
@@ -139,9 +141,9 @@ async fn events_of_tocsin(sink: &Peer) -> BTreeSet<String> {
     }
 
     let (mut one_by_one, mut together) = (0, 0);
-    for seen in sink.seen() {
-        let body: Value = serde_json::from_slice(&seen.body).expect("JSON");
-        match seen.uri.path() {
+    for recorded in sink.requests() {
+        let body: Value = serde_json::from_slice(&recorded.body).expect("JSON");
+        match recorded.uri.path() {
             "/each" => one_by_one += usize::from(body["data"].is_object()),
             "/events" => together += body.as_array().expect("an array").len(),
             _ => {}
@@ -155,17 +157,17 @@ async fn events_of_tocsin(sink: &Peer) -> BTreeSet<String> {
 
 #[tokio::test]
 async fn every_output_receives_every_event() {
-    events_of_tocsin(&Peer::start(|_| ok("")).await).await;
+    events_of_tocsin(&MockServer::start(|_| ok("")).await).await;
 }
 
 #[tokio::test]
 #[ignore = "needs real peers"]
-async fn both_write_the_same_events() {
-    let sink = Peer::start(|_| ok("")).await;
+async fn tocsin_and_alertmanager_record_the_same_events() {
+    let sink = MockServer::start(|_| ok("")).await;
     let all = events_of_tocsin(&sink).await;
     let flags = ["--cluster.listen-address=", "--enable-feature=event-recorder"].map(str::to_owned);
     let mut theirs = Alertmanager::start_with("0.33", &alertmanager_yml(&sink, ""), &flags).await;
-    live(&Api::new(theirs.port()), theirs.directory()).await;
+    run_scenario(&Api::new(theirs.port()), theirs.directory()).await;
     theirs.stop().await;
     let theirs = events(theirs.directory());
     let missing: Vec<_> = theirs.difference(&all).collect();

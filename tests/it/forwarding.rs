@@ -1,4 +1,4 @@
-//! What arrives at Alertmanagers that are slow, down, added, removed, or that refuse.
+//! Forwarding to Alertmanagers that are slow, down, added or removed, or that reject alerts.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -15,7 +15,7 @@ fn firing(first: usize, count: usize) -> Value {
     alerts(first, count, "2100-01-01T00:00:00Z")
 }
 
-/// The same alerts, ended just now.
+/// The same alerts, just resolved.
 fn resolved(first: usize, count: usize) -> Value {
     alerts(first, count, &ago(1))
 }
@@ -50,7 +50,8 @@ async fn one_alertmanager_does_not_wait_for_another() {
         silent.address().to_string(),
         healthy.address().to_string(),
     ];
-    // With this timeout, anything that waits for the silent Alertmanager misses the test's deadline.
+    // With this timeout, anything that waits for the silent Alertmanager misses the test's
+    // deadline.
     let yaml = format!(
         "alerting: {{alertmanagers: [{{timeout: 1h, static_configs: [{{targets: {addresses:?}}}]}}]}}"
     );
@@ -87,7 +88,7 @@ async fn a_full_queue_loses_nothing_while_the_alertmanager_is_down() {
 }
 
 #[tokio::test]
-async fn what_left_a_full_queue_follows_when_a_hanging_request_ends() {
+async fn alerts_evicted_from_a_full_queue_are_sent_after_a_hanging_request() {
     let sink = Sink::start().await;
     sink.set_reply(Reply::Held);
     let tocsin = TocsinBuilder::forwarding_to(&[sink.address().to_string()])
@@ -107,12 +108,12 @@ async fn what_left_a_full_queue_follows_when_a_hanging_request_ends() {
     sink.wait_for(151).await;
     let order = sink.accepted_labels("n");
     assert_eq!(order[1..101], numbers(50..150), "the newest hundred first");
-    assert_eq!(order[101..], numbers(0..50), "then those that had left");
+    assert_eq!(order[101..], numbers(0..50), "then the evicted ones");
     tocsin.assert_balance().await;
 }
 
 #[tokio::test]
-async fn batches_are_as_large_as_they_may_be() {
+async fn batches_are_filled_to_the_maximum_size() {
     let sink = Sink::start().await;
     sink.set_reply(Reply::Held);
     let tocsin = start(&[&sink]).await;
@@ -126,7 +127,7 @@ async fn batches_are_as_large_as_they_may_be() {
 }
 
 #[tokio::test]
-async fn an_alertmanager_that_is_added_gets_what_fires() {
+async fn a_new_alertmanager_receives_the_firing_alerts() {
     let (first, second) = (Sink::start().await, Sink::start().await);
     let tocsin = start(&[&first]).await;
     assert_eq!(tocsin.push(&firing(0, 500)).await, Ok(200));
@@ -136,12 +137,12 @@ async fn an_alertmanager_that_is_added_gets_what_fires() {
     second.wait_for(500).await;
     println!("500 alerts at the new Alertmanager after {:?}", added.elapsed());
     assert_eq!(second.accepted_labels("n"), numbers(0..500));
-    assert_eq!(first.taken().len(), 500, "the first heard nothing again");
+    assert_eq!(first.accepted().len(), 500, "nothing was resent to the first");
     tocsin.assert_balance().await;
 }
 
 #[tokio::test]
-async fn an_outage_costs_the_last_state_of_each_alert() {
+async fn only_the_latest_state_of_each_alert_is_sent_after_an_outage() {
     let address = format!("127.0.0.1:{}", free_port());
     let tocsin = TocsinBuilder::forwarding_to(std::slice::from_ref(&address))
         .flag("--alertmanager.notification-queue-capacity=100")
@@ -153,10 +154,10 @@ async fn an_outage_costs_the_last_state_of_each_alert() {
     assert_eq!(tocsin.push(&resolved(0, 250)).await, Ok(200));
     let sink = Sink::start_at(address.parse().unwrap()).await;
     eventually("the last state of all 500", || async {
-        let taken = sink.taken();
+        let accepted = sink.accepted();
         let last = |number: usize| {
             let number = number.to_string();
-            taken
+            accepted
                 .iter()
                 .rev()
                 .find(|alert| alert["labels"]["n"] == number)
@@ -165,16 +166,16 @@ async fn an_outage_costs_the_last_state_of_each_alert() {
         (0..500).all(|number| last(number) == Some(number < 250)).then_some(())
     })
     .await;
-    let sent = sink.taken().len();
+    let sent = sink.accepted().len();
     println!("{sent} alerts sent after the outage");
     assert!(sent <= 600, "{sent} alerts sent");
     tocsin.assert_balance().await;
 }
 
 #[tokio::test]
-async fn one_alert_that_is_refused_does_not_hold_up_the_others() {
+async fn a_rejected_alert_does_not_block_the_others() {
     let sink = Sink::start().await;
-    sink.set_reply(Reply::Refuse("Alert77".to_owned()));
+    sink.set_reply(Reply::Reject("Alert77".to_owned()));
     let tocsin = start(&[&sink]).await;
     assert_eq!(tocsin.push(&firing(0, 256)).await, Ok(200));
     sink.wait_for(255).await;
@@ -198,9 +199,9 @@ async fn one_alert_that_is_refused_does_not_hold_up_the_others() {
     );
     let mut expected: Vec<_> = numbers(0..77);
     expected.extend(numbers(78..256));
-    let mut taken = sink.accepted_labels("n");
-    taken.sort_by_key(|number| number.parse::<usize>().unwrap_or_default());
-    assert_eq!(taken, expected);
+    let mut accepted = sink.accepted_labels("n");
+    accepted.sort_by_key(|number| number.parse::<usize>().unwrap_or_default());
+    assert_eq!(accepted, expected);
     tocsin.assert_balance().await;
 
     let listed = tocsin.printed(&["rejected", "Alert77"]).await;
@@ -216,7 +217,7 @@ async fn one_alert_that_is_refused_does_not_hold_up_the_others() {
     let retried = tocsin.printed(&["rejected", "retry", "n=77"]).await;
     assert!(retried.starts_with("1 sent again"), "{retried}");
     sink.wait_for(256).await;
-    eventually("it has left the list", || async {
+    eventually("the alert has left the list", || async {
         tocsin.printed(&["rejected"]).await.starts_with("No Alertmanager").then_some(())
     })
     .await;
@@ -224,7 +225,7 @@ async fn one_alert_that_is_refused_does_not_hold_up_the_others() {
 }
 
 #[tokio::test]
-async fn refusals_that_pass_lose_nothing() {
+async fn temporary_errors_lose_no_alerts() {
     for status in [401, 503, 301] {
         let sink = Sink::start().await;
         sink.set_reply(Reply::Status(status));
@@ -245,18 +246,18 @@ async fn refusals_that_pass_lose_nothing() {
 }
 
 #[tokio::test]
-async fn tocsins_that_list_each_other_do_not_talk_in_circles() {
+async fn tocsins_that_list_each_other_do_not_loop() {
     let sink = Sink::start().await;
     let mut first = TocsinBuilder::forwarding_to(&[]).start().await;
     let second = TocsinBuilder::forwarding_to(&[]).start().await;
-    let everybody = [first.address(), second.address(), sink.address().to_string()];
-    first.set_targets(&everybody);
-    second.set_targets(&everybody);
+    let all_targets = [first.address(), second.address(), sink.address().to_string()];
+    first.set_targets(&all_targets);
+    second.set_targets(&all_targets);
     for tocsin in [&first, &second] {
-        eventually("itself is dropped", || async {
-            let page = tocsin.json("/api/v1/alertmanagers").await;
-            (page["data"]["activeAlertmanagers"].as_array()?.len() == 2
-                && page["data"]["droppedAlertmanagers"].as_array()?.len() == 1)
+        eventually("tocsin drops itself as a target", || async {
+            let body = tocsin.json("/api/v1/alertmanagers").await;
+            (body["data"]["activeAlertmanagers"].as_array()?.len() == 2
+                && body["data"]["droppedAlertmanagers"].as_array()?.len() == 1)
                 .then_some(())
         })
         .await;
@@ -269,8 +270,9 @@ async fn tocsins_that_list_each_other_do_not_talk_in_circles() {
     let posts = |tocsin: &Tocsin| {
         let url = tocsin.url("/metrics");
         async move {
-            let page = reqwest::get(url).await.expect("an answer").text().await.expect("a page");
-            page.lines()
+            let body =
+                reqwest::get(url).await.expect("a response").text().await.expect("a response");
+            body.lines()
                 .filter(|line| {
                     line.starts_with("tocsin_http_requests_total")
                         && line.contains("method=\"post\"")
@@ -288,7 +290,7 @@ async fn tocsins_that_list_each_other_do_not_talk_in_circles() {
             break;
         }
         last = now;
-        assert!(Instant::now() < deadline, "they still talk");
+        assert!(Instant::now() < deadline, "the pushes do not stop");
     }
     println!("pushes received: {last:?}");
     assert!(last.0 <= 2.0 && last.1 <= 2.0, "pushes received: {last:?}");

@@ -1,18 +1,18 @@
-//! tocsin in one cluster with real Alertmanagers, on loopback: every version that `TOCSIN_PEERS` holds.
+//! tocsin in a cluster with real Alertmanagers on loopback, for every version in `TOCSIN_PEERS`.
 //!
-//! Most of the time of these scenarios is waiting, so those of a file run at the same time, each on every version.
-//! `TOCSIN_SCENARIO` picks some by a part of their name.
+//! The scenarios mostly wait, so those of one file run concurrently, each against every version.
+//! `TOCSIN_SCENARIO` selects scenarios by a substring of their name.
 
 mod alertmanager;
 mod daemon;
-mod junk;
-mod members;
+mod deduplication;
+mod malformed;
+mod membership;
 mod network;
 mod node;
-mod pages;
-mod shim;
+mod proxy;
 mod sink;
-mod states;
+mod state_sync;
 mod tls;
 
 use std::pin::Pin;
@@ -23,22 +23,23 @@ use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-/// How long a group waits, and then each member for the one before it. Long enough for a busy machine to let a
-/// notification's log entry through, and for a test to kill whose turn it is.
+/// This and [`PEER_TIMEOUT`] are long enough for a loaded machine to gossip a notification log
+/// entry, and for a test to kill the peer that is next to notify.
 const GROUP_WAIT: Duration = Duration::from_secs(3);
 const PEER_TIMEOUT: Duration = Duration::from_secs(8);
 const FLAGS: [&str; 2] = ["--cluster.peer-timeout=8s", "--cluster.settle-timeout=0s"];
 
-/// Limits the scenarios that run at once, over all tests. A starved peer misses probes and is declared dead.
-static PLACES: Semaphore = Semaphore::const_new(10);
+/// Limits the scenarios that run at once, over all tests. A starved peer misses probes and is
+/// declared dead.
+static SLOTS: Semaphore = Semaphore::const_new(10);
 
-/// Something to try with one version of Alertmanager.
+/// A test to run against one version of Alertmanager.
 struct Scenario {
     name: &'static str,
     run: fn(Binary) -> Pin<Box<dyn Future<Output = ()> + Send>>,
 }
 
-/// The scenarios of these names.
+/// Builds a list of scenarios from function names.
 macro_rules! scenarios {
     ($($name:ident),* $(,)?) => {
         vec![$($crate::gossip_interop::Scenario { name: stringify!($name), run: |binary| Box::pin($name(binary)) },)*]
@@ -46,7 +47,7 @@ macro_rules! scenarios {
 }
 use scenarios;
 
-/// Runs each scenario against every version, many at the same time.
+/// Runs each scenario against every version, concurrently.
 async fn run(scenarios: Vec<Scenario>) {
     let picked = std::env::var("TOCSIN_SCENARIO").unwrap_or_default();
     let mut running = JoinSet::new();
@@ -57,7 +58,7 @@ async fn run(scenarios: Vec<Scenario>) {
                 let (run, binary) = (scenario.run, binary.clone());
                 let name = format!("{} with {}", scenario.name, binary.version);
                 let task = running.spawn(async move {
-                    let _place = PLACES.acquire().await.expect("it is never closed");
+                    let _slot = SLOTS.acquire().await.expect("the semaphore is never closed");
                     let start = Instant::now();
                     run(binary).await;
                     start.elapsed()
@@ -70,14 +71,14 @@ async fn run(scenarios: Vec<Scenario>) {
     let mut failed = Vec::new();
     while let Some(outcome) = running.join_next_with_id().await {
         match outcome {
-            Ok((id, took)) => println!("{}: {:.1} s", names[&id], took.as_secs_f64()),
+            Ok((id, took)) => println!("{}: {:.1}s", names[&id], took.as_secs_f64()),
             Err(err) => failed.push(names[&err.id()].clone()),
         }
     }
     assert!(failed.is_empty(), "failed: {failed:#?}");
 }
 
-/// Says how long something took, for the record.
+/// Prints a measured duration. Nothing is asserted about it.
 fn measured(what: &str, binary: &Binary, took: Duration) {
-    println!("measured: {what}, {}: {} ms", binary.version, took.as_millis());
+    println!("measured: {what}, {}: {}ms", binary.version, took.as_millis());
 }

@@ -1,5 +1,5 @@
-//! Whole clusters in virtual time. `TOCSIN_TESTS=full` runs hundreds of seeds, `TOCSIN_SEEDS` as many as it says; a
-//! failing seed says how to replay it.
+//! Whole clusters in virtual time. `TOCSIN_TESTS=full` runs hundreds of seeds, and `TOCSIN_SEEDS`
+//! sets their number. A failure prints how to replay its seed.
 
 mod world;
 
@@ -12,11 +12,11 @@ use tocsin::gossip::cluster::Status;
 use tocsin::gossip::{Entry, StateKey};
 use tocsin::model::nflogpb::{self, MeshEntry};
 use tocsin::model::silencepb::{Matcher, MeshSilence, Silence};
-use world::{Weather, World};
+use world::{Conditions, World};
 
 const SECOND: Duration = Duration::from_secs(1);
 const PEER_TIMEOUT: Duration = Duration::from_secs(3);
-const DAYS: Duration = Duration::from_hours(240);
+const RETENTION: Duration = Duration::from_hours(240);
 
 fn for_each_seed(name: &str, default: u64, full: u64, run: impl Fn(u64)) {
     let number = |name: &str| std::env::var(name).ok()?.parse::<u64>().ok();
@@ -33,7 +33,7 @@ fn for_each_seed(name: &str, default: u64, full: u64, run: impl Fn(u64)) {
     }
 }
 
-/// Small clusters mostly; a large one is worth fifty small ones of the processor's time.
+/// Mostly small clusters, because a large one takes fifty times the CPU time.
 fn size_of(seed: u64) -> usize {
     let mut rng = fastrand::Rng::with_seed(seed ^ 0x5eed);
     if seed % 50 == 9 { rng.usize(10..=50) } else { rng.usize(3..=7) }
@@ -48,7 +48,7 @@ fn silence(world: &World, id: usize, comment: usize) -> Entry {
         comment: "x".repeat(comment),
         ..Default::default()
     };
-    let mesh = MeshSilence { silence: Some(silence), expires_at: Some((now + DAYS).into()) };
+    let mesh = MeshSilence { silence: Some(silence), expires_at: Some((now + RETENTION).into()) };
     Entry::decode(StateKey::Silences, mesh.encode_to_vec().into()).expect("a silence")
 }
 
@@ -65,7 +65,7 @@ fn log_entry(world: &World, group: usize) -> Entry {
         firing_alerts: vec![group as u64],
         ..Default::default()
     };
-    let mesh = MeshEntry { entry: Some(entry), expires_at: Some((now + DAYS).into()) };
+    let mesh = MeshEntry { entry: Some(entry), expires_at: Some((now + RETENTION).into()) };
     Entry::decode(StateKey::Log, mesh.encode_to_vec().into()).expect("a log entry")
 }
 
@@ -77,8 +77,8 @@ fn settle(world: &mut World, what: &str) {
     }
 }
 
-/// An alert fires everywhere at once: each node waits its turn, looks into its log, and notifies if nobody has. Who
-/// has notified is returned.
+/// Fires an alert on all nodes at once. Each waits for its turn, and notifies unless its log has an
+/// entry. Returns the nodes that notified.
 fn page(world: &mut World, group: usize) -> Vec<usize> {
     let mut turns: BTreeMap<(Duration, usize), ()> = BTreeMap::new();
     for index in world.alive() {
@@ -101,27 +101,28 @@ fn page(world: &mut World, group: usize) -> Vec<usize> {
     pages
 }
 
-fn groups_of(world: &World, nodes: &[usize]) -> BTreeMap<u32, usize> {
+fn count_by_partition(world: &World, nodes: &[usize]) -> BTreeMap<u32, usize> {
     let mut groups = BTreeMap::new();
     for index in nodes {
-        *groups.entry(world.nodes[*index].group).or_default() += 1;
+        *groups.entry(world.nodes[*index].partition).or_default() += 1;
     }
     groups
 }
 
-/// Faults of every kind, then peace: everybody knows everybody and the same.
+/// Injects failures of every kind, then asserts that the nodes converge on the same peers and
+/// state. Returns the run's digest.
 fn heal(seed: u64) -> u64 {
     let mut world = World::new(seed, size_of(seed));
     let mut comments = 0;
     for _ in 0..12 {
-        world.weather = if world.rng.bool() { Weather::STORM } else { Weather::FINE };
+        world.conditions = if world.rng.bool() { Conditions::LOSSY } else { Conditions::HEALTHY };
         match world.rng.u8(..4) {
             0 => {
                 for index in 0..world.nodes.len() {
-                    world.nodes[index].group = world.rng.u32(..2);
+                    world.nodes[index].partition = world.rng.u32(..2);
                 }
             }
-            1 => world.nodes.iter_mut().for_each(|node| node.group = 0),
+            1 => world.nodes.iter_mut().for_each(|node| node.partition = 0),
             2 => {
                 let index = world.rng.usize(..world.nodes.len());
                 world.kill(index);
@@ -145,9 +146,9 @@ fn heal(seed: u64) -> u64 {
         let time = Duration::from_millis(world.rng.u64(1..20_000));
         world.run_for(time);
     }
-    world.weather = Weather::FINE;
+    world.conditions = Conditions::HEALTHY;
     for index in 0..world.nodes.len() {
-        world.nodes[index].group = 0;
+        world.nodes[index].partition = 0;
         if world.nodes[index].cluster.is_none() {
             world.start(index);
         }
@@ -169,46 +170,58 @@ fn gossip_simulation_heals() {
 }
 
 #[test]
-fn gossip_simulation_follows_from_its_seed() {
+fn gossip_simulation_is_deterministic() {
     assert_eq!(heal(3), heal(3));
     assert_ne!(heal(3), heal(4));
 }
 
-/// In peace one page for each alert; partitioned, one in every part; and after healing one again.
+/// A healthy cluster pages once per alert, a partitioned one once per partition, and a healed one
+/// once again.
 fn pages(seed: u64) {
     let mut world = World::new(seed, size_of(seed).min(12));
     world.run_for(30 * SECOND);
     settle(&mut world, "at the start");
     for group in 0..3 {
-        assert_eq!(page(&mut world, group).len(), 1, "in peace, group {group}");
+        assert_eq!(page(&mut world, group).len(), 1, "healthy, group {group}");
     }
     for index in 0..world.nodes.len() {
-        world.nodes[index].group = world.rng.u32(..2);
+        world.nodes[index].partition = world.rng.u32(..2);
     }
-    // While the parts notice: at least one page in each.
+    // Before the partition is detected, each side pages at least once.
     let paged = page(&mut world, 10);
-    let everybody = world.alive();
-    assert_eq!(groups_of(&world, &paged).len(), groups_of(&world, &everybody).len(), "noticing");
+    let all_nodes = world.alive();
+    assert_eq!(
+        count_by_partition(&world, &paged).len(),
+        count_by_partition(&world, &all_nodes).len(),
+        "before detection"
+    );
     let start = world.now;
-    while !world.sees_what_is_there() {
-        assert!(world.now - start < Duration::from_mins(4), "partitioned: the lost are still seen");
+    while !world.sees_exactly_the_reachable_peers() {
+        assert!(
+            world.now - start < Duration::from_mins(4),
+            "partitioned: unreachable peers are still listed"
+        );
         world.run_for(SECOND);
     }
     for group in 11..13 {
         let paged = page(&mut world, group);
-        let groups = groups_of(&world, &paged);
-        assert_eq!(groups.len(), groups_of(&world, &everybody).len(), "partitioned, group {group}");
+        let groups = count_by_partition(&world, &paged);
+        assert_eq!(
+            groups.len(),
+            count_by_partition(&world, &all_nodes).len(),
+            "partitioned, group {group}"
+        );
         assert!(groups.values().all(|pages| *pages == 1), "partitioned, group {group}: {groups:?}");
     }
-    world.nodes.iter_mut().for_each(|node| node.group = 0);
+    world.nodes.iter_mut().for_each(|node| node.partition = 0);
     assert!(!page(&mut world, 20).is_empty(), "healing");
     settle(&mut world, "after healing");
     assert_eq!(page(&mut world, 21).len(), 1, "after healing");
-    // The first in line dies before it notifies.
+    // The first peer dies before it notifies.
     let first = world.alive().into_iter().find(|index| {
         world.nodes[*index].cluster.as_ref().is_some_and(|cluster| cluster.position() == 0)
     });
-    world.kill(first.expect("a first in line"));
+    world.kill(first.expect("a peer at position 0"));
     assert_eq!(page(&mut world, 22).len(), 1, "without the first");
 }
 

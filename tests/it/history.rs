@@ -1,4 +1,5 @@
-//! Why was somebody (not) notified? Each situation is brought about, and asked about while it lasts and after a restart.
+//! The history and `explain`: each situation is set up, then explained while it lasts and after a
+//! restart.
 
 use std::process::Stdio;
 
@@ -8,7 +9,7 @@ use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::process::Command;
 
 use crate::harness::{
-    Peer, Reply, Sink, Tocsin, TocsinBuilder, ago, eventually, free_addr, free_port, full, ok,
+    MockServer, Reply, Sink, Tocsin, TocsinBuilder, ago, eventually, free_addr, free_port, full, ok,
 };
 
 /// Each route has the situation that its matcher names.
@@ -52,7 +53,8 @@ time_intervals:
     )
 }
 
-/// An alert, the answer in a word, a part of the answer for people, and a part of the line that decided.
+/// An alert name, the expected verdict, a part of its text, and a part of the config line that
+/// decided it.
 const SITUATIONS: [(&str, &str, &str, &str); 27] = [
     ("Notified", "notified", "team was notified after", "route:"),
     ("ClusterDown", "notified", "team was notified after", "route:"),
@@ -102,29 +104,29 @@ async fn post_silence(tocsin: &Tocsin, name: &str, seconds: i64, more: Value) {
         "startsAt": ago(0), "endsAt": ago(-seconds),
         "matchers": [{ "name": "alertname", "value": name, "isRegex": false, "isEqual": true }],
     });
-    let (silence_members, more) =
-        (silence.as_object_mut().expect("members"), more.as_object().expect("members"));
-    silence_members.extend(more.clone());
+    let (fields, more) =
+        (silence.as_object_mut().expect("an object"), more.as_object().expect("an object"));
+    fields.extend(more.clone());
     let set = tocsin.request(reqwest::Method::POST, "/api/v2/silences").json(&silence).send().await;
-    assert!(set.expect("an answer").status().is_success());
+    assert!(set.expect("a response").status().is_success());
 }
 
-async fn bring_about(tocsin: &Tocsin, sink: &Sink) {
+async fn set_up_situations(tocsin: &Tocsin, sink: &Sink) {
     silence(tocsin, "Silenced").await;
     post_silence(tocsin, "Freed", 10, json!({ "createdBy": "ops", "comment": "soon over" })).await;
-    tocsin.push(&firing("Early")).await.expect("an answer");
+    tocsin.push(&firing("Early")).await.expect("a response");
     sink.wait_for_body(|body| body["alerts"][0]["labels"]["alertname"] == "Early").await;
-    tocsin.push(&firing("ClusterDown")).await.expect("an answer");
+    tocsin.push(&firing("ClusterDown")).await.expect("a response");
     for (name, ..) in SITUATIONS {
         let mut alert = firing(name);
         if name == "TimedOut" {
             alert[0]["endsAt"] = json!(ago(-10));
         }
-        tocsin.push(&alert).await.expect("an answer");
+        tocsin.push(&alert).await.expect("a response");
     }
     let mut beyond = firing("Limited");
     beyond[0]["labels"]["instance"] = json!("db2");
-    tocsin.push(&beyond).await.expect("an answer");
+    tocsin.push(&beyond).await.expect("a response");
     sink.wait_for_body(|body| body["groupLabels"]["alertname"] == "Acknowledged").await;
     let working = json!({ "createdBy": "ana", "comment": "on it", "annotations": { "acknowledgement": "true" } });
     post_silence(tocsin, "Acknowledged", 3600, working).await;
@@ -135,16 +137,16 @@ async fn bring_about(tocsin: &Tocsin, sink: &Sink) {
     sink.set_reply_at("/retried", Reply::Ok);
     sink.wait_for_body(|body| body["groupLabels"]["alertname"] == "Late").await;
     silence(tocsin, "Late").await;
-    // The receiver fails first, and then there is a silence.
-    eventually("the failure is known", || async {
+    // The receiver fails before the silence is created.
+    eventually("the failure is recorded", || async {
         (explain(tocsin, "Outage").await["verdict"]["answer"] == "failed").then_some(())
     })
     .await;
     silence(tocsin, "Outage").await;
     for name in ["Short", "Resolved", "Unheard"] {
-        let mut over = firing(name);
-        over[0]["endsAt"] = json!(ago(0));
-        tocsin.push(&over).await.expect("an answer");
+        let mut resolved = firing(name);
+        resolved[0]["endsAt"] = json!(ago(0));
+        tocsin.push(&resolved).await.expect("a response");
     }
 }
 
@@ -152,32 +154,32 @@ async fn explain(tocsin: &Tocsin, name: &str) -> Value {
     tocsin.json(&format!("/api/v1/explain?filter=alertname=%22{name}%22")).await
 }
 
-/// `at` is the time that is asked about; empty for now.
+/// Checks every situation as of the time `at`, or as of now if that is empty.
 async fn check(tocsin: &Tocsin, yaml: &str, when: &str, at: &str) {
-    for (name, word, sentence, line) in SITUATIONS {
-        let is_right = |answer: &Value| {
-            let verdict = &answer["verdict"];
+    for (name, kind, sentence, line) in SITUATIONS {
+        let is_expected = |response: &Value| {
+            let verdict = &response["verdict"];
             let number =
                 verdict["line"].as_u64().and_then(|line| usize::try_from(line).ok()).unwrap_or(0);
-            // A list or a block begins in the line after its name.
+            // A YAML list or block begins on the line after its key.
             let lines: Vec<&str> = yaml.lines().skip(number.saturating_sub(2)).take(2).collect();
-            let is_placed = verdict["file"] == "prometheus.yml"
+            let has_location = verdict["file"] == "prometheus.yml"
                 && verdict["rule"].is_string()
                 && lines.iter().any(|decided| decided.contains(line));
-            // Of the past other sentences are said.
-            let is_said = !at.is_empty()
+            // Verdicts about the past are worded differently.
+            let has_sentence = !at.is_empty()
                 || verdict["text"].as_str().is_some_and(|text| text.contains(sentence));
-            verdict["answer"] == word && is_said && (line.is_empty() || is_placed)
+            verdict["answer"] == kind && has_sentence && (line.is_empty() || has_location)
         };
         let began = tokio::time::Instant::now();
         loop {
-            let answer =
+            let response =
                 tocsin.json(&format!("/api/v1/explain?filter=alertname={name}&at={at}")).await;
-            if is_right(&answer) {
+            if is_expected(&response) {
                 break;
             }
             let is_late = began.elapsed() > crate::harness::DEADLINE;
-            assert!(!is_late, "{when}: {name} should be {word}, {sentence}, {line}: {answer:#}");
+            assert!(!is_late, "{when}: {name} should be {kind}, {sentence}, {line}: {response:#}");
             tokio::time::sleep(std::time::Duration::from_millis(50)).await;
         }
     }
@@ -191,46 +193,56 @@ async fn every_situation_is_explained_with_the_line_that_decided() {
     sink.set_reply_at("/retried", Reply::Status(503));
     let yaml = alertmanager_yml(&sink);
     let mut tocsin = TocsinBuilder::new(&yaml).flag("--alerts.per-alertname-limit=1").start().await;
-    bring_about(&tocsin, &sink).await;
+    set_up_situations(&tocsin, &sink).await;
     check(&tocsin, &yaml, "live", "").await;
 
-    let over = eventually("it is over", || async {
-        let over = explain(&tocsin, "TimedOut").await;
-        over["firings"][0]["to"].is_string().then_some(over)
+    let resolved = eventually("the alert has timed out", || async {
+        let resolved = explain(&tocsin, "TimedOut").await;
+        resolved["firings"][0]["to"].is_string().then_some(resolved)
     })
     .await;
-    let end = over["firings"][0]["to"].as_str().expect("a time");
-    assert!(end.ends_with(".000Z"), "its own end, not the time of the question: {end}");
-    assert!(over["events"].to_string().contains("Timed out: nobody has repeated it"), "{over:#}");
-    let answer = explain(&tocsin, "Silenced").await;
-    let by_fingerprint = answer["alert"]["fingerprint"].as_str().expect("a fingerprint").to_owned();
+    let end = resolved["firings"][0]["to"].as_str().expect("a time");
+    assert!(
+        end.ends_with(".000Z"),
+        "expected the alert's endsAt, not the time of the query: {end}"
+    );
+    assert!(
+        resolved["events"].to_string().contains("Timed out: nobody has repeated it"),
+        "{resolved:#}"
+    );
+    let response = explain(&tocsin, "Silenced").await;
+    let by_fingerprint =
+        response["alert"]["fingerprint"].as_str().expect("a fingerprint").to_owned();
     assert_eq!(
         tocsin.json(&format!("/api/v1/explain/{by_fingerprint}")).await["verdict"],
-        answer["verdict"]
+        response["verdict"]
     );
-    let kinds: Vec<&str> = answer["events"]
+    let kinds: Vec<&str> = response["events"]
         .as_array()
         .unwrap()
         .iter()
         .filter_map(|event| event["kind"].as_str())
         .collect();
-    assert_eq!(kinds, ["silenced", "accepted", "firing"], "{answer:#}");
-    assert_eq!(answer["events"][0]["detail"], "moving disks");
-    assert_eq!(answer["events"][2]["detail"], "Pushed by prometheus-1:9090");
-    assert!(answer["verdict"]["until"].is_string() && answer["firings"][0]["to"].is_null());
+    assert_eq!(kinds, ["silenced", "accepted", "firing"], "{response:#}");
+    assert_eq!(response["events"][0]["detail"], "moving disks");
+    assert_eq!(response["events"][2]["detail"], "Pushed by prometheus-1:9090");
+    assert!(response["verdict"]["until"].is_string() && response["firings"][0]["to"].is_null());
 
     let partly = tocsin.json("/api/v1/explain?filter=alertname=Partly&receiver=other").await;
     assert_eq!(partly["verdict"]["text"], "Nobody was notified: the route is muted by always.");
     assert_eq!(partly["next"], json!([]));
     let muted = tocsin.json("/api/v1/groups?state=muted&filter=alertname=Inactive").await;
     assert_eq!(muted["groups"][0]["notifications"][0]["outside"], true, "{muted:#}");
-    let ready = tocsin.get("/-/ready?verbose").await.expect("an answer");
+    let ready = tocsin.get("/-/ready?verbose").await.expect("a response");
     assert!(ready.contains("--alerts.per-alertname-limit=1 dropped 1"), "{ready}");
 
-    let ask =
+    let request =
         || tocsin.request(reqwest::Method::GET, "/api/v1/explain?filter=alertname=%22Muted%22");
-    let tag = ask().send().await.expect("an answer").headers()["etag"].clone();
-    assert_eq!(ask().header("if-none-match", tag).send().await.expect("an answer").status(), 304);
+    let tag = request().send().await.expect("a response").headers()["etag"].clone();
+    assert_eq!(
+        request().header("if-none-match", tag).send().await.expect("a response").status(),
+        304
+    );
 
     let failed = tocsin.json("/api/v1/history?outcome=failed&text=REFUSED").await;
     assert_eq!(failed["counts"], json!({ "failed": 1 }));
@@ -253,14 +265,14 @@ async fn every_situation_is_explained_with_the_line_that_decided() {
     assert!(listed.contains("Refused ×1") && listed.contains("FAILED"), "{listed}");
     assert!(listed.contains("refusing/webhook[0]"), "{listed}");
 
-    let nearly =
+    let misspelt_receiver =
         tocsin.command(&["explain", "Notified{instance=\"db1\"}", "--receiver=teem"]).await;
-    let text = String::from_utf8(nearly.stderr).unwrap();
+    let text = String::from_utf8(misspelt_receiver.stderr).unwrap();
     assert!(
         text.contains("no receiver \"teem\": there are team, failing, refusing, nobody"),
         "{text}"
     );
-    assert_eq!(nearly.status.code(), Some(2));
+    assert_eq!(misspelt_receiver.status.code(), Some(2));
     let tomorrow =
         tocsin.command(&["explain", "Notified", &format!("--at={}", ago(-86_400))]).await;
     assert!(String::from_utf8(tomorrow.stderr).unwrap().contains("still to come"));
@@ -288,53 +300,53 @@ async fn every_situation_is_explained_with_the_line_that_decided() {
     let limited = tocsin.printed(&["explain", "Limited", "instance=db2"]).await;
     assert!(limited.starts_with("DROPPED   --alerts.per-alertname-limit=1 dropped"), "{limited}");
 
-    // What is over leaves its trace, and a reload moves alerts.
-    let mut over = firing("Acknowledged");
-    over[0]["startsAt"] = explain(&tocsin, "Acknowledged").await["alert"]["startsAt"].clone();
-    over[0]["endsAt"] = json!(ago(0));
-    tocsin.push(&over).await.expect("an answer");
+    // A resolved alert keeps its events, and a reload moves an alert to another receiver.
+    let mut resolved = firing("Acknowledged");
+    resolved[0]["startsAt"] = explain(&tocsin, "Acknowledged").await["alert"]["startsAt"].clone();
+    resolved[0]["endsAt"] = json!(ago(0));
+    tocsin.push(&resolved).await.expect("a response");
     tocsin.set_config(
         &yaml.replace("[alertname=Moved], receiver: team", "[alertname=Moved], receiver: other"),
     );
     assert_eq!(tocsin.reload().await.0, 200);
-    // What is only remembered enters no new group.
-    tocsin.push(&firing("Moved")).await.expect("an answer");
-    eventually("both have heard of it", || async {
+    // A restored alert enters no new group until it is resent.
+    tocsin.push(&firing("Moved")).await.expect("a response");
+    eventually("both receivers are notified", || async {
         let text = explain(&tocsin, "Moved").await["verdict"]["text"].clone();
         text.as_str()?.contains("team and other were notified").then_some(())
     })
     .await;
-    let answer = explain(&tocsin, "Acknowledged").await;
-    let mut events = answer["events"].as_array().unwrap().iter();
-    assert!(events.any(|event| event["text"] == "Acknowledged by ana"), "{answer:#}");
+    let response = explain(&tocsin, "Acknowledged").await;
+    let mut events = response["events"].as_array().unwrap().iter();
+    assert!(events.any(|event| event["text"] == "Acknowledged by ana"), "{response:#}");
 
     let expired = tocsin.command(&["alert", "expire", "instance=db1"]).await;
     assert!(expired.status.success(), "{expired:?}");
-    check(&tocsin, &yaml, "when all is over", &then).await;
+    check(&tocsin, &yaml, "after all alerts have resolved", &then).await;
 }
 
-/// Who comes first in a cluster notifies; the others wait, and then know.
+/// The first peer notifies. The others wait, and then learn of it from the notification log.
 #[tokio::test]
-async fn members_of_a_cluster_explain_each_other() {
+async fn explain_covers_notifications_by_other_peers() {
     let sink = Sink::start().await;
-    let members = [free_addr(), free_addr()];
-    let member = |side: usize| {
+    let addresses = [free_addr(), free_addr()];
+    let peer = |side: usize| {
         TocsinBuilder::new(&alertmanager_yml(&sink))
-            .flag(format!("--cluster.listen-address={}", members[side]))
-            .flag(format!("--cluster.peer={}", members[1 - side]))
+            .flag(format!("--cluster.listen-address={}", addresses[side]))
+            .flag(format!("--cluster.peer={}", addresses[1 - side]))
             .flag(format!("--cluster.peer-name={}", ["a", "b"][side]))
             .flag("--cluster.peer-timeout=15s")
             .flag("--cluster.settle-timeout=0s")
             .flag("--dispatch.max-aggregation-groups=2")
     };
-    let (first, mut second) = (member(0).start().await, member(1).start().await);
-    eventually("they are a cluster", || async {
+    let (first, mut second) = (peer(0).start().await, peer(1).start().await);
+    eventually("the peers have formed a cluster", || async {
         let peers =
             second.json("/api/v2/status").await["cluster"]["peers"].as_array().map(Vec::len);
         (peers == Some(2)).then_some(())
     })
     .await;
-    let says = async |tocsin: &Tocsin, name: &str, sentence: &str| {
+    let wait_for_verdict = async |tocsin: &Tocsin, name: &str, sentence: &str| {
         eventually(sentence, || async {
             let text = explain(tocsin, name).await["verdict"]["text"].clone();
             text.as_str()?.contains(sentence).then_some(())
@@ -342,24 +354,37 @@ async fn members_of_a_cluster_explain_each_other() {
         .await;
     };
     for name in ["Notified", "Alone", "Crowded"] {
-        second.push(&firing(name)).await.expect("an answer");
+        second.push(&firing(name)).await.expect("a response");
     }
     let waits = "ask the other members of the cluster too. From here: nobody is notified yet: \
                  it is the turn of other members of the cluster to notify team";
-    says(&second, "Alone", waits).await;
-    says(&second, "Crowded", "--dispatch.max-aggregation-groups").await;
-    first.push(&firing("Notified")).await.expect("an answer");
-    says(&second, "Notified", "team was notified by another member of the cluster after").await;
-    says(&second, "Alone", "team was notified after").await;
+    wait_for_verdict(&second, "Alone", waits).await;
+    wait_for_verdict(&second, "Crowded", "--dispatch.max-aggregation-groups").await;
+    first.push(&firing("Notified")).await.expect("a response");
+    wait_for_verdict(
+        &second,
+        "Notified",
+        "team was notified by another member of the cluster after",
+    )
+    .await;
+    wait_for_verdict(&second, "Alone", "team was notified after").await;
     assert_eq!(second.stop().await, Some(0));
     second.start().await;
-    says(&second, "Notified", "team was notified by another member of the cluster after").await;
-    let page = explained(&second, "Notified").await;
-    assert!(page.contains(&format!(" at {}", members[0])), "which member: {page}");
+    wait_for_verdict(
+        &second,
+        "Notified",
+        "team was notified by another member of the cluster after",
+    )
+    .await;
+    let output = explain_body(&second, "Notified").await;
+    assert!(
+        output.contains(&format!(" at {}", addresses[0])),
+        "the peer's address is missing: {output}"
+    );
     second.assert_replayed().await;
 }
 
-/// What happens while somebody looks is one more line.
+/// Asserts that `history --follow` prints a line for a new notification.
 async fn follow(tocsin: &Tocsin) {
     let mut following = Command::new(env!("CARGO_BIN_EXE_tocsin"))
         .args([
@@ -373,16 +398,16 @@ async fn follow(tocsin: &Tocsin) {
         .kill_on_drop(true)
         .spawn()
         .expect("the binary");
-    let mut lines = BufReader::new(following.stdout.take().expect("its output")).lines();
+    let mut lines = BufReader::new(following.stdout.take().expect("stdout")).lines();
     let mut next = async || lines.next_line().await.expect("a line").unwrap_or_default();
     assert!(next().await.starts_with("ID"));
     assert_eq!(next().await, "nothing.");
-    tocsin.push(&firing("New")).await.expect("an answer");
+    tocsin.push(&firing("New")).await.expect("a response");
     let line = next().await;
     assert!(line.contains("team  New ×1  first notification  "), "{line}");
 }
 
-/// The journal has what the history could not write any more.
+/// The history is completed from the journal after a kill.
 #[tokio::test]
 async fn a_kill_leaves_no_gap() {
     let sink = Sink::start().await;
@@ -391,10 +416,10 @@ async fn a_kill_leaves_no_gap() {
         .start()
         .await;
     eventually("the history", || async { tocsin.get("/api/v1/history").await }).await;
-    tocsin.push(&firing("Notified")).await.expect("an answer");
+    tocsin.push(&firing("Notified")).await.expect("a response");
     sink.wait_for_body(|body| body["groupLabels"]["alertname"] == "Notified").await;
-    // What follows from the answer is in the journal before anything else happens.
-    tocsin.push(&firing("Silenced")).await.expect("an answer");
+    // The notification's outcome reaches the journal before this push is accepted.
+    tocsin.push(&firing("Silenced")).await.expect("a response");
     tocsin.kill().await;
     tocsin.start().await;
     eventually("the history has both", || async {
@@ -406,11 +431,11 @@ async fn a_kill_leaves_no_gap() {
         (notified("Notified") && notified("Silenced")).then_some(())
     })
     .await;
-    let answer = explain(&tocsin, "Notified").await;
-    assert_eq!(answer["firings"].as_array().map(Vec::len), Some(1), "{answer:#}");
+    let response = explain(&tocsin, "Notified").await;
+    assert_eq!(response["firings"].as_array().map(Vec::len), Some(1), "{response:#}");
 }
 
-/// What the history could not write is not in the records behind the last snapshot, but before it.
+/// The events that the history missed precede the last snapshot, so older segments must be read.
 #[tokio::test]
 async fn a_snapshot_leaves_no_gap() {
     let (mut tocsin, sink) = stopped_while_locked().await;
@@ -421,9 +446,9 @@ async fn a_snapshot_leaves_no_gap() {
     assert_eq!((&history["counts"], &history["notes"]), (&json!({ "notified": 3 }), &json!([])));
 }
 
-/// What the history could not write has left the journal too.
+/// The events that the history missed are gone from the journal too.
 #[tokio::test]
-async fn what_nobody_has_any_more_is_said_to_be_missing() {
+async fn a_gap_that_cannot_be_filled_is_reported() {
     let (mut tocsin, _sink) = stopped_while_locked().await;
     let first = tocsin.directory().join("data/journal/00000000000000000001.log");
     std::fs::remove_file(first).expect("the records before the snapshot");
@@ -437,7 +462,8 @@ async fn what_nobody_has_any_more_is_said_to_be_missing() {
     .await;
 }
 
-/// It has notified twice, and its history has only the first.
+/// Returns a stopped tocsin that has notified twice, but whose history has only the first
+/// notification.
 async fn stopped_while_locked() -> (Tocsin, Sink) {
     let sink = Sink::start().await;
     let mut tocsin = TocsinBuilder::new(&alertmanager_yml(&sink))
@@ -454,7 +480,7 @@ async fn stopped_while_locked() -> (Tocsin, Sink) {
 }
 
 async fn notify(tocsin: &Tocsin, sink: &Sink, name: &str) {
-    tocsin.push(&firing(name)).await.expect("an answer");
+    tocsin.push(&firing(name)).await.expect("a response");
     sink.wait_for_body(|body| body["groupLabels"]["alertname"] == name).await;
 }
 
@@ -465,7 +491,7 @@ async fn wait_for_notified(tocsin: &Tocsin, count: u64) {
     .await;
 }
 
-/// Nobody else writes the history until this is dropped.
+/// Holds the history's write lock until the connection is dropped.
 async fn lock(tocsin: &Tocsin) -> Connection {
     eventually("the history", || async { tocsin.get("/api/v1/history").await }).await;
     eventually("the lock", || async {
@@ -477,7 +503,7 @@ async fn lock(tocsin: &Tocsin) -> Connection {
 }
 
 #[tokio::test]
-async fn a_deleted_history_is_made_anew_from_the_journal() {
+async fn a_deleted_history_is_rebuilt_from_the_journal() {
     let sink = Sink::start().await;
     let tocsin = TocsinBuilder::new(&alertmanager_yml(&sink))
         .flag("--cluster.listen-address=")
@@ -485,34 +511,34 @@ async fn a_deleted_history_is_made_anew_from_the_journal() {
         .await;
     silence(&tocsin, "Silenced").await;
     for name in ["Silenced", "Notified"] {
-        tocsin.push(&firing(name)).await.expect("an answer");
+        tocsin.push(&firing(name)).await.expect("a response");
     }
     let both = || async {
         let history: Value = serde_json::from_str(&tocsin.get("/api/v1/history").await?).ok()?;
         (history["counts"] == json!({ "notified": 1, "silenced": 1 })).then_some(history)
     };
     let before = eventually("both are recorded", both).await;
-    // All before it is on disk with it.
-    tocsin.push(&firing("Notified")).await.expect("an answer");
+    // Once this push is accepted, all earlier records are on disk.
+    tocsin.push(&firing("Notified")).await.expect("a response");
     std::fs::write(tocsin.directory().join("data/history.db"), "").expect("the history");
-    eventually("an emptied one has both again", both).await;
+    eventually("the truncated history is rebuilt", both).await;
     std::fs::remove_file(tocsin.directory().join("data/history.db")).expect("the history");
-    let after = eventually("both are there again", both).await;
+    let after = eventually("the deleted history is rebuilt", both).await;
     for name in ["at", "alertname", "file", "line"] {
         assert_eq!(after["events"][0][name], before["events"][0][name], "{name}");
     }
-    let page = tocsin.printed(&["history", "show", &after["events"][1]["id"].to_string()]).await;
-    assert!(page.contains("team  not notified: silenced by"), "{page}");
-    let page = tocsin.printed(&["explain", "--verbose", "Notified"]).await;
+    let output = tocsin.printed(&["history", "show", &after["events"][1]["id"].to_string()]).await;
+    assert!(output.contains("team  not notified: silenced by"), "{output}");
+    let output = tocsin.printed(&["explain", "--verbose", "Notified"]).await;
     assert!(
-        page.contains("passes by  route: alertname=")
-            && page.contains(r#"does not match "Notified""#),
-        "{page}"
+        output.contains("passes by  route: alertname=")
+            && output.contains(r#"does not match "Notified""#),
+        "{output}"
     );
 }
 
 #[tokio::test]
-async fn who_pushed_an_alert_and_its_labels_before_relabelling_are_kept() {
+async fn the_sender_and_the_labels_before_relabeling_are_recorded() {
     let yaml = "global: {external_labels: {cluster: eu1}}\n\
                 alerting: {alert_relabel_configs: [{regex: replica, action: labeldrop}]}\n";
     let tocsin = TocsinBuilder::new(yaml).start().await;
@@ -522,7 +548,7 @@ async fn who_pushed_an_alert_and_its_labels_before_relabelling_are_kept() {
     push.json(&json!([{ "labels": { "alertname": "Disk", "replica": "a" } }]))
         .send()
         .await
-        .expect("an answer");
+        .expect("a response");
     let arrival = r#"from Prometheus/3.5.3 at 127.0.0.1; cluster="eu1" added; replica="a" removed"#;
     eventually(arrival, || async {
         tocsin.printed(&["explain", "Disk"]).await.contains(arrival).then_some(())
@@ -530,12 +556,12 @@ async fn who_pushed_an_alert_and_its_labels_before_relabelling_are_kept() {
     .await;
 }
 
-/// Who notifies is an Alertmanager: what became of an alert on the way there is known, with a history and without.
+/// In sidecar mode, `explain` reports the outcome of forwarding, with or without a history.
 #[tokio::test]
 async fn forwarded_alerts_are_explained() {
-    let alertmanager = Peer::start(|seen| {
-        let is_refused = String::from_utf8_lossy(&seen.body).contains("Refused");
-        if is_refused { (400, Vec::new(), "no such label".to_owned()) } else { ok("{}") }
+    let alertmanager = MockServer::start(|recorded| {
+        let is_rejected = String::from_utf8_lossy(&recorded.body).contains("Refused");
+        if is_rejected { (400, Vec::new(), "no such label".to_owned()) } else { ok("{}") }
     })
     .await;
     let yaml = format!(
@@ -547,37 +573,40 @@ async fn forwarded_alerts_are_explained() {
     for flag in ["--history.enabled=true", "--history.enabled=false"] {
         let mut tocsin = TocsinBuilder::new(&yaml).flag(flag).start().await;
         for name in ["Forwarded", "Dropped", "Refused", "Spared"] {
-            tocsin.push(&firing(name)).await.expect("an answer");
+            tocsin.push(&firing(name)).await.expect("a response");
         }
-        eventually("it is known that it was forwarded", || async {
-            let answer = explain(&tocsin, "Forwarded").await;
-            let text = answer["verdict"]["text"].as_str()?.contains("has acknowledged this alert");
-            (text && answer["verdict"]["answer"] == "forwarded").then_some(())
+        eventually("explain reports the forwarding", || async {
+            let response = explain(&tocsin, "Forwarded").await;
+            let text =
+                response["verdict"]["text"].as_str()?.contains("has acknowledged this alert");
+            (text && response["verdict"]["answer"] == "forwarded").then_some(())
         })
         .await;
-        let dropped = explained(&tocsin, "Dropped").await;
+        let dropped = explain_body(&tocsin, "Dropped").await;
         assert!(
             dropped.contains("prometheus.yml:3: alert_relabel_configs[0] dropped"),
             "{dropped}"
         );
         let rows = tocsin.json("/api/v1/groups").await;
         let rows = rows["groups"].as_array().expect("rows");
-        let spared =
-            rows.iter().find(|row| row["labels"]["alertname"] == "Spared").expect("its row");
-        let nobody =
+        let spared = rows
+            .iter()
+            .find(|row| row["labels"]["alertname"] == "Spared")
+            .expect("the row of Spared");
+        let dropped_row =
             json!([{ "state": "dropped", "receiver": alertmanager.address().to_string() }]);
-        assert_eq!(spared["notifications"], nobody);
-        let never = explained(&tocsin, "Never").await;
+        assert_eq!(spared["notifications"], dropped_row);
+        let never = explain_body(&tocsin, "Never").await;
         assert_eq!(never.contains("--history.enabled=false"), flag.ends_with("false"), "{never}");
         if flag.ends_with("true") {
-            eventually("it is known that it was refused", || async {
-                let answer = explain(&tocsin, "Refused").await;
-                answer["verdict"]["text"].as_str()?.contains("refuses this alert").then_some(())
+            eventually("explain reports the rejection", || async {
+                let response = explain(&tocsin, "Refused").await;
+                response["verdict"]["text"].as_str()?.contains("refuses this alert").then_some(())
             })
             .await;
             assert_eq!(tocsin.stop().await, Some(0));
             tocsin.start().await;
-            let dropped = explained(&tocsin, "Dropped").await;
+            let dropped = explain_body(&tocsin, "Dropped").await;
             assert!(
                 dropped.contains("prometheus.yml:3: alert_relabel_configs[0] dropped"),
                 "{dropped}"
@@ -597,17 +626,17 @@ async fn forwarded_alerts_are_explained() {
 }
 
 #[tokio::test]
-async fn an_alertmanager_says_what_it_makes_of_an_alert() {
-    let alertmanager = Peer::start(|seen| {
-        let is_asked = seen.method == reqwest::Method::GET && seen.uri.path() == "/api/v2/alerts";
-        if seen.uri.path() == "/api/v2/silence/3f2c" {
+async fn explain_includes_the_state_at_the_alertmanager() {
+    let alertmanager = MockServer::start(|recorded| {
+        let is_list_request = recorded.method == reqwest::Method::GET && recorded.uri.path() == "/api/v2/alerts";
+        if recorded.uri.path() == "/api/v2/silence/3f2c" {
             return ok(json!({
                 "id": "3f2c", "status": { "state": "active" }, "updatedAt": ago(9), "comment": "", "createdBy": "bob",
                 "startsAt": ago(3600), "endsAt": ago(-3600), "matchers": [],
             })
             .to_string());
         }
-        let by = if seen.uri.query().is_some_and(|query| query.contains("Quiet")) { json!(["3f2c"]) } else { json!([]) };
+        let by = if recorded.uri.query().is_some_and(|query| query.contains("Quiet")) { json!(["3f2c"]) } else { json!([]) };
         let alert = |name: &str| {
             json!({
                 "labels": { "alertname": name, "instance": "db1" }, "fingerprint": "0",
@@ -615,7 +644,7 @@ async fn an_alertmanager_says_what_it_makes_of_an_alert() {
                 "status": { "state": "suppressed", "silencedBy": by, "inhibitedBy": [], "mutedBy": [] },
             })
         };
-        ok(if is_asked { json!([alert("Quiet"), alert("Loud")]).to_string() } else { "{}".to_owned() })
+        ok(if is_list_request { json!([alert("Quiet"), alert("Loud")]).to_string() } else { "{}".to_owned() })
     })
     .await;
     let yaml = format!(
@@ -623,7 +652,7 @@ async fn an_alertmanager_says_what_it_makes_of_an_alert() {
         alertmanager.address()
     );
     let tocsin = TocsinBuilder::new(&yaml).start().await;
-    for (name, word, sentence) in [
+    for (name, kind, sentence) in [
         ("Quiet", "silenced", "has this alert, where bob has silenced it."),
         (
             "Loud",
@@ -631,22 +660,22 @@ async fn an_alertmanager_says_what_it_makes_of_an_alert() {
             "has acknowledged this alert. Who is notified is decided there: http://127.0.0.1:",
         ),
     ] {
-        tocsin.push(&firing(name)).await.expect("an answer");
-        eventually("it is known what becomes of it", || async {
+        tocsin.push(&firing(name)).await.expect("a response");
+        eventually("explain reports the upstream state", || async {
             let verdict = explain(&tocsin, name).await["verdict"].clone();
-            (verdict["answer"] == word && verdict["text"].as_str()?.contains(sentence))
+            (verdict["answer"] == kind && verdict["text"].as_str()?.contains(sentence))
                 .then_some(())
         })
         .await;
     }
 }
 
-/// No Alertmanager answers: at first nobody is notified, then somebody is from here.
+/// No Alertmanager responds. The alert is pending at first, and then the fallback notifies.
 #[tokio::test]
 async fn a_fallback_is_explained_before_and_after() {
     let sink = Sink::start().await;
     let dead = free_port();
-    for (after, word, sentence) in [
+    for (after, kind, sentence) in [
         (
             "1h",
             "pending",
@@ -665,14 +694,14 @@ async fn a_fallback_is_explained_before_and_after() {
             .flag(format!("--delivery.fallback-after={after}"))
             .start()
             .await;
-        tocsin.push(&firing("Notified")).await.expect("an answer");
-        eventually(word, || async {
+        tocsin.push(&firing("Notified")).await.expect("a response");
+        eventually(kind, || async {
             let verdict = explain(&tocsin, "Notified").await["verdict"].clone();
-            (verdict["answer"] == word && verdict["text"].as_str()?.contains(&sentence))
+            (verdict["answer"] == kind && verdict["text"].as_str()?.contains(&sentence))
                 .then_some(())
         })
         .await;
-        if word == "notified" {
+        if kind == "notified" {
             eventually("the history marks it", || async {
                 let listed = tocsin.printed(&["history"]).await;
                 listed.contains("first notification (fallback)").then_some(())
@@ -684,16 +713,16 @@ async fn a_fallback_is_explained_before_and_after() {
 }
 
 #[tokio::test]
-async fn what_no_alertmanager_took_is_explained_when_it_is_over() {
+async fn an_alert_that_resolved_before_it_was_forwarded_is_explained() {
     let target = format!("127.0.0.1:{}", free_port());
     let yaml =
         format!("alerting: {{alertmanagers: [{{static_configs: [{{targets: ['{target}']}}]}}]}}");
     let tocsin = TocsinBuilder::new(&yaml).start().await;
     let mut alert = firing("Brief");
-    tocsin.push(&alert).await.expect("an answer");
+    tocsin.push(&alert).await.expect("a response");
     alert[0]["endsAt"] = json!(ago(0));
-    tocsin.push(&alert).await.expect("an answer");
-    eventually("it is over", || async {
+    tocsin.push(&alert).await.expect("a response");
+    eventually("the alert has resolved", || async {
         let verdict = explain(&tocsin, "Brief").await["verdict"].clone();
         let sentence = "before an Alertmanager had acknowledged it.";
         (verdict["answer"] == "resolved" && verdict["text"].as_str()?.ends_with(sentence))
@@ -703,29 +732,34 @@ async fn what_no_alertmanager_took_is_explained_when_it_is_over() {
 }
 
 #[tokio::test]
-async fn what_waits_is_counted_when_the_last_alertmanager_is_gone() {
+async fn pending_alerts_are_counted_after_the_last_alertmanager_is_removed() {
     let target = format!("127.0.0.1:{}", free_port());
     let yaml = |targets: &str| {
         format!("alerting: {{alertmanagers: [{{static_configs: [{{targets: [{targets}]}}]}}]}}")
     };
     let tocsin = TocsinBuilder::new(&yaml(&format!("'{target}'"))).start().await;
     let count = async |name: &str| tocsin.json("/api/v1/queues").await["data"][name].clone();
-    eventually("it is discovered", || async { count("alertmanagers").await.get(0).map(drop) })
-        .await;
-    tocsin.push(&firing("Waiting")).await.expect("an answer");
+    eventually("it is discovered", || async {
+        count("the Alertmanager is discovered").await.get(0).map(drop)
+    })
+    .await;
+    tocsin.push(&firing("Waiting")).await.expect("a response");
     tocsin.set_config(&yaml(""));
     assert_eq!(tocsin.reload().await.0, 200);
-    eventually("it waits", || async { (count("undiscovered").await == 1).then_some(()) }).await;
+    eventually("the alert is pending", || async {
+        (count("undiscovered").await == 1).then_some(())
+    })
+    .await;
 }
 
-/// Why there is no answer.
-async fn explained(tocsin: &Tocsin, name: &str) -> String {
+/// The raw body of the `explain` response, which may be an error.
+async fn explain_body(tocsin: &Tocsin, name: &str) -> String {
     let path = format!("/api/v1/explain?filter=alertname=%22{name}%22");
-    let answer = tocsin.request(reqwest::Method::GET, &path).send().await.expect("an answer");
-    answer.text().await.expect("a text")
+    let response = tocsin.request(reqwest::Method::GET, &path).send().await.expect("a response");
+    response.text().await.expect("a body")
 }
 
-/// Another program keeps the file of the history locked: people are notified as ever, and nothing is lost.
+/// While another program locks the history, notifications go out as usual and no event is lost.
 #[tokio::test]
 async fn a_locked_history_delays_no_notification() {
     let sink = Sink::start().await;
@@ -735,8 +769,11 @@ async fn a_locked_history_delays_no_notification() {
         .await;
     let other = lock(&tocsin).await;
     notify(&tocsin, &sink, "Notified").await;
-    eventually("it is said that the history is not written", || async {
-        tocsin.get("/-/ready?verbose").await.filter(|page| page.contains("history: not written"))
+    eventually("readiness reports that the history is not written", || async {
+        tocsin
+            .get("/-/ready?verbose")
+            .await
+            .filter(|output| output.contains("history: not written"))
     })
     .await;
     let more = if full() { 60 } else { 0 };
@@ -752,7 +789,7 @@ async fn a_locked_history_delays_no_notification() {
 }
 
 #[tokio::test]
-async fn a_notification_becomes_a_test() {
+async fn a_notification_can_be_exported_as_a_test() {
     let sink = Sink::start().await;
     let tocsin = TocsinBuilder::new(&format!(
         "route: {{receiver: team, group_by: [alertname], group_wait: 2s, group_interval: 2s}}\n\
@@ -763,7 +800,7 @@ async fn a_notification_becomes_a_test() {
     .await;
     for alerts in 1..=2 {
         let labels = json!({ "alertname": "Disk", "instance": alerts.to_string() });
-        tocsin.push(&json!([{ "labels": labels, "startsAt": ago(0) }])).await.expect("an answer");
+        tocsin.push(&json!([{ "labels": labels, "startsAt": ago(0) }])).await.expect("a response");
         sink.wait_for_body(|body| body["alerts"].as_array().is_some_and(|all| all.len() == alerts))
             .await;
     }
@@ -775,12 +812,12 @@ async fn a_notification_becomes_a_test() {
     let run = async |arguments: &[&str]| {
         let mut command = Command::new(env!("CARGO_BIN_EXE_tocsin"));
         let output = command.current_dir(tocsin.directory()).args(arguments).output().await;
-        String::from_utf8(output.expect("the binary").stdout).expect("text")
+        String::from_utf8(output.expect("the binary").stdout).expect("UTF-8")
     };
-    let page = tocsin.printed(&["history", "show", &id]).await;
+    let output = tocsin.printed(&["history", "show", &id]).await;
     assert!(
-        page.contains("team/webhook[0]  new alerts added: 200 OK") && page.lines().count() == 3,
-        "{page}"
+        output.contains("team/webhook[0]  new alerts added: 200 OK") && output.lines().count() == 3,
+        "{output}"
     );
     let test = tocsin.printed(&["history", "show", &id, "--as-test"]).await;
     tocsin.set_file("then.yml", &test);

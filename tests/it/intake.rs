@@ -1,4 +1,5 @@
-//! `POST /api/v2/alerts`: what is accepted, what is refused and with which bytes, and what is made of it.
+//! `POST /api/v2/alerts`: what is accepted, the exact error responses, and how alerts are completed
+//! and relabeled.
 
 use reqwest::Method;
 use serde_json::{Value, json};
@@ -11,7 +12,7 @@ use crate::harness::{
 
 const JSON: &str = "Content-Type: application/json\r\n";
 
-/// A request of a client that does not go on afterwards, as bytes.
+/// A raw request with `Connection: close`.
 fn request(line: &str, headers: &str, body: &str) -> String {
     let length = body.len();
     format!(
@@ -19,8 +20,8 @@ fn request(line: &str, headers: &str, body: &str) -> String {
     )
 }
 
-/// Requests, and what Alertmanager answers to them: the status, the content type, the body. Go's texts for values
-/// of a wrong type are not among them: they are another with every version of Go.
+/// Requests with Alertmanager's response: status, content type and body. Errors for values of the
+/// wrong type are left out, because their text depends on the Go version.
 fn exchanges() -> Vec<(String, &'static str)> {
     let post = |body: &str| request("POST /api/v2/alerts", JSON, body);
     let with = |headers: &str| request("POST /api/v2/alerts", headers, "[]");
@@ -89,9 +90,9 @@ fn exchanges() -> Vec<(String, &'static str)> {
     ]
 }
 
-/// Status, content type and body of an answer in bytes.
-fn essence(answer: &str) -> String {
-    let (head, body) = answer.split_once("\r\n\r\n").expect("a head");
+/// Reduces a raw response to its status, content type and body.
+fn summarize(response: &str) -> String {
+    let (head, body) = response.split_once("\r\n\r\n").expect("a head");
     let status = head.split(' ').nth(1).expect("a status");
     let content_type = head
         .lines()
@@ -99,23 +100,23 @@ fn essence(answer: &str) -> String {
             line.to_ascii_lowercase().strip_prefix("content-type: ").map(str::to_owned)
         })
         .unwrap_or_else(|| "-".to_owned());
-    // Go lists them in the order of a map, which is another each time.
+    // Go lists the methods in map order, which is random.
     let body = body.replace("[POST,GET]", "[GET,POST]");
     format!("{status} {content_type} {body}")
 }
 
-async fn assert_answers(who: &str, api: &Api) {
+async fn assert_responses(who: &str, api: &Api) {
     for (request, expected) in exchanges() {
-        assert_eq!(essence(&api.wire(&request).await), expected, "{who} to\n{request}");
+        assert_eq!(summarize(&api.raw_request(&request).await), expected, "{who} to\n{request}");
     }
     let good: Vec<_> = api.firing("from").await;
-    assert_eq!(good, ["mixed"], "{who}: the good alert of a mixed request is kept");
+    assert_eq!(good, ["mixed"], "{who}: the valid alert of a mixed request is kept");
 }
 
 #[tokio::test]
-async fn answers_are_those_of_alertmanager() {
+async fn responses_match_alertmanager() {
     let tocsin = TocsinBuilder::forwarding_to(&[]).start().await;
-    assert_answers("tocsin", &tocsin).await;
+    assert_responses("tocsin", &tocsin).await;
     assert_eq!(tocsin.metric("tocsin_alerts_invalid_total", &[]).await, Some(5.0));
     tocsin.assert_balance().await;
 }
@@ -125,15 +126,15 @@ async fn answers_are_those_of_alertmanager() {
 async fn a_real_alertmanager_gives_the_expected_responses() {
     let peer =
         Alertmanager::start("0.33", "route: { receiver: x }\nreceivers: [{ name: x }]\n").await;
-    assert_answers("Alertmanager", &Api::new(peer.port())).await;
+    assert_responses("Alertmanager", &Api::new(peer.port())).await;
 }
 
 #[tokio::test]
-async fn the_removed_api_says_what_to_use() {
+async fn the_removed_v1_api_points_to_v2() {
     let tocsin = TocsinBuilder::forwarding_to(&[]).start().await;
-    let answer = tocsin.wire(&request("POST /api/v1/alerts", JSON, "[]")).await;
+    let response = tocsin.raw_request(&request("POST /api/v1/alerts", JSON, "[]")).await;
     let (status, body) =
-        (answer.split(' ').nth(1), answer.split("\r\n\r\n").nth(1).expect("a body"));
+        (response.split(' ').nth(1), response.split("\r\n\r\n").nth(1).expect("a body"));
     assert_eq!(status, Some("410"));
     let body: Value = serde_json::from_str(body).expect("JSON");
     assert_eq!(body["status"], "deprecated");
@@ -141,7 +142,7 @@ async fn the_removed_api_says_what_to_use() {
 }
 
 #[tokio::test]
-async fn a_body_that_is_too_large_is_refused_before_it_is_read() {
+async fn an_oversized_body_is_rejected_before_it_is_read() {
     let tocsin = TocsinBuilder::forwarding_to(&[]).flag("--web.max-body-size=1000").start().await;
     let announced = format!(
         "POST /api/v2/alerts HTTP/1.1\r\nHost: x\r\nConnection: close\r\n{JSON}Content-Length: 1000000000\r\n\r\n["
@@ -151,24 +152,24 @@ async fn a_body_that_is_too_large_is_refused_before_it_is_read() {
         "POST /api/v2/alerts HTTP/1.1\r\nHost: x\r\nConnection: close\r\n{JSON}Transfer-Encoding: chunked\r\n\r\n{chunk}"
     );
     for request in [announced, chunked] {
-        let answer = tocsin.wire(&request).await;
+        let response = tocsin.raw_request(&request).await;
         assert_eq!(
-            essence(&answer),
+            summarize(&response),
             "413 application/json \"the request body is larger than 1000 bytes\"\n"
         );
     }
     assert_eq!(tocsin.push(&firing(0..1)).await, Ok(200));
 }
 
-/// A connection on which `bytes` were sent and nothing follows.
-async fn stuck(api: &Api, bytes: &str) -> TcpStream {
+/// Opens a connection, sends `bytes`, and leaves it open.
+async fn stalled_connection(api: &Api, bytes: &str) -> TcpStream {
     let mut connection = TcpStream::connect(api.address()).await.expect("a connection");
-    connection.write_all(bytes.as_bytes()).await.expect("a piece of a request");
+    connection.write_all(bytes.as_bytes()).await.expect("a partial request");
     connection
 }
 
 #[tokio::test]
-async fn slow_and_broken_clients_cost_the_others_nothing() {
+async fn slow_and_broken_clients_do_not_affect_others() {
     let tocsin = TocsinBuilder::forwarding_to(&[]).flag("--web.read-timeout=1s").start().await;
     let half = format!(
         "POST /api/v2/alerts HTTP/1.1\r\nHost: x\r\n{JSON}Content-Length: 500\r\n\r\n[{{\"labels\":"
@@ -176,24 +177,24 @@ async fn slow_and_broken_clients_cost_the_others_nothing() {
     let mut waiting = Vec::new();
     for number in 0..100 {
         let bytes = if number % 2 == 0 { half.as_str() } else { "POST /api/v2/al" };
-        waiting.push(stuck(&tocsin, bytes).await);
+        waiting.push(stalled_connection(&tocsin, bytes).await);
     }
     for number in 0..20 {
         assert_eq!(tocsin.push(&firing(number..number + 1)).await, Ok(200));
-        drop(stuck(&tocsin, &half).await);
+        drop(stalled_connection(&tocsin, &half).await);
     }
     for mut connection in waiting.into_iter().step_by(2) {
-        let mut answer = vec![0; 12];
-        let read = tokio::time::timeout(DEADLINE, connection.read_exact(&mut answer)).await;
-        read.expect("an answer in time").expect("an answer");
-        assert_eq!(answer, b"HTTP/1.1 408");
+        let mut response = vec![0; 12];
+        let read = tokio::time::timeout(DEADLINE, connection.read_exact(&mut response)).await;
+        read.expect("a response in time").expect("a response");
+        assert_eq!(response, b"HTTP/1.1 408");
     }
-    assert_eq!(tocsin.firing("n").await, numbers(0..20), "nothing of half a request is accepted");
+    assert_eq!(tocsin.firing("n").await, numbers(0..20), "partial requests are not accepted");
     tocsin.assert_balance().await;
 }
 
 #[tokio::test]
-async fn times_are_set_or_left_as_they_came() {
+async fn missing_times_get_defaults_and_given_times_are_kept() {
     let sink = Sink::start().await;
     let tocsin = TocsinBuilder::forwarding_to(&[sink.address().to_string()]).start().await;
     let (began, ended) = (ago(100), ago(1));
@@ -207,12 +208,13 @@ async fn times_are_set_or_left_as_they_came() {
     ]);
     let before = ago(1);
     assert_eq!(tocsin.push(&alerts).await, Ok(200));
-    let taken = sink.wait_for(5).await;
-    let alert =
-        |number: &str| taken.iter().find(|alert| alert["labels"]["n"] == *number).expect("it");
+    let accepted = sink.wait_for(5).await;
+    let alert = |number: &str| {
+        accepted.iter().find(|alert| alert["labels"]["n"] == *number).expect("the alert")
+    };
     let set = alert("0")["startsAt"].as_str().expect("a time").to_owned();
     assert!(set >= before, "{set}");
-    // Go's zero time, which Alertmanager takes for missing: its resolve_timeout rules.
+    // Alertmanager treats Go's zero time as missing, and applies its `resolve_timeout`.
     let missing = json!("0001-01-01T00:00:00.000Z");
     assert_eq!(alert("0")["endsAt"], missing);
     assert_eq!((&alert("1")["startsAt"], &alert("1")["endsAt"]), (&json!(began), &missing));
@@ -269,7 +271,8 @@ async fn external_labels_and_relabelling_are_applied_and_drops_are_shown() {
         assert_eq!(tocsin.push(&alerts).await, Ok(200));
     }
     sink.wait_for(2).await;
-    let mut labels: Vec<_> = sink.taken().iter().map(|alert| alert["labels"].to_string()).collect();
+    let mut labels: Vec<_> =
+        sink.accepted().iter().map(|alert| alert["labels"].to_string()).collect();
     labels.sort();
     labels.dedup();
     assert_eq!(
@@ -300,11 +303,12 @@ async fn external_labels_and_relabelling_are_applied_and_drops_are_shown() {
             ),
         ]
     );
-    let why = tocsin.json("/api/v1/explain?filter=alertname=%22C%22").await;
-    let why = why["error"].as_str().expect("a sentence");
+    let explanation = tocsin.json("/api/v1/explain?filter=alertname=%22C%22").await;
+    let explanation = explanation["error"].as_str().expect("an error message");
     assert!(
-        why.starts_with("prometheus.yml:10: alert_relabel_configs[0] dropped {alertname=\"C\""),
-        "{why}"
+        explanation
+            .starts_with("prometheus.yml:10: alert_relabel_configs[0] dropped {alertname=\"C\""),
+        "{explanation}"
     );
     let dropped = "tocsin_alerts_relabel_dropped_total";
     assert_eq!(tocsin.metric(dropped, &["rule=\"0\""]).await, Some(2.0));
@@ -313,7 +317,7 @@ async fn external_labels_and_relabelling_are_applied_and_drops_are_shown() {
 }
 
 #[tokio::test]
-async fn the_prometheus_in_front_may_have_relabelled_already() {
+async fn relabeling_can_be_disabled() {
     let sink = Sink::start().await;
     let tocsin = relabelling(&sink).flag("--no-alerts.relabel").start().await;
     let labels = json!({ "alertname": "Watchdog", "replica": "1", "severity": "none" });
@@ -322,17 +326,17 @@ async fn the_prometheus_in_front_may_have_relabelled_already() {
 }
 
 #[tokio::test]
-async fn what_comes_back_to_its_tocsin_changes_nothing() {
+async fn a_request_that_loops_back_is_rejected() {
     let sink = Sink::start().await;
     let tocsin = TocsinBuilder::forwarding_to(&[sink.address().to_string()]).start().await;
     let push = |path: String, number: usize| {
         let request = tocsin.request(Method::POST, "/api/v2/alerts").header("Tocsin-Path", path);
         let request = request.json(&firing(number..number + 1));
-        async move { request.send().await.expect("an answer") }
+        async move { request.send().await.expect("a response") }
     };
-    let answer = push("somebody-else".to_owned(), 0).await;
-    assert_eq!(answer.status(), 200);
-    let id = answer.headers()["tocsin-id"].to_str().expect("an id").to_owned();
+    let response = push("somebody-else".to_owned(), 0).await;
+    assert_eq!(response.status(), 200);
+    let id = response.headers()["tocsin-id"].to_str().expect("an id").to_owned();
     sink.wait_for(1).await;
     assert_eq!(sink.received()[0].headers["tocsin-path"], format!("somebody-else,{id}"));
 
@@ -345,22 +349,22 @@ async fn what_comes_back_to_its_tocsin_changes_nothing() {
 }
 
 #[tokio::test]
-async fn a_full_store_refuses_what_it_does_not_know() {
+async fn a_full_store_rejects_only_new_alerts() {
     let tocsin = TocsinBuilder::forwarding_to(&[]).flag("--alerts.max=10").start().await;
     assert_eq!(tocsin.push(&firing(0..10)).await, Ok(200));
     let request = tocsin.request(Method::POST, "/api/v2/alerts").json(&firing(5..13));
-    let answer = request.send().await.expect("an answer");
-    assert_eq!(answer.status(), 503);
-    assert_eq!(answer.headers()["retry-after"], "60");
+    let response = request.send().await.expect("a response");
+    assert_eq!(response.status(), 503);
+    assert_eq!(response.headers()["retry-after"], "60");
     assert_eq!(
-        answer.text().await.expect("a text"),
+        response.text().await.expect("a body"),
         "\"the store is full: 3 unknown alerts were not accepted\"\n"
     );
-    assert_eq!(tocsin.push(&firing(0..10)).await, Ok(200), "what is known may be repeated");
+    assert_eq!(tocsin.push(&firing(0..10)).await, Ok(200), "known alerts can be resent");
     assert_eq!(tocsin.firing("n").await, numbers(0..10));
-    eventually("the refusals are counted", || async {
-        let refused = tocsin.metric("tocsin_alerts_refused_total", &[]).await?;
-        (refused == 3.0).then_some(())
+    eventually("the rejections are counted", || async {
+        let rejected = tocsin.metric("tocsin_alerts_refused_total", &[]).await?;
+        (rejected == 3.0).then_some(())
     })
     .await;
     tocsin.assert_balance().await;

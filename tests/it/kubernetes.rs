@@ -1,5 +1,5 @@
-//! `alerting:` as the Prometheus operator and the Prometheus chart write it, unchanged, in a pod of a cluster whose API
-//! server has troubles.
+//! Kubernetes discovery with the unchanged `alerting:` sections of the Prometheus operator and the
+//! Helm chart, against an unreliable API server.
 
 use std::net::Ipv4Addr;
 use std::path::Path;
@@ -70,8 +70,8 @@ alerting:
       action: keep
 ";
 
-/// Starts the program with its service account where the kubelet puts it, in a mount namespace that ends with the
-/// process.
+/// Starts the program in a private mount namespace, with its service account where the kubelet
+/// mounts it.
 const AS_A_POD: [&str; 5] = [
     "unshare",
     "--mount",
@@ -80,7 +80,7 @@ const AS_A_POD: [&str; 5] = [
     r#"mount -t tmpfs tmpfs /run && mkdir -p /run/secrets/kubernetes.io && cp -r account /run/secrets/kubernetes.io/serviceaccount && exec "$0" "$@""#,
 ];
 
-/// An API server, and the service account by which a process started in `directory` [as a pod](AS_A_POD) asks it.
+/// Starts an API server, and writes its service account to `directory` for [`AS_A_POD`].
 async fn start_server(directory: &Path) -> ApiServer {
     let authority = Authority::new("cluster");
     let account = directory.join("account");
@@ -109,8 +109,8 @@ async fn wait_for_active(tocsin: &Api, addresses: &[String]) {
     let wanted: Vec<_> =
         addresses.iter().map(|address| format!("http://{address}/api/v2/alerts")).collect();
     eventually(&format!("{wanted:?} are active"), || async {
-        let page = tocsin.json("/api/v1/alertmanagers").await;
-        let active = page["data"]["activeAlertmanagers"].as_array().expect("a list");
+        let body = tocsin.json("/api/v1/alertmanagers").await;
+        let active = body["data"]["activeAlertmanagers"].as_array().expect("a list");
         let mut active: Vec<_> =
             active.iter().map(|one| one["url"].as_str().expect("a URL").to_owned()).collect();
         active.sort();
@@ -124,7 +124,7 @@ fn metadata(name: &str, labels: Value) -> Value {
     json!({ "name": name, "namespace": "monitoring", "labels": labels })
 }
 
-/// The endpoints of the operator's Alertmanagers, old and new, with one at this sink.
+/// Points the operator's Endpoints and EndpointSlice at `sink`.
 fn point_to(server: &ApiServer, sink: &Sink) {
     let (address, name) = (sink.address(), "alertmanager-operated");
     let ports = json!([
@@ -183,19 +183,19 @@ async fn operators_alertmanagers_are_followed(role: &str, port_name: &str) {
 
 #[tokio::test]
 #[ignore = "needs root"]
-async fn an_operators_section_with_endpoints() {
+async fn the_operator_config_works_with_endpoints() {
     operators_alertmanagers_are_followed("endpoints", "endpoint_port_name").await;
 }
 
 #[tokio::test]
 #[ignore = "needs root"]
-async fn an_operators_section_with_slices() {
+async fn the_operator_config_works_with_endpoint_slices() {
     operators_alertmanagers_are_followed("endpointslice", "endpointslice_port_name").await;
 }
 
 #[tokio::test]
 #[ignore = "needs root"]
-async fn a_charts_section() {
+async fn the_helm_chart_config_works_with_pods() {
     let (server, tocsin) = start_in_cluster(CHART).await;
     let pod = |name: &str, labels: Value, address: Ipv4Addr| {
         let ports = json!([{ "containerPort": 9093 }, { "containerPort": 9094 }]);
@@ -222,10 +222,10 @@ async fn a_charts_section() {
     wait_for_active(&tocsin, &[format!("{first}:9093")]).await;
 }
 
-/// All mappings in a file of Kubernetes.
+/// All mappings in a Kubernetes manifest, at any depth.
 fn mappings(value: &Value) -> Vec<&Value> {
     let inner: Vec<&Value> = match value {
-        Value::Object(members) => members.values().collect(),
+        Value::Object(fields) => fields.values().collect(),
         Value::Array(items) => items.iter().collect(),
         _ => Vec::new(),
     };
@@ -237,7 +237,7 @@ fn named<'v>(list: &'v Value, name: &Value) -> Option<&'v Value> {
     list.as_array()?.iter().find(|item| item["name"] == *name)
 }
 
-/// Puts what a container mounts below `root`.
+/// Creates a container's volume mounts under `root`.
 fn mount(root: &str, container: &Value, volumes: &Value, all: &[&Value]) {
     for mounted in container["volumeMounts"].as_array().expect("mounts") {
         let directory = format!("{root}{}", mounted["mountPath"].as_str().expect("a path"));
@@ -250,22 +250,22 @@ fn mount(root: &str, container: &Value, volumes: &Value, all: &[&Value]) {
             found["data"].as_object().or_else(|| found["stringData"].as_object())
         });
         for (name, text) in files.flatten() {
-            std::fs::write(format!("{directory}/{name}"), text.as_str().expect("a text"))
+            std::fs::write(format!("{directory}/{name}"), text.as_str().expect("a string"))
                 .expect("a file");
         }
     }
 }
 
-/// Starts tocsin's container of an example, with its own arguments and files. It answers its probe, and finds the
-/// Alertmanagers if the API server knows them.
-async fn example_runs(file: &str, finds: bool) {
+/// Runs the tocsin container of an example with its arguments and files, and asserts that its
+/// liveness probe succeeds. With `discovers`, it must also discover the Alertmanager.
+async fn example_runs(file: &str, discovers: bool) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("examples").join(file);
     let text = std::fs::read_to_string(path).expect("the example");
     let documents: Vec<Value> =
         text.split("\n---\n").map(|document| reinterpret(document.to_owned())).collect();
     assert!(documents.iter().all(Value::is_object), "{file} is YAML");
     let all: Vec<&Value> = documents.iter().flat_map(mappings).collect();
-    assert!(all.iter().any(|one| one["replicas"] == 2), "{file}: a pair");
+    assert!(all.iter().any(|one| one["replicas"] == 2), "{file}: expected two replicas");
     let name = json!("tocsin");
     let in_pod =
         all.iter().find_map(|pod| Some((named(&pod["containers"], &name)?, &pod["volumes"])));
@@ -282,7 +282,7 @@ async fn example_runs(file: &str, finds: bool) {
     let arguments = container["args"].as_array().expect("arguments").iter().map(|argument| {
         let argument = argument
             .as_str()
-            .expect("a text")
+            .expect("a string")
             .replace("127.0.0.1:9095", &format!("127.0.0.1:{port}"));
         argument.replacen("=/", &format!("={root}/"), 1).replacen(
             "unix:/",
@@ -303,12 +303,12 @@ async fn example_runs(file: &str, finds: bool) {
         .expect("the binary");
     let tocsin = Api::new(port);
     eventually(file, || async { tocsin.get("/-/ready").await }).await;
-    if finds {
+    if discovers {
         wait_for_active(&tocsin, &[sink.address().to_string()]).await;
     }
 
     let probe = container["livenessProbe"]["exec"]["command"].as_array().expect("a probe");
-    let probe = probe.iter().map(|word| word.as_str().expect("a text")).collect::<Vec<_>>();
+    let probe = probe.iter().map(|word| word.as_str().expect("a string")).collect::<Vec<_>>();
     assert_eq!(probe[0], "/usr/bin/tocsin");
     let mut command = Command::new(env!("CARGO_BIN_EXE_tocsin"));
     let command = command
@@ -321,9 +321,9 @@ async fn example_runs(file: &str, finds: bool) {
 
 #[tokio::test]
 #[ignore = "needs root"]
-async fn the_examples_run_as_they_are() {
+async fn the_example_manifests_run_unchanged() {
     example_runs("kube-prometheus-stack.values.yml", true).await;
     example_runs("prometheus-operator.yml", true).await;
-    // It asks the cluster's DNS, which is not here.
+    // This example needs the cluster's DNS, which the test does not provide.
     example_runs("kubernetes-sidecar.yml", false).await;
 }

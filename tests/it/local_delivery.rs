@@ -1,4 +1,4 @@
-//! An `alertmanager.yml` from outside: from a push to a webhook, across kills, restarts and reloads.
+//! Standalone mode from end to end: from a push to a webhook, across kills, restarts and reloads.
 
 mod kills;
 
@@ -13,7 +13,7 @@ use tokio::process::Command;
 use tokio::sync::watch;
 
 use crate::harness::{
-    Alertmanager, Api, Peer, Reply, Sink, Tocsin, TocsinBuilder, ago, eventually, ok,
+    Alertmanager, Api, MockServer, Reply, Sink, Tocsin, TocsinBuilder, ago, eventually, ok,
 };
 
 /// One route for everything, to a webhook at the sink.
@@ -26,13 +26,14 @@ fn alertmanager_yml(sink: &Sink, group_wait: &str, group_interval: &str) -> Stri
     )
 }
 
-/// Alone: without the flag an `alertmanager.yml` alone makes a member of a cluster at Alertmanager's port.
-fn alone(yaml: &str) -> TocsinBuilder {
+/// Disables clustering. With only an `alertmanager.yml`, it is on by default, on Alertmanager's
+/// port.
+fn without_cluster(yaml: &str) -> TocsinBuilder {
     TocsinBuilder::new(yaml).flag("--cluster.listen-address=")
 }
 
 async fn notifying(yaml: &str) -> Tocsin {
-    alone(yaml).start().await
+    without_cluster(yaml).start().await
 }
 
 fn firing(name: &str) -> Value {
@@ -43,10 +44,10 @@ fn ended(name: &str) -> Value {
     json!([{ "labels": { "alertname": name, "instance": "a" }, "startsAt": ago(5), "endsAt": ago(0) }])
 }
 
-/// What the sink received and accepted: the alert's name and the status of the message, in order.
+/// The alert name and status of each notification that the sink accepted, in order.
 fn received(sink: &Sink) -> Vec<(String, String)> {
-    let taken = sink.received().into_iter().filter(|request| request.taken);
-    taken
+    let accepted = sink.received().into_iter().filter(|request| request.accepted);
+    accepted
         .map(|request| {
             let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
             (text(&request.body["groupLabels"]["alertname"]), text(&request.body["status"]))
@@ -112,15 +113,15 @@ async fn an_acknowledged_alert_is_not_repeated() {
             command.args(["ack", name, "-a", "ana", "--for=1h", &url]).output().await.unwrap();
         (output.status.code(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
     };
-    let (code, said) = acknowledge("Down").await;
+    let (code, output) = acknowledge("Down").await;
     assert!(
-        code == Some(0) && said.starts_with("1 alert acknowledged by ana until it resolves"),
-        "{said}"
+        code == Some(0) && output.starts_with("1 alert acknowledged by ana until it resolves"),
+        "{output}"
     );
-    let (code, said) = acknowledge("Up").await;
-    assert!(code == Some(1) && said.contains("no alert fires that matches"), "{said}");
+    let (code, output) = acknowledge("Up").await;
+    assert!(code == Some(1) && output.contains("no alert fires that matches"), "{output}");
 
-    // Another group's repeats show that there was time for one.
+    // Another group's repeats show that enough time has passed for one.
     let before = received(&sink).len();
     tocsin.push(&firing("Other")).await.unwrap();
     let others =
@@ -130,7 +131,7 @@ async fn an_acknowledged_alert_is_not_repeated() {
         (others(&received) >= 4).then_some(received)
     })
     .await;
-    // One may have been under way.
+    // One repeat may have been in flight.
     assert!(received.len() <= others(&received) + 1, "{received:?}");
     let shown = tocsin.json("/api/v1/groups").await;
     assert_eq!(shown["counts"]["acknowledged"], 1, "{shown}");
@@ -139,7 +140,7 @@ async fn an_acknowledged_alert_is_not_repeated() {
 }
 
 #[tokio::test]
-async fn a_webhook_that_fails_is_tried_again() {
+async fn a_failed_webhook_is_retried() {
     let sink = Sink::start().await;
     sink.set_reply(Reply::Status(503));
     let tocsin = notifying(&alertmanager_yml(&sink, "0s", "10s")).await;
@@ -152,16 +153,16 @@ async fn a_webhook_that_fails_is_tried_again() {
         let failed = tocsin
             .metric("alertmanager_notification_requests_failed_total", &["\"webhook\""])
             .await?;
-        let failed_for_good =
+        let failed_permanently =
             tocsin.metric("alertmanager_notifications_failed_total", &["\"webhook\""]).await?;
-        (failed >= 2.0 && failed_for_good == 0.0).then_some(())
+        (failed >= 2.0 && failed_permanently == 0.0).then_some(())
     })
     .await;
     tocsin.assert_balance().await;
 }
 
 #[tokio::test]
-async fn a_clean_restart_repeats_nothing_and_forgets_nothing() {
+async fn a_clean_restart_neither_repeats_nor_loses_notifications() {
     let sink = Sink::start().await;
     let mut tocsin = notifying(&alertmanager_yml(&sink, "0s", "1s")).await;
     tocsin.push(&firing("Down")).await.unwrap();
@@ -182,7 +183,7 @@ async fn a_clean_restart_repeats_nothing_and_forgets_nothing() {
 }
 
 #[tokio::test]
-async fn a_group_keeps_its_timer_when_we_are_killed() {
+async fn a_group_keeps_its_timer_across_a_kill() {
     let sink = Sink::start().await;
     let mut tocsin = notifying(&alertmanager_yml(&sink, "1h", "1m")).await;
     let due = async |tocsin: &Tocsin| {
@@ -201,10 +202,10 @@ async fn a_group_keeps_its_timer_when_we_are_killed() {
 }
 
 #[tokio::test]
-async fn alertmanagers_files_are_merged_in_and_written() {
+async fn alertmanagers_state_files_are_imported_and_written() {
     let sink = Sink::start().await;
     let yaml = alertmanager_yml(&sink, "0s", "1s");
-    let builder = alone(&yaml);
+    let builder = without_cluster(&yaml);
     let now = Timestamp::from_unix(jiff::Timestamp::now().as_second(), 0);
     let silence = Silence {
         id: "3f0a6f0e-6a0b-4f5c-9d3c-3a1f2b7c8d9e".into(),
@@ -239,7 +240,7 @@ async fn alertmanagers_files_are_merged_in_and_written() {
     assert_eq!(tocsin.metric("alertmanager_silences", &["state=\"active\""]).await, Some(1.0));
     assert_eq!(tocsin.stop().await, Some(0));
     assert_eq!(std::fs::read(tocsin.directory().join("data/silences")).unwrap(), file);
-    // As if one had come from Alertmanager: the files are there, the journal is not.
+    // As after a migration from Alertmanager: the state files exist, but no journal does.
     std::fs::remove_dir_all(tocsin.directory().join("data/journal")).unwrap();
     tocsin.start().await;
     tocsin.push(&firing("Loud")).await.unwrap();
@@ -253,7 +254,7 @@ async fn alertmanagers_files_are_merged_in_and_written() {
 }
 
 #[tokio::test]
-async fn a_reload_is_invisible_and_a_bad_file_changes_nothing() {
+async fn reloads_cause_no_notifications_and_a_bad_file_changes_nothing() {
     let sink = Sink::start().await;
     let tocsin = notifying(&alertmanager_yml(&sink, "0s", "1s")).await;
     tocsin.push(&firing("Down")).await.unwrap();
@@ -281,9 +282,8 @@ async fn a_reload_is_invisible_and_a_bad_file_changes_nothing() {
     tocsin.assert_balance().await;
 }
 
-/// A slow receiver costs the other one nothing.
 #[tokio::test]
-async fn a_dead_receiver_holds_up_nobody() {
+async fn a_hung_receiver_does_not_delay_another() {
     let (dead, alive) = (Sink::start().await, Sink::start().await);
     dead.set_reply(Reply::Never);
     let yaml = format!(
@@ -299,14 +299,14 @@ async fn a_dead_receiver_holds_up_nobody() {
         assert_eq!(tocsin.push(&firing(&format!("Alert{number}"))).await, Ok(200));
     }
     wait_notified(&alive, 50).await;
-    eventually("the dead one is asked as well", || async {
+    eventually("the hung receiver gets its requests too", || async {
         (dead.received().len() == 50).then_some(())
     })
     .await;
     tocsin.assert_balance().await;
 }
 
-/// Both halves at once: whatever is forwarded is notified from here as well.
+/// With `--delivery.local=always`, tocsin also notifies about every alert that it forwards.
 #[tokio::test]
 async fn with_both_kinds_of_file_an_alert_is_forwarded_and_notified() {
     let (alertmanager, hook) = (Sink::start().await, Sink::start().await);
@@ -323,7 +323,8 @@ async fn with_both_kinds_of_file_an_alert_is_forwarded_and_notified() {
     tocsin.assert_balance().await;
 }
 
-/// The fallback notifies each stranded alert once, across a kill, and resolves it after the Alertmanager is back.
+/// The fallback notifies each stranded alert once, across a kill, and resolves it after the
+/// Alertmanager is back.
 #[tokio::test]
 async fn the_fallback_opens_and_resolves_an_incident_for_each_stranded_alert() {
     let (alertmanager, hook) = (Sink::start().await, Sink::start().await);
@@ -334,7 +335,7 @@ async fn the_fallback_opens_and_resolves_an_incident_for_each_stranded_alert() {
         .start()
         .await;
     tocsin.push(&firing("Theirs")).await.unwrap();
-    eventually("the Alertmanager's answer is counted", || async {
+    eventually("the Alertmanager has accepted the alert", || async {
         let idle = tocsin.metric("tocsin_changes_total", &["reason=\"fallback_idle\""]).await?;
         (idle == 1.0).then_some(())
     })
@@ -344,7 +345,7 @@ async fn the_fallback_opens_and_resolves_an_incident_for_each_stranded_alert() {
     for number in 0..5 {
         tocsin.push(&firing(&format!("Ours{number}"))).await.unwrap();
     }
-    // A kill in between loses nothing of what is held back.
+    // A kill loses none of the alerts that wait for the fallback.
     tocsin.kill().await;
     tocsin.start().await;
     tocsin.push(&firing("Theirs")).await.unwrap();
@@ -363,9 +364,9 @@ async fn the_fallback_opens_and_resolves_an_incident_for_each_stranded_alert() {
     tocsin.assert_balance().await;
 }
 
-/// An Alertmanager acknowledges an alert and dies within `group_wait`: nobody was notified, so the fallback does it.
+/// An Alertmanager accepts an alert and dies during `group_wait`, before it has notified.
 #[tokio::test]
-async fn the_fallback_notifies_what_an_alertmanager_acknowledged_and_could_not_notify() {
+async fn the_fallback_notifies_an_alert_that_a_dying_alertmanager_accepted() {
     let (alertmanager, hook) = (Sink::start().await, Sink::start().await);
     let tocsin = TocsinBuilder::forwarding_to(&[alertmanager.address().to_string()])
         .file("alertmanager.yml", alertmanager_yml(&hook, "1h", "1s"))
@@ -386,13 +387,13 @@ async fn the_fallback_notifies_what_an_alertmanager_acknowledged_and_could_not_n
     tocsin.assert_balance().await;
 }
 
-/// A silence that an Alertmanager has holds back the fallback too, when that Alertmanager has died.
+/// The silences of a dead Alertmanager still apply to the fallback.
 #[tokio::test]
-async fn the_fallback_minds_the_alertmanagers_silences() {
+async fn the_fallback_respects_the_alertmanagers_silences() {
     let hook = Sink::start().await;
     let (is_down, state) = watch::channel(false);
-    let alertmanager = Peer::start(move |seen| {
-        if seen.uri.path() != "/api/v2/silences" {
+    let alertmanager = MockServer::start(move |recorded| {
+        if recorded.uri.path() != "/api/v2/silences" {
             return (if *state.borrow() { 503 } else { 200 }, Vec::new(), String::new());
         }
         let silence = json!([{
@@ -409,14 +410,14 @@ async fn the_fallback_minds_the_alertmanagers_silences() {
         .flag("--delivery.fallback-after=5s")
         .start()
         .await;
-    eventually("its silence is known", || async {
+    eventually("the silence is copied", || async {
         let active = tocsin.metric("alertmanager_silences", &["state=\"active\""]).await?;
         (active == 1.0).then_some(())
     })
     .await;
     let path = "/api/v2/silence/3f0a6f0e-6a0b-4f5c-9d3c-3a1f2b7c8d9e";
-    let end = tocsin.request(reqwest::Method::DELETE, path).send().await.expect("an answer");
-    assert_eq!(end.status(), 400, "it would go on at the Alertmanager");
+    let end = tocsin.request(reqwest::Method::DELETE, path).send().await.expect("a response");
+    assert_eq!(end.status(), 400, "the silence would stay active at the Alertmanager");
     is_down.send_replace(true);
     tocsin.push(&firing("Quiet")).await.unwrap();
     tocsin.push(&firing("Loud")).await.unwrap();
@@ -428,41 +429,40 @@ async fn the_fallback_minds_the_alertmanagers_silences() {
     .await;
     assert!(
         alertmanager.pushes().iter().any(|push| push.alerts() > 0),
-        "the Alertmanager is asked first"
+        "tocsin tries the Alertmanager first"
     );
     tocsin.assert_balance().await;
 }
 
-/// Carries what an Alertmanager keeps from one directory of data to another.
-fn carry(from: &Path, to: &Path) {
+/// Copies Alertmanager's state files from one data directory to another.
+fn copy_state_files(from: &Path, to: &Path) {
     std::fs::create_dir_all(to).expect("a directory");
     for file in ["silences", "nflog"] {
         std::fs::copy(from.join(file), to.join(file)).expect("a copy");
     }
 }
 
-/// From a real Alertmanager to us and back: the silences are the same, and nobody is notified twice.
+/// The silences stay the same, and no notification is sent twice.
 #[tokio::test]
 #[ignore = "needs real peers"]
-async fn people_come_from_a_real_alertmanager_and_go_back() {
+async fn migration_from_a_real_alertmanager_and_back_keeps_the_state() {
     let sink = Sink::start().await;
     let yaml = alertmanager_yml(&sink, "0s", "1s");
     let mut alertmanager = Alertmanager::start("0.33", &yaml).await;
-    let client = reqwest::Client::builder().no_proxy().build().expect("a client");
-    let theirs = Api::asked_by(client, format!("http://{}", alertmanager.address()));
+    let theirs = Api::new(alertmanager.port());
     let silence = json!({
         "startsAt": ago(1), "endsAt": ago(-3600), "createdBy": "alice", "comment": "maintenance",
         "matchers": [{ "name": "alertname", "value": "Quiet", "isRegex": false, "isEqual": true }],
     });
     let set = theirs.request(reqwest::Method::POST, "/api/v2/silences").json(&silence).send().await;
-    assert!(set.expect("an answer").status().is_success());
+    assert!(set.expect("a response").status().is_success());
     theirs.push(&firing("Loud")).await.unwrap();
     wait_notified(&sink, 1).await;
     let silences = theirs.json("/api/v2/silences").await;
     alertmanager.stop().await;
 
-    let builder = alone(&yaml);
-    carry(&alertmanager.directory().join("data"), &builder.directory().join("data"));
+    let builder = without_cluster(&yaml);
+    copy_state_files(&alertmanager.directory().join("data"), &builder.directory().join("data"));
     let mut tocsin = builder.start().await;
     assert_eq!(tocsin.json("/api/v2/silences").await, silences);
     for name in ["Loud", "Quiet", "New"] {
@@ -473,30 +473,30 @@ async fn people_come_from_a_real_alertmanager_and_go_back() {
     tocsin.assert_balance().await;
     assert_eq!(tocsin.stop().await, Some(0));
 
-    carry(&tocsin.directory().join("data"), &alertmanager.directory().join("data"));
+    copy_state_files(&tocsin.directory().join("data"), &alertmanager.directory().join("data"));
     alertmanager.start_again().await;
     assert_eq!(theirs.json("/api/v2/silences").await, silences);
     for name in ["Loud", "Quiet", "New", "Newest"] {
         theirs.push(&firing(name)).await.unwrap();
     }
-    eventually("the Alertmanager has looked at all of them", || async {
+    eventually("the Alertmanager has flushed all groups", || async {
         let silenced =
             theirs.metric("alertmanager_notifications_suppressed_total", &["\"silence\""]).await?;
-        let asked = theirs.metric("alertmanager_nflog_queries_total", &[]).await?;
-        (silenced >= 1.0 && asked >= 3.0).then_some(())
+        let queries = theirs.metric("alertmanager_nflog_queries_total", &[]).await?;
+        (silenced >= 1.0 && queries >= 3.0).then_some(())
     })
     .await;
     let received = wait_notified(&sink, 3).await;
     assert_eq!(received[2..], [message("Newest", "firing")]);
 }
 
-/// People search their logs for these words of Alertmanager's.
+/// Users search their logs for these messages, which match Alertmanager's.
 #[tokio::test]
-async fn the_log_at_debug_level_has_the_way_of_an_alert() {
+async fn the_debug_log_traces_an_alert() {
     let sink = Sink::start().await;
     let yaml = alertmanager_yml(&sink, "0s", "1s")
         + "inhibit_rules: [{source_matchers: [alertname=Down], target_matchers: [alertname=Slow]}]\n";
-    let tocsin = alone(&yaml).flag("--log.level=debug").start().await;
+    let tocsin = without_cluster(&yaml).flag("--log.level=debug").start().await;
     tocsin.push(&firing("Down")).await.unwrap();
     tocsin
         .wait_for_log(&["msg=\"Received alert\"", "component=dispatcher alert=Down[", "[active]"])

@@ -1,13 +1,13 @@
-//! `tocsin notify test`: what the services answer, and the exit code.
+//! `tocsin notify test`: its output and exit code.
 
 use std::path::Path;
 use std::process::Output;
 
 use tokio::process::Command;
 
-use crate::harness::{Peer, Sink, ok};
+use crate::harness::{MockServer, Sink, ok};
 
-/// Runs it; gives the exit code and what was printed on both outputs.
+/// Runs the command. Returns the exit code, stdout and stderr.
 pub(crate) async fn notify_test(
     directory: &Path,
     arguments: &[&str],
@@ -15,17 +15,19 @@ pub(crate) async fn notify_test(
     let mut command = Command::new(env!("CARGO_BIN_EXE_tocsin"));
     command.args(["notify", "test"]).args(arguments).current_dir(directory).kill_on_drop(true);
     let Output { status, stdout, stderr } = command.output().await.expect("the binary");
-    let text = |bytes| String::from_utf8(bytes).expect("text");
+    let text = |bytes| String::from_utf8(bytes).expect("UTF-8");
     (status.code(), text(stdout), text(stderr))
 }
 
 #[tokio::test]
-async fn every_integration_says_what_its_service_answers() {
+async fn the_response_of_every_integration_is_printed() {
     let good = Sink::start().await;
-    let bad = Peer::start(|seen| match seen.uri.path() {
-        "/refuses" => {
-            (400, Vec::new(), format!("no: {}\n{:?}", seen.uri, seen.header("authorization")))
-        }
+    let bad = MockServer::start(|recorded| match recorded.uri.path() {
+        "/refuses" => (
+            400,
+            Vec::new(),
+            format!("no: {}\n{:?}", recorded.uri, recorded.header("authorization")),
+        ),
         "/fails" => (503, Vec::new(), "busy".to_owned()),
         _ => ok("taken"),
     })
@@ -68,17 +70,18 @@ async fn every_integration_says_what_its_service_answers() {
     );
     assert_eq!(good.bodies()[1]["status"], "resolved");
 
-    // It need not be routed; what is wrong with its templates is reported, and it is notified all the same.
+    // The receiver needs no route. A template error is reported, and the notification is still
+    // sent.
     let (code, printed, _) = notify_test(here, &["--receiver=unrouted", "--state=mixed"]).await;
     assert_eq!(code, Some(0), "{printed}");
     let mut lines = printed.lines();
     assert_eq!(lines.next(), Some("unrouted/webhook/0: delivered: 200 OK: taken"));
-    let fault = lines.next().unwrap_or_default();
-    assert!(fault.starts_with("  the template of payload.a fails: template: "), "{fault}");
+    let error = lines.next().unwrap_or_default();
+    assert!(error.starts_with("  the template of payload.a fails: template: "), "{error}");
 }
 
 #[tokio::test]
-async fn without_anybody_to_notify_it_fails() {
+async fn it_fails_without_an_integration_to_test() {
     let directory = tempfile::tempdir().expect("a directory");
     let write =
         |name: &str, text: &str| std::fs::write(directory.path().join(name), text).expect("a file");

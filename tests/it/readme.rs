@@ -1,4 +1,4 @@
-//! What the README says to write and to run, as a new user would.
+//! Runs the files and commands of the README as a new user would.
 
 use std::path::Path;
 use std::process::Stdio;
@@ -7,13 +7,17 @@ use tokio::process::Command;
 
 use crate::harness::{Api, Sink, eventually, free_port};
 
-/// The texts between fences of a language.
-fn blocks<'a>(page: &'a str, language: &str) -> Vec<&'a str> {
+/// The contents of the fenced code blocks in `language`.
+fn blocks<'a>(markdown: &'a str, language: &str) -> Vec<&'a str> {
     let fence = format!("\n```{language}\n");
-    page.split(&fence).skip(1).map(|rest| rest.split("```").next().expect("a text")).collect()
+    markdown
+        .split(&fence)
+        .skip(1)
+        .map(|rest| rest.split("```").next().expect("a code block"))
+        .collect()
 }
 
-/// A command of the README.
+/// Builds a command from a line of the README.
 fn tocsin(line: &str) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_tocsin"));
     command
@@ -22,14 +26,14 @@ fn tocsin(line: &str) -> Command {
     command
 }
 
-/// Each layout: its files, named by their first lines, its command, and those that show whether it works. Only the
-/// addresses and the root of the paths are others.
+/// For each deployment, writes its files (named in their first lines), starts tocsin and runs the
+/// checks. Only addresses and path prefixes are replaced.
 #[tokio::test]
 async fn every_layout_works() {
-    let page = std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("README.md"))
-        .expect("it");
+    let markdown = std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("README.md"))
+        .expect("the README");
     let layouts: Vec<&str> =
-        page.split("\n## ").filter(|section| section.contains("```bash")).collect();
+        markdown.split("\n## ").filter(|section| section.contains("```bash")).collect();
     assert_eq!(layouts.len(), 2);
     for layout in layouts {
         let (root, port) = (tempfile::tempdir().expect("a directory"), free_port());
@@ -67,18 +71,19 @@ async fn every_layout_works() {
     }
 }
 
-/// The page on tests of a configuration: its files, named by their first lines, its command and what that prints.
+/// Writes the files in `docs/testing.md` (named in their first lines), runs its command and
+/// compares the output.
 #[tokio::test]
-async fn the_tests_of_a_configuration_end_as_their_page_says() {
-    let page =
+async fn the_config_test_example_prints_what_the_docs_show() {
+    let markdown =
         std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/testing.md"))
-            .expect("it");
+            .expect("the page");
     let directory = tempfile::tempdir().expect("a directory");
-    for file in blocks(&page, "yaml") {
+    for file in blocks(&markdown, "yaml") {
         let name = file.lines().next().and_then(|line| line.strip_prefix("# ")).expect("a name");
         std::fs::write(directory.path().join(name), file).expect("a file");
     }
-    let (command, printed) = blocks(&page, "console")[0].split_once('\n').expect("lines");
+    let (command, printed) = blocks(&markdown, "console")[0].split_once('\n').expect("lines");
     let output = tocsin(command.trim_start_matches("$ "))
         .current_dir(&directory)
         .output()

@@ -1,4 +1,4 @@
-//! A real Prometheus in front, real Alertmanagers behind.
+//! tocsin between a real Prometheus and real Alertmanagers.
 
 use std::collections::BTreeSet;
 
@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use crate::harness::{Alertmanager, Prometheus, Sink, TocsinBuilder, ago, eventually, full};
 
-/// The rules of a small shop, with a constant series in place of the CPU's.
+/// Two rules on constant series.
 const RULES: &str = r#"
 groups:
   - name: hosts
@@ -82,7 +82,8 @@ async fn prometheus_fires_and_both_alertmanagers_show_it() {
         assert_eq!(cpu["annotations"]["summary"], "web1:9100: CPU at 93.46 %");
     }
 
-    // One is killed and comes back empty: it has the alerts again without waiting for Prometheus's next repeat.
+    // One Alertmanager restarts empty, and gets the alerts back without waiting for a resend from
+    // Prometheus.
     first.kill().await;
     first.start_again().await;
     eventually("the alerts are back", || async {
@@ -90,10 +91,10 @@ async fn prometheus_fires_and_both_alertmanagers_show_it() {
     })
     .await;
 
-    // One rule ends.
+    // One alert resolves.
     let only_down = RULES.replace("vector(93.456)", "vector(13)");
     prometheus.set_rules(&only_down).await;
-    eventually("the end of CpuHigh at both", || async {
+    eventually("CpuHigh resolves at both", || async {
         let left = [names(&first.alerts().await), names(&second.alerts().await)];
         left.iter().all(|names| names.iter().eq(["InstanceDown"])).then_some(())
     })
@@ -102,8 +103,8 @@ async fn prometheus_fires_and_both_alertmanagers_show_it() {
     assert_eq!(tocsin.stop().await, Some(0));
 }
 
-/// Two alerts of one group, paged. The Alertmanager restarts cleanly, and one of them ends meanwhile: the
-/// receiver must hear that one ended while the other fires, never that all is well.
+/// Two alerts of one group are paged, and one resolves while the Alertmanager restarts. The
+/// receiver must be told that the other still fires.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs real peers"]
 async fn an_alert_resolved_during_a_restart_does_not_close_the_incident() {
@@ -128,7 +129,7 @@ async fn an_alert_resolved_during_a_restart_does_not_close_the_incident() {
     assert_eq!(tocsin.push(&serde_json::json!([alert("One", &ago(1))])).await, Ok(200));
     let before = webhook.received().len();
     alertmanager.start_again().await;
-    eventually("a message about the resolved one", || async {
+    eventually("a notification about the resolved alert", || async {
         (webhook.received().len() > before).then_some(())
     })
     .await;
@@ -157,7 +158,7 @@ async fn an_alert_resolved_during_a_restart_does_not_close_the_incident() {
     tocsin.assert_balance().await;
 }
 
-/// An alert of a job, in the state that `ends_at` says; with `None` it is for the Alertmanager to say when it ends.
+/// With `ends_at` of `None`, the Alertmanager applies its `resolve_timeout`.
 fn alert(job: &str, name: &str, ends_at: Option<&str>) -> Value {
     let mut alert = serde_json::json!({
         "labels": { "alertname": name, "job": job },
@@ -170,11 +171,11 @@ fn alert(job: &str, name: &str, ends_at: Option<&str>) -> Value {
     alert
 }
 
-/// Groups in every state, all paged. We are stopped and started, and killed and started, also while a rule engine
-/// repeats what fires: no Alertmanager says a word because of it, though each looks at its groups again and again.
+/// Groups in every state have been paged. tocsin is then restarted and killed, also during a
+/// resend. No Alertmanager may notify because of that, over several flushes of each group.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs real peers"]
-async fn our_own_restart_makes_no_alertmanager_notify() {
+async fn restarting_tocsin_causes_no_alertmanager_notification() {
     let webhooks = [Sink::start().await, Sink::start().await];
     let mut alertmanagers = Vec::new();
     for webhook in &webhooks {
@@ -183,7 +184,7 @@ async fn our_own_restart_makes_no_alertmanager_notify() {
     }
     let addresses: Vec<_> = alertmanagers.iter().map(Alertmanager::address).collect();
     let mut tocsin = TocsinBuilder::forwarding_to(&addresses).start().await;
-    // An alert without an end is not given to whoever comes late.
+    // An alert without `endsAt` is not sent to an Alertmanager that is discovered later.
     let discovered = "prometheus_notifications_alertmanagers_discovered";
     tocsin.wait_for_metric(discovered, 2.0).await;
     let later = Some("2100-01-01T00:00:00Z");
@@ -212,14 +213,14 @@ async fn our_own_restart_makes_no_alertmanager_notify() {
         })
     };
     for webhook in &webhooks {
-        eventually("the begins are paged", || async {
+        eventually("the firing alerts are notified", || async {
             notified(webhook, "firing", &["fires", "open", "partly", "over"]).then_some(())
         })
         .await;
     }
     assert_eq!(tocsin.push(&Value::from(ends(Some(&ago(1))).to_vec())).await, Ok(200));
     for webhook in &webhooks {
-        eventually("the ends are paged", || async {
+        eventually("the resolves are notified", || async {
             notified(webhook, "resolved", &["partly", "over"]).then_some(())
         })
         .await;
@@ -227,7 +228,7 @@ async fn our_own_restart_makes_no_alertmanager_notify() {
     tocsin.wait_for_metric("tocsin_changes_pending", 0.0).await;
 
     let before = webhooks.each_ref().map(|webhook| webhook.received().len());
-    let looks = async |alertmanager: &Alertmanager| {
+    let log_queries = async |alertmanager: &Alertmanager| {
         alertmanager.metric("alertmanager_nflog_queries_total", &[]).await.expect("a number")
     };
     for round in 0..if full() { 10 } else { 2 } {
@@ -243,15 +244,15 @@ async fn our_own_restart_makes_no_alertmanager_notify() {
         assert_eq!(tocsin.push(&Value::from(fires.to_vec())).await, Ok(200));
         for alertmanager in &alertmanagers {
             let address = alertmanager.address();
-            eventually("it gets the repeats", || async {
+            eventually("the Alertmanager receives the resends", || async {
                 let sent =
                     tocsin.metric("prometheus_notifications_sent_total", &[&address]).await?;
                 (sent >= fires.len() as f64).then_some(())
             })
             .await;
-            // Three groups are left; it looks at each three times.
-            let looked = looks(alertmanager).await;
-            eventually("it looks at its groups", || async {
+            // Three groups are left. Wait for three flushes of each.
+            let queries_before = log_queries(alertmanager).await;
+            eventually("the Alertmanager flushes its groups", || async {
                 let now = webhooks.each_ref().map(|webhook| webhook.received().len());
                 assert_eq!(
                     now,
@@ -260,20 +261,20 @@ async fn our_own_restart_makes_no_alertmanager_notify() {
                     webhooks[0].bodies(),
                     tocsin.log()
                 );
-                (looks(alertmanager).await >= looked + 9.0).then_some(())
+                (log_queries(alertmanager).await >= queries_before + 9.0).then_some(())
             })
             .await;
         }
     }
 
-    // Both still listen, and hear of the rest.
+    // Both Alertmanagers still receive updates.
     let ends = fires.clone().map(|mut alert| {
         alert["endsAt"] = ago(1).into();
         alert
     });
     assert_eq!(tocsin.push(&Value::from(ends.to_vec())).await, Ok(200));
     for webhook in &webhooks {
-        eventually("all is over", || async {
+        eventually("all alerts have resolved", || async {
             notified(webhook, "resolved", &["fires", "open", "partly"]).then_some(())
         })
         .await;

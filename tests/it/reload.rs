@@ -1,4 +1,5 @@
-//! Reloads: what is wrong changes nothing and is reported with its place; what is right is invisible to the queues.
+//! Reloads: an invalid config changes nothing and is reported with its position, and a valid one
+//! leaves the queues intact.
 
 use std::collections::BTreeSet;
 use std::os::unix::fs::symlink;
@@ -7,20 +8,20 @@ use std::time::Duration;
 use serde_json::Value;
 
 use crate::harness::{
-    Reply, Sink, Tocsin, TocsinBuilder, eventually, firing, free_port, numbers, swap,
+    Reply, Sink, Tocsin, TocsinBuilder, eventually, firing, free_port, numbers, swap_config_map,
 };
 
 const SUCCESSFUL: &str = "prometheus_config_last_reload_successful";
 
-/// A `prometheus.yml` with a label that tells which one it is, and one Alertmanager.
+/// A `prometheus.yml` with one Alertmanager, and an external label that identifies the version.
 fn config(version: &str, target: &str) -> String {
     format!(
         "global:\n  external_labels:\n    version: {version}\nalerting:\n  alertmanagers:\n    - static_configs:\n        - targets: ['{target}']\n"
     )
 }
 
-/// The faults, each with what the answer must say.
-fn faults(target: &str) -> [(String, &'static [&'static str]); 3] {
+/// Invalid configs, each with the strings that its error must contain.
+fn invalid_configs(target: &str) -> [(String, &'static [&'static str]); 3] {
     let good = config("bad", target);
     [
         (
@@ -41,36 +42,39 @@ fn faults(target: &str) -> [(String, &'static [&'static str]); 3] {
     ]
 }
 
-/// The value of the label `version` of the newest alert at the sink, after a push.
+/// Pushes an alert, and returns the `version` label with which it arrives at the sink.
 async fn version_at(tocsin: &Tocsin, sink: &Sink, number: usize) -> String {
     let wanted = number.to_string();
     assert_eq!(tocsin.push(&firing(number..number + 1)).await, Ok(200));
     let alert = eventually("the alert at the sink", || async {
-        sink.taken().into_iter().find(|alert| alert["labels"]["n"] == *wanted)
+        sink.accepted().into_iter().find(|alert| alert["labels"]["n"] == *wanted)
     })
     .await;
     alert["labels"]["version"].as_str().unwrap_or_default().to_owned()
 }
 
 #[tokio::test]
-async fn a_bad_file_changes_nothing_and_its_faults_have_their_place() {
+async fn an_invalid_file_changes_nothing_and_errors_have_a_position() {
     let sink = Sink::start().await;
     let target = sink.address().to_string();
     let tocsin =
         TocsinBuilder::new(&config("a", &target)).flag("--no-config.auto-reload").start().await;
     assert_eq!(version_at(&tocsin, &sink, 0).await, "a");
     let (started, mut number) = (tocsin.json("/api/v2/status").await, 1);
-    for (text, expected) in faults(&target) {
+    for (text, expected) in invalid_configs(&target) {
         tocsin.set_config(&text);
-        let (status, answer) = tocsin.reload().await;
+        let (status, response) = tocsin.reload().await;
         assert_eq!(status, 500);
-        assert!(answer.starts_with("failed to reload config: "), "{answer}");
-        let place = answer.split("prometheus.yml:").nth(1).expect("the file");
-        let mut place = place.split(':').map(str::trim);
-        assert!(place.by_ref().take(2).all(|number| number.parse::<u32>().is_ok()), "{answer}");
-        assert!(expected.iter().all(|part| answer.contains(part)), "{answer}");
+        assert!(response.starts_with("failed to reload config: "), "{response}");
+        let position = response.split("prometheus.yml:").nth(1).expect("the file");
+        let mut position = position.split(':').map(str::trim);
+        assert!(
+            position.by_ref().take(2).all(|number| number.parse::<u32>().is_ok()),
+            "{response}"
+        );
+        assert!(expected.iter().all(|part| response.contains(part)), "{response}");
         assert_eq!(tocsin.metric(SUCCESSFUL, &[]).await, Some(0.0));
-        let ready = tocsin.get("/-/ready?verbose").await.expect("an answer");
+        let ready = tocsin.get("/-/ready?verbose").await.expect("a response");
         assert!(ready.starts_with("OK\n") && ready.contains("nothing was changed: "), "{ready}");
         let queues = tocsin.json("/api/v1/queues").await;
         assert!(
@@ -79,7 +83,11 @@ async fn a_bad_file_changes_nothing_and_its_faults_have_their_place() {
                 .is_some_and(|error| error.contains("prometheus.yml:"))
         );
         assert_eq!(tocsin.json("/api/v2/status").await, started);
-        assert_eq!(version_at(&tocsin, &sink, number).await, "a", "delivery goes on as before");
+        assert_eq!(
+            version_at(&tocsin, &sink, number).await,
+            "a",
+            "the old config is still in effect"
+        );
 
         tocsin.set_config(&config("a", &target));
         assert_eq!(tocsin.reload().await, (200, String::new()));
@@ -102,8 +110,8 @@ async fn a_broken_web_configuration_fails_the_reload() {
     assert_eq!(tocsin.reload().await, (200, String::new()));
     tocsin.set_file("web.yml", "tls_server_config: {cert_file: 1");
     tocsin.set_config(&config("b", "127.0.0.1:9"));
-    let (status, answer) = tocsin.reload().await;
-    assert!(status == 500 && answer.contains("web.yml"), "{status} {answer}");
+    let (status, response) = tocsin.reload().await;
+    assert!(status == 500 && response.contains("web.yml"), "{status} {response}");
     assert_eq!(tocsin.metric(SUCCESSFUL, &[]).await, Some(0.0));
     tocsin.set_file("web.yml", "http_server_config: {http2: true}");
     assert_eq!(tocsin.reload().await, (200, String::new()));
@@ -113,9 +121,9 @@ async fn a_broken_web_configuration_fails_the_reload() {
 }
 
 #[tokio::test]
-async fn alerts_that_wait_for_an_alertmanager_are_no_reason_to_be_not_ready() {
+async fn tocsin_is_ready_without_a_discovered_alertmanager() {
     let tocsin = TocsinBuilder::forwarding_to(&[]).start().await;
-    let ready = tocsin.get("/-/ready?verbose").await.expect("an answer");
+    let ready = tocsin.get("/-/ready?verbose").await.expect("a response");
     assert!(ready.starts_with("OK\n") && ready.contains("nobody is notified meanwhile"), "{ready}");
     tocsin.wait_for_log(&["level=WARN", "No Alertmanager is discovered"]).await;
 }
@@ -126,7 +134,7 @@ async fn sighup_reloads() {
     let target = sink.address().to_string();
     let tocsin =
         TocsinBuilder::new(&config("a", &target)).flag("--no-config.auto-reload").start().await;
-    for (number, (text, expected)) in faults(&target).into_iter().enumerate() {
+    for (number, (text, expected)) in invalid_configs(&target).into_iter().enumerate() {
         tocsin.set_config(&text);
         tocsin.signal("HUP").await;
         tocsin.wait_for_metric(SUCCESSFUL, 0.0).await;
@@ -141,37 +149,37 @@ async fn sighup_reloads() {
     }
     tocsin.set_config(&config("b", &target));
     tocsin.signal("HUP").await;
-    becomes(&tocsin, &sink, 10, "b").await;
+    wait_for_version(&tocsin, &sink, 10, "b").await;
     tocsin.assert_balance().await;
 }
 
 /// Waits until pushed alerts carry this version.
-async fn becomes(tocsin: &Tocsin, sink: &Sink, first: usize, version: &str) {
+async fn wait_for_version(tocsin: &Tocsin, sink: &Sink, first: usize, version: &str) {
     for number in first..first + 500 {
         if version_at(tocsin, sink, number).await == version {
             return;
         }
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
-    panic!("version {version} is not in force");
+    panic!("version {version} did not take effect");
 }
 
 #[tokio::test]
-async fn a_file_that_is_replaced_is_read_again() {
+async fn a_replaced_file_is_reloaded() {
     let sink = Sink::start().await;
     let target = sink.address().to_string();
     let tocsin = TocsinBuilder::new(&config("a", &target)).start().await;
-    tocsin.set_config(&faults(&target)[0].0);
+    tocsin.set_config(&invalid_configs(&target)[0].0);
     tocsin.wait_for_metric(SUCCESSFUL, 0.0).await;
     assert_eq!(version_at(&tocsin, &sink, 0).await, "a");
     tocsin.set_config(&config("b", &target));
-    becomes(&tocsin, &sink, 10, "b").await;
+    wait_for_version(&tocsin, &sink, 10, "b").await;
     tocsin.assert_balance().await;
 }
 
-/// The first half alone is a good file, by which everybody would be notified.
+/// The first half alone is a valid file, which would notify the wrong receiver.
 #[tokio::test]
-async fn a_file_that_is_written_in_two_pieces_is_never_taken_half() {
+async fn a_half_written_file_is_never_loaded() {
     let (everybody, team) = (Sink::start().await, Sink::start().await);
     let receiver = |name: &str, sink: &Sink| {
         format!("  - {{name: {name}, webhook_configs: [{{url: 'http://{}/'}}]}}\n", sink.address())
@@ -204,29 +212,29 @@ async fn a_file_that_is_written_in_two_pieces_is_never_taken_half() {
 }
 
 #[tokio::test]
-async fn a_config_map_that_is_swapped_is_read_again() {
+async fn a_swapped_config_map_is_reloaded() {
     let sink = Sink::start().await;
     let target = sink.address().to_string();
     let builder = TocsinBuilder::new("");
     std::fs::remove_file(builder.directory().join("prometheus.yml")).expect("the file");
-    swap(builder.directory(), "prometheus.yml", "1", &config("a", &target));
+    swap_config_map(builder.directory(), "prometheus.yml", "1", &config("a", &target));
     symlink("..data/prometheus.yml", builder.directory().join("prometheus.yml")).expect("a link");
     let tocsin = builder.start().await;
     assert_eq!(version_at(&tocsin, &sink, 0).await, "a");
 
-    swap(tocsin.directory(), "prometheus.yml", "2", &config("b", &target));
-    becomes(&tocsin, &sink, 10, "b").await;
+    swap_config_map(tocsin.directory(), "prometheus.yml", "2", &config("b", &target));
+    wait_for_version(&tocsin, &sink, 10, "b").await;
     std::fs::remove_dir_all(tocsin.directory().join("..1")).expect("the old directory");
-    swap(tocsin.directory(), "prometheus.yml", "3", &faults(&target)[0].0);
+    swap_config_map(tocsin.directory(), "prometheus.yml", "3", &invalid_configs(&target)[0].0);
     tocsin.wait_for_metric(SUCCESSFUL, 0.0).await;
     assert_eq!(version_at(&tocsin, &sink, 1).await, "b");
-    swap(tocsin.directory(), "prometheus.yml", "4", &config("c", &target));
-    becomes(&tocsin, &sink, 600, "c").await;
+    swap_config_map(tocsin.directory(), "prometheus.yml", "4", &config("c", &target));
+    wait_for_version(&tocsin, &sink, 600, "c").await;
     tocsin.assert_balance().await;
 }
 
 #[tokio::test]
-async fn what_is_left_of_a_file_is_refused_and_the_old_one_notifies_on() {
+async fn a_truncated_file_is_rejected_and_the_old_config_keeps_notifying() {
     let sink = Sink::start().await;
     let routing = format!(
         "global: {{resolve_timeout: 5m}}\nroute: {{receiver: team, group_by: [n], group_wait: 0s}}\n\
@@ -248,14 +256,14 @@ async fn what_is_left_of_a_file_is_refused_and_the_old_one_notifies_on() {
     .enumerate()
     {
         tocsin.set_config(text);
-        let (status, answer) = tocsin.reload().await;
-        assert!(status == 500 && answer.contains(received), "{status} {answer}");
+        let (status, response) = tocsin.reload().await;
+        assert!(status == 500 && response.contains(received), "{status} {response}");
         assert_eq!(
             tocsin.metric("alertmanager_config_last_reload_successful", &[]).await,
             Some(0.0)
         );
         assert_eq!(tocsin.push(&firing(number..number + 1)).await, Ok(200));
-        eventually("it is notified", || async {
+        eventually("the alert is notified", || async {
             (sink.received().len() == number + 1).then_some(())
         })
         .await;
@@ -264,18 +272,18 @@ async fn what_is_left_of_a_file_is_refused_and_the_old_one_notifies_on() {
 }
 
 #[tokio::test]
-async fn a_prometheus_yml_that_leads_only_to_us_is_refused() {
+async fn a_config_whose_only_alertmanager_is_tocsin_itself_is_rejected() {
     let sink = Sink::start().await;
     let target = sink.address().to_string();
     let mut tocsin =
         TocsinBuilder::new(&config("a", &target)).flag("--no-config.auto-reload").start().await;
     tocsin.set_config(&config("b", &tocsin.address()));
-    let (status, answer) = tocsin.reload().await;
+    let (status, response) = tocsin.reload().await;
     assert_eq!(status, 500);
     let received = "prometheus.yml:7:11: the only Alertmanager is this tocsin itself";
     assert!(
-        answer.contains(received) && answer.contains("a prometheus.yml of its own"),
-        "{answer}"
+        response.contains(received) && response.contains("a prometheus.yml of its own"),
+        "{response}"
     );
     assert_eq!(version_at(&tocsin, &sink, 0).await, "a");
     tocsin.assert_balance().await;
@@ -286,10 +294,10 @@ async fn a_prometheus_yml_that_leads_only_to_us_is_refused() {
 }
 
 #[tokio::test]
-async fn a_configuration_that_reaches_nobody_says_so() {
+async fn a_config_without_a_destination_causes_a_warning() {
     let tocsin = TocsinBuilder::new("global: {external_labels: {a: b}}").start().await;
     tocsin.wait_for_log(&["level=WARN", "alerts reach nobody"]).await;
-    let ready = tocsin.get("/-/ready?verbose").await.expect("an answer");
+    let ready = tocsin.get("/-/ready?verbose").await.expect("a response");
     assert!(ready.contains("\nconfiguration: as in the files; alerts reach nobody: "), "{ready}");
 }
 
@@ -342,7 +350,7 @@ async fn a_queue_survives_when_its_entry_moves() {
 }
 
 #[tokio::test]
-async fn at_a_changed_path_there_is_everything_that_fires() {
+async fn all_firing_alerts_are_sent_to_a_changed_path() {
     let sink = Sink::start().await;
     sink.set_reply(Reply::Slow(Duration::from_millis(300)));
     let address = sink.address().to_string();
@@ -373,7 +381,7 @@ async fn at_a_changed_path_there_is_everything_that_fires() {
 }
 
 #[tokio::test]
-async fn a_set_that_becomes_another_loses_nothing() {
+async fn changing_an_entrys_settings_loses_no_alerts() {
     let address = format!("127.0.0.1:{}", free_port());
     let tocsin = TocsinBuilder::new(&alerting(&[entry(&address, "")])).start().await;
     assert_eq!(tocsin.push(&firing(0..50)).await, Ok(200));
@@ -386,7 +394,7 @@ async fn a_set_that_becomes_another_loses_nothing() {
 }
 
 #[tokio::test]
-async fn two_entries_with_one_configuration_are_one_set() {
+async fn two_identical_entries_share_one_queue() {
     let address = format!("127.0.0.1:{}", free_port());
     let url = format!("http://{address}/api/v2/alerts");
     let same = || entry(&address, "");
@@ -404,7 +412,7 @@ async fn two_entries_with_one_configuration_are_one_set() {
     let other = Sink::start().await;
     let queues = tocsin.json("/api/v1/queues").await;
     assert_eq!(queues["data"]["alertmanagers"].as_array().map(Vec::len), Some(1), "{queues}");
-    // Whichever copy goes, what is queued stays.
+    // The queue survives the removal of either copy.
     for entries in
         [vec![entry(&other.address().to_string(), ""), same()], vec![same(), same()], vec![same()]]
     {

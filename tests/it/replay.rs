@@ -1,4 +1,4 @@
-//! `tocsin replay`: what it says of another configuration is what a tocsin with that does.
+//! `tocsin replay` predicts what a real tocsin with the other config does.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::process::Output;
@@ -9,12 +9,13 @@ use tokio::process::Command;
 
 use crate::harness::{Sink, Tocsin, TocsinBuilder};
 
-/// Alerts are pushed in the first half of such a time, and groups are due in the second: what is a moment earlier in the
-/// replay is the same.
+/// Alerts are pushed in the first half of each period and groups flush in the second, so small
+/// timing differences in the replay change nothing.
 const PERIOD: Duration = Duration::from_secs(2);
 const HALF: Duration = Duration::from_secs(1);
 const STEPS: usize = 9;
-/// How many runs may be discarded because the machine stalled. A run that is compared is never repeated.
+/// How many runs may be discarded because the machine stalled. A run that is compared is never
+/// repeated.
 const MAX_STALLS: usize = 5;
 
 fn alertmanager_yml(sink: &Sink, route: &str, rules: &str) -> String {
@@ -55,15 +56,16 @@ fn now() -> String {
     jiff::Timestamp::now().strftime("%Y-%m-%dT%H:%M:%S.%3fZ").to_string()
 }
 
-/// How far we are in the period.
+/// The time since the start of the current period.
 fn phase() -> Duration {
     let now = jiff::Timestamp::now().as_millisecond().cast_unsigned();
     Duration::from_millis(now)
-        - PERIOD * u32::try_from(u128::from(now) / PERIOD.as_millis()).expect("few")
+        - PERIOD
+            * u32::try_from(u128::from(now) / PERIOD.as_millis()).expect("a period count that fits")
 }
 
-/// Both live the same random life. Whether every step was in time.
-async fn live(both: [&Tocsin; 2], random: &mut fastrand::Rng) -> bool {
+/// Sends the same random scenario to both. Returns false if a step ran late.
+async fn run_scenario(both: [&Tocsin; 2], random: &mut fastrand::Rng) -> bool {
     let mut firing: BTreeMap<(&str, usize), String> = BTreeMap::new();
     for step in 0..=STEPS {
         let begins = tokio::time::Instant::now() + (PERIOD - phase());
@@ -94,14 +96,14 @@ async fn live(both: [&Tocsin; 2], random: &mut fastrand::Rng) -> bool {
             })
         });
         for tocsin in both {
-            tocsin.push(&json!(alerts)).await.expect("an answer");
+            tocsin.push(&json!(alerts)).await.expect("a response");
             if let Some(silence) = &silence {
                 let set = tocsin
                     .request(reqwest::Method::POST, "/api/v2/silences")
                     .json(silence)
                     .send()
                     .await;
-                assert!(set.expect("an answer").status().is_success());
+                assert!(set.expect("a response").status().is_success());
             }
         }
         if begins.elapsed() >= HALF {
@@ -111,7 +113,8 @@ async fn live(both: [&Tocsin; 2], random: &mut fastrand::Rng) -> bool {
     true
 }
 
-/// How often each receiver was notified, and who was notified that an alert fires, by its labels and when it began.
+/// The number of notifications per integration, and the receivers of each firing alert by its
+/// labels and start time.
 fn notified(sink: &Sink) -> (BTreeMap<String, u64>, BTreeMap<String, BTreeSet<String>>) {
     let (mut counts, mut alerts) = (BTreeMap::new(), BTreeMap::new());
     for request in sink.received() {
@@ -127,7 +130,7 @@ fn notified(sink: &Sink) -> (BTreeMap<String, u64>, BTreeMap<String, BTreeSet<St
     (counts, alerts)
 }
 
-/// Runs a command where the tocsin's files are.
+/// Runs a subcommand in tocsin's working directory.
 async fn run(tocsin: &Tocsin, arguments: &[&str]) -> Output {
     let mut command = Command::new(env!("CARGO_BIN_EXE_tocsin"));
     command.current_dir(tocsin.directory()).args(arguments).output().await.expect("the binary")
@@ -136,14 +139,14 @@ async fn run(tocsin: &Tocsin, arguments: &[&str]) -> Output {
 async fn replay(tocsin: &Tocsin, arguments: &[&str]) -> (Option<i32>, Value) {
     let output = run(tocsin, &[&["replay", "--json", "--since=1h"], arguments].concat()).await;
     let text = String::from_utf8_lossy(&output.stdout);
-    let answer = serde_json::from_str(&text);
-    let answer =
-        answer.unwrap_or_else(|_| panic!("{text}{}", String::from_utf8_lossy(&output.stderr)));
-    (output.status.code(), answer)
+    let response = serde_json::from_str(&text);
+    let response =
+        response.unwrap_or_else(|_| panic!("{text}{}", String::from_utf8_lossy(&output.stderr)));
+    (output.status.code(), response)
 }
 
 #[tokio::test]
-async fn a_replay_decides_as_the_real_ones_did() {
+async fn replay_predicts_the_notifications_of_real_instances() {
     let seed = fastrand::u64(..);
     println!("seed {seed}");
     let mut random = fastrand::Rng::with_seed(seed);
@@ -158,14 +161,14 @@ async fn a_replay_decides_as_the_real_ones_did() {
         let new = alertmanager_yml(&sinks[1], &routes, rules);
         let before = TocsinBuilder::new(&old).file("new.yml", &new).start().await;
         let after = TocsinBuilder::new(&new).start().await;
-        if !live([&before, &after], &mut random).await {
+        if !run_scenario([&before, &after], &mut random).await {
             println!("The machine stalled during a step; the run is discarded");
             continue;
         }
-        // Whoever waits is notified.
+        // Lets all pending notifications go out.
         tokio::time::sleep(PERIOD * 4).await;
         for (tocsin, sink) in [&before, &after].into_iter().zip(&sinks) {
-            tocsin.push(&json!([alert("Last", 0, &now(), false)])).await.expect("an answer");
+            tocsin.push(&json!([alert("Last", 0, &now(), false)])).await.expect("a response");
             sink.wait_for_body(|body| body["groupLabels"]["alertname"] == "Last").await;
         }
         check(&before, &sinks).await;
@@ -176,13 +179,13 @@ async fn a_replay_decides_as_the_real_ones_did() {
 
 async fn check(tocsin: &Tocsin, sinks: &[Sink; 2]) {
     let all = crate::harness::eventually("the history has the last notification", || async {
-        let (_, answer) = replay(tocsin, &[]).await;
-        let last = answer["notifications"]
+        let (_, response) = replay(tocsin, &[]).await;
+        let last = response["notifications"]
             .as_array()?
             .iter()
             .find(|row| row["to"] == "last/webhook[0]")?
             .clone();
-        (last["now"] == 1).then_some(answer)
+        (last["now"] == 1).then_some(response)
     })
     .await;
     assert_eq!(all["differences"], json!([]), "{all:#}");
@@ -190,26 +193,33 @@ async fn check(tocsin: &Tocsin, sinks: &[Sink; 2]) {
         assert_eq!(row["now"], row["new"], "{all:#}");
     }
 
-    let (code, answer) = replay(tocsin, &["--config.file=new.yml"]).await;
+    let (code, response) = replay(tocsin, &["--config.file=new.yml"]).await;
     let copy = tocsin.directory().join("copy.db");
     assert!(
-        tocsin.command(&["history", "export", copy.to_str().expect("text")]).await.status.success()
+        tocsin
+            .command(&["history", "export", copy.to_str().expect("UTF-8")])
+            .await
+            .status
+            .success()
     );
-    assert_eq!(replay(tocsin, &["copy.db", "--config.file=new.yml"]).await, (code, answer.clone()));
+    assert_eq!(
+        replay(tocsin, &["copy.db", "--config.file=new.yml"]).await,
+        (code, response.clone())
+    );
     let [(old, was), (new, is)] = [&sinks[0], &sinks[1]].map(notified);
-    for row in answer["notifications"].as_array().expect("a list") {
+    for row in response["notifications"].as_array().expect("a list") {
         let to = row["to"].as_str().expect("a name");
         let real = [&old, &new].map(|counts| counts.get(to).copied().unwrap_or_default());
         assert_eq!(
             [&row["now"], &row["new"]],
             [&json!(real[0]), &json!(real[1])],
-            "{to}: {answer:#}"
+            "{to}: {response:#}"
         );
     }
-    let nobody = BTreeSet::new();
+    let no_receivers = BTreeSet::new();
     let mut real = BTreeMap::new();
     for alert in was.keys().chain(is.keys()).collect::<BTreeSet<_>>() {
-        let receivers = [&was, &is].map(|alerts| alerts.get(alert).unwrap_or(&nobody));
+        let receivers = [&was, &is].map(|alerts| alerts.get(alert).unwrap_or(&no_receivers));
         let kind = match receivers {
             [was, is] if was == is => continue,
             [_, is] if is.is_empty() => "lost",
@@ -218,11 +228,11 @@ async fn check(tocsin: &Tocsin, sinks: &[Sink; 2]) {
         };
         *real.entry(kind).or_insert(0) += 1;
     }
-    let mut said = BTreeMap::new();
-    for difference in answer["differences"].as_array().expect("a list") {
-        *said.entry(difference["kind"].as_str().expect("a word")).or_insert(0) += 1;
+    let mut predicted = BTreeMap::new();
+    for difference in response["differences"].as_array().expect("a list") {
+        *predicted.entry(difference["kind"].as_str().expect("a kind")).or_insert(0) += 1;
     }
-    said.retain(|kind, _| !matches!(*kind, "later" | "earlier"));
-    assert_eq!(said, real, "{was:#?} {is:#?} {answer:#}");
+    predicted.retain(|kind, _| !matches!(*kind, "later" | "earlier"));
+    assert_eq!(predicted, real, "{was:#?} {is:#?} {response:#}");
     assert_eq!(code, Some(i32::from(real.contains_key("lost"))));
 }

@@ -1,5 +1,5 @@
-//! `--delivery.local=shadow`: who would be notified is known, nobody is, and no other member of the cluster, nor the next
-//! start, takes anybody for notified.
+//! `--delivery.local=shadow` records what would be notified and sends nothing. Neither other peers
+//! nor a later run treat those notifications as sent.
 
 use serde_json::{Value, json};
 
@@ -18,29 +18,29 @@ fn firing(name: &str) -> Value {
 }
 
 #[tokio::test]
-async fn a_shadow_notifies_nobody_and_says_so() {
+async fn shadow_mode_records_notifications_without_sending_them() {
     let (sink, others) = (Sink::start().await, Sink::start().await);
-    let members = [free_addr(), free_addr()];
+    let gossip = [free_addr(), free_addr()];
     let mut shadow = TocsinBuilder::new(&alertmanager_yml(&sink, "0s"))
         .flag("--delivery.local=shadow")
-        .flag(format!("--cluster.listen-address={}", members[0]))
+        .flag(format!("--cluster.listen-address={}", gossip[0]))
         .flag("--cluster.settle-timeout=0s")
         .start()
         .await;
     for name in ["Down", "Only"] {
         shadow.push(&firing(name)).await.unwrap();
     }
-    let verdict = eventually("it is known who would have been notified", || async {
-        let answer = shadow.json("/api/v1/explain?filter=alertname=Down").await;
-        // At first the engine says so, and then the history, with the line.
-        let verdict = answer["verdict"].clone();
+    let verdict = eventually("explain reports the withheld notification", || async {
+        let response = shadow.json("/api/v1/explain?filter=alertname=Down").await;
+        // The config line appears only once the history has the event.
+        let verdict = response["verdict"].clone();
         (verdict["answer"] == "withheld" && verdict["line"] == 1).then_some(verdict)
     })
     .await;
     assert_eq!(verdict["notified"], false);
     let shown = shadow.printed(&["explain", "Down"]).await;
     assert!(shown.starts_with("SHADOW   team would have been notified after"), "{shown}");
-    eventually("the history has it", || async {
+    eventually("the history lists both", || async {
         let listed = shadow.printed(&["history"]).await;
         (listed.contains("--delivery.local=shadow") && listed.contains("2 withheld.")).then_some(())
     })
@@ -53,17 +53,16 @@ async fn a_shadow_notifies_nobody_and_says_so() {
     assert!(shadow.get("/-/ready?verbose").await.unwrap().contains("nobody is notified from here"));
     shadow.assert_balance().await;
 
-    // One that notifies joins: what the shadow has decided is nothing to it.
+    // A peer that really notifies joins, and ignores what the shadow has withheld.
     let real = TocsinBuilder::new(&alertmanager_yml(&others, "1s"))
-        .flag(format!("--cluster.listen-address={}", members[1]))
-        .flag(format!("--cluster.peer={}", members[0]))
+        .flag(format!("--cluster.listen-address={}", gossip[1]))
+        .flag(format!("--cluster.peer={}", gossip[0]))
         .flag("--cluster.settle-timeout=0s")
         .start()
         .await;
-    eventually("they are a cluster", || async {
-        let members =
-            real.json("/api/v2/status").await["cluster"]["peers"].as_array().map(Vec::len);
-        (members == Some(2)).then_some(())
+    eventually("the peers have formed a cluster", || async {
+        let peers = real.json("/api/v2/status").await["cluster"]["peers"].as_array().map(Vec::len);
+        (peers == Some(2)).then_some(())
     })
     .await;
     for name in ["Down", "New"] {
@@ -74,7 +73,7 @@ async fn a_shadow_notifies_nobody_and_says_so() {
     drop(real);
     assert!(sink.received().is_empty());
 
-    // From now on it notifies, by itself: of what fires, and nobody was notified of.
+    // After a restart without shadow mode, it notifies the firing alerts that no peer has notified.
     assert_eq!(shadow.stop().await, Some(0));
     shadow.set_flags(&["--cluster.listen-address="]);
     shadow.start().await;

@@ -1,4 +1,4 @@
-//! Signatures for AWS, checked by those who get them: an Alertmanager behind Amazon's gateway, SNS and STS.
+//! AWS SigV4 signatures, verified by mocks of a managed Alertmanager, SNS and STS.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -7,8 +7,8 @@ use std::time::{Duration, SystemTime};
 
 use aws_lc_rs::{digest, hmac};
 
-use crate::harness::{Answer, Peer, Seen, eventually, firing, ok};
-use crate::transport::{assert_silent_about, sending_to, wait_for_failure};
+use crate::harness::{MockResponse, MockServer, RecordedRequest, eventually, firing, ok};
+use crate::transport::{assert_no_secrets_leak, sending_to, wait_for_failure};
 
 fn hex(bytes: impl AsRef<[u8]>) -> String {
     bytes.as_ref().iter().map(|byte| format!("{byte:02x}")).collect()
@@ -18,12 +18,18 @@ fn sign(key: &[u8], text: &str) -> Vec<u8> {
     hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, key), text.as_bytes()).as_ref().to_vec()
 }
 
-/// Whether a request to `service` is signed by `secret` (Signature Version 4), all of what matters included.
-fn is_signed(seen: &Seen, key_id: &str, secret: &str, region: &str, service: &str) -> bool {
-    let date = seen.header("x-amz-date");
+/// Returns true if the request has a valid SigV4 signature that covers all required headers.
+fn is_signed(
+    recorded: &RecordedRequest,
+    key_id: &str,
+    secret: &str,
+    region: &str,
+    service: &str,
+) -> bool {
+    let date = recorded.header("x-amz-date");
     let day = date.get(..8).unwrap_or_default();
     let scope = format!("{day}/{region}/{service}/aws4_request");
-    let given = seen.header("authorization");
+    let given = recorded.header("authorization");
     let prefix = format!("AWS4-HMAC-SHA256 Credential={key_id}/{scope}, SignedHeaders=");
     let Some((names, signature)) =
         given.strip_prefix(&prefix).and_then(|rest| rest.split_once(", Signature="))
@@ -31,14 +37,15 @@ fn is_signed(seen: &Seen, key_id: &str, secret: &str, region: &str, service: &st
         return false;
     };
     let covers = |name: &str| names.split(';').any(|signed| signed == name);
-    let has_token = seen.headers.contains_key("x-amz-security-token");
+    let has_token = recorded.headers.contains_key("x-amz-security-token");
     if !covers("host") || !covers("x-amz-date") || has_token && !covers("x-amz-security-token") {
         return false;
     }
     let headers: String =
-        names.split(';').map(|name| format!("{name}:{}\n", seen.header(name).trim())).collect();
-    let body = hex(digest::digest(&digest::SHA256, &seen.body));
-    let request = format!("{}\n{}\n\n{headers}\n{names}\n{body}", seen.method, seen.uri.path());
+        names.split(';').map(|name| format!("{name}:{}\n", recorded.header(name).trim())).collect();
+    let body = hex(digest::digest(&digest::SHA256, &recorded.body));
+    let request =
+        format!("{}\n{}\n\n{headers}\n{names}\n{body}", recorded.method, recorded.uri.path());
     let request = hex(digest::digest(&digest::SHA256, request.as_bytes()));
     let text = format!("AWS4-HMAC-SHA256\n{date}\n{scope}\n{request}");
     let mut key = format!("AWS4{secret}").into_bytes();
@@ -50,21 +57,21 @@ fn is_signed(seen: &Seen, key_id: &str, secret: &str, region: &str, service: &st
 
 #[tokio::test]
 async fn sigv4_signs_with_the_keys_of_the_file_or_of_the_environment() {
-    let peer = Peer::start(|seen| {
-        let file = is_signed(seen, "AKIDFILE", "file-secret", "eu-west-1", "aps");
-        let environment = is_signed(seen, "AKIDENV", "env-secret", "us-east-2", "aps")
-            && seen.header("x-amz-security-token") == "env-session";
+    let server = MockServer::start(|recorded| {
+        let file = is_signed(recorded, "AKIDFILE", "file-secret", "eu-west-1", "aps");
+        let environment = is_signed(recorded, "AKIDENV", "env-secret", "us-east-2", "aps")
+            && recorded.header("x-amz-security-token") == "env-session";
         (if file || environment { 200 } else { 403 }, Vec::new(), String::new())
     })
     .await;
     let file = "path_prefix: /workspaces/ws-1/alertmanager\nsigv4: { region: eu-west-1, access_key: AKIDFILE, secret_key: file-secret }";
-    let by_file = sending_to(&peer.address(), file).start().await;
+    let by_file = sending_to(&server.address(), file).start().await;
     assert_eq!(by_file.push(&firing(0..10)).await, Ok(200));
-    peer.wait_for(10).await;
-    assert_eq!(peer.pushes()[0].uri.path(), "/workspaces/ws-1/alertmanager/api/v2/alerts");
-    assert_silent_about(&by_file, &["file-secret"]).await;
+    server.wait_for(10).await;
+    assert_eq!(server.pushes()[0].uri.path(), "/workspaces/ws-1/alertmanager/api/v2/alerts");
+    assert_no_secrets_leak(&by_file, &["file-secret"]).await;
 
-    let by_environment = sending_to(&peer.address(), "sigv4: {}")
+    let by_environment = sending_to(&server.address(), "sigv4: {}")
         .environment("AWS_REGION", "us-east-2")
         .environment("AWS_ACCESS_KEY_ID", "AKIDENV")
         .environment("AWS_SECRET_ACCESS_KEY", "env-secret")
@@ -72,54 +79,56 @@ async fn sigv4_signs_with_the_keys_of_the_file_or_of_the_environment() {
         .start()
         .await;
     assert_eq!(by_environment.push(&firing(0..10)).await, Ok(200));
-    peer.wait_for(20).await;
-    assert_silent_about(&by_environment, &["env-secret", "env-session"]).await;
+    server.wait_for(20).await;
+    assert_no_secrets_leak(&by_environment, &["env-secret", "env-session"]).await;
     by_environment.assert_balance().await;
 }
 
 const REGION: &str = "eu-west-1";
 
-/// What STS does with the next request.
+/// How STS responds to the next request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Mood {
-    Refuses,
-    /// Hands out keys that end after so long.
-    Grants(Duration),
+enum StsReply {
+    Deny,
+    /// Issues credentials with this lifetime.
+    Grant(Duration),
 }
 
-/// A stand-in STS, which takes requests for a role that the base keys sign, and those whom it gave keys to.
+/// A mock STS. It accepts `AssumeRole` requests signed with the base keys, and remembers the
+/// credentials it issues.
 #[derive(Debug, Clone)]
-struct Roles {
-    mood: Arc<Mutex<Mood>>,
-    /// When the keys end that were handed out, the first first.
-    ends: Arc<Mutex<Vec<SystemTime>>>,
+struct MockSts {
+    reply: Arc<Mutex<StsReply>>,
+    /// The expiration of each set of credentials, in order of issue.
+    expirations: Arc<Mutex<Vec<SystemTime>>>,
 }
 
-impl Roles {
+impl MockSts {
     fn new() -> Self {
-        Self { mood: Arc::new(Mutex::new(Mood::Refuses)), ends: Arc::default() }
+        Self { reply: Arc::new(Mutex::new(StsReply::Deny)), expirations: Arc::default() }
     }
 
-    fn set(&self, mood: Mood) {
-        *self.mood.lock().expect("no poison") = mood;
+    fn set(&self, reply: StsReply) {
+        *self.reply.lock().expect("an unpoisoned lock") = reply;
     }
 
-    fn handed_out(&self) -> usize {
-        self.ends.lock().expect("no poison").len()
+    fn issued(&self) -> usize {
+        self.expirations.lock().expect("an unpoisoned lock").len()
     }
 
-    /// The answer to `AssumeRole`.
-    fn assume(&self, seen: &Seen) -> Answer {
-        let refused = |code: &str| {
+    /// The response to `AssumeRole`.
+    fn assume(&self, recorded: &RecordedRequest) -> MockResponse {
+        let rejected = |code: &str| {
             let text = format!(
                 "<ErrorResponse><Error><Type>Sender</Type><Code>{code}</Code><Message>no</Message></Error></ErrorResponse>"
             );
             (403, Vec::new(), text)
         };
-        if !is_signed(seen, "AKIDBASE", "base-secret", REGION, "sts") {
-            return refused("SignatureDoesNotMatch");
+        if !is_signed(recorded, "AKIDBASE", "base-secret", REGION, "sts") {
+            return rejected("SignatureDoesNotMatch");
         }
-        let form: BTreeMap<_, _> = url::form_urlencoded::parse(&seen.body).into_owned().collect();
+        let form: BTreeMap<_, _> =
+            url::form_urlencoded::parse(&recorded.body).into_owned().collect();
         let wanted = [
             ("Action", "AssumeRole"),
             ("DurationSeconds", "900"),
@@ -130,18 +139,18 @@ impl Roles {
         ];
         let wanted = wanted.map(|(name, value)| (name.to_owned(), value.to_owned()));
         if form != BTreeMap::from(wanted)
-            || seen.uri.path() != "/"
-            || seen.method != http::Method::POST
+            || recorded.uri.path() != "/"
+            || recorded.method != http::Method::POST
         {
-            return refused("ValidationError");
+            return rejected("ValidationError");
         }
-        let Mood::Grants(lifetime) = *self.mood.lock().expect("no poison") else {
-            return refused("AccessDenied");
+        let StsReply::Grant(lifetime) = *self.reply.lock().expect("an unpoisoned lock") else {
+            return rejected("AccessDenied");
         };
-        let mut ends = self.ends.lock().expect("no poison");
+        let mut expirations = self.expirations.lock().expect("an unpoisoned lock");
         let end = now() + lifetime;
-        ends.push(end);
-        let number = ends.len();
+        expirations.push(end);
+        let number = expirations.len();
         let end = rfc3339(end);
         ok(format!(
             "<AssumeRoleResponse xmlns=\"https://sts.amazonaws.com/doc/2011-06-15/\">\n<AssumeRoleResult>\n\
@@ -152,22 +161,21 @@ impl Roles {
         ))
     }
 
-    /// Whether a request is signed with keys that were handed out and have not ended.
-    fn lets_in(&self, seen: &Seen, service: &str) -> bool {
-        let ends = self.ends.lock().expect("no poison").clone();
-        ends.iter().zip(1..).any(|(end, number)| {
+    /// Returns true if the request is signed with issued credentials that have not expired.
+    fn is_authorized(&self, recorded: &RecordedRequest, service: &str) -> bool {
+        let expirations = self.expirations.lock().expect("an unpoisoned lock").clone();
+        expirations.iter().zip(1..).any(|(end, number)| {
             let (id, secret) = (format!("ASIA{number}"), format!("temporary-{number}/+"));
-            is_signed(seen, &id, &secret, REGION, service)
-                && seen.header("x-amz-security-token") == format!("session-{number}/+==")
+            is_signed(recorded, &id, &secret, REGION, service)
+                && recorded.header("x-amz-security-token") == format!("session-{number}/+==")
                 && now() < *end
         })
     }
 }
 
-/// The clock by which STS says when keys end.
 #[expect(
     clippy::disallowed_methods,
-    reason = "STS and the process under test go by the same clock"
+    reason = "STS and the process under test must use the same clock"
 )]
 fn now() -> SystemTime {
     SystemTime::now()
@@ -179,27 +187,32 @@ fn rfc3339(time: SystemTime) -> String {
     tocsin::model::Timestamp::from_unix(since.as_secs() as i64, 0).to_string()
 }
 
-/// Starts a service that takes what is signed with the role's keys, and counts what is not.
-async fn guarded(roles: &Roles, service: &'static str, refused: &Arc<AtomicUsize>) -> Peer {
-    let (roles, refused) = (roles.clone(), Arc::clone(refused));
-    Peer::start(move |seen| {
-        let fits = roles.lets_in(seen, service);
-        refused.fetch_add(usize::from(!fits), Ordering::Relaxed);
-        (if fits { 200 } else { 403 }, Vec::new(), String::new())
+/// Starts a service that accepts requests signed with the role's credentials, and counts the
+/// others.
+async fn start_service(
+    roles: &MockSts,
+    service: &'static str,
+    rejected: &Arc<AtomicUsize>,
+) -> MockServer {
+    let (roles, rejected) = (roles.clone(), Arc::clone(rejected));
+    MockServer::start(move |recorded| {
+        let is_valid = roles.is_authorized(recorded, service);
+        rejected.fetch_add(usize::from(!is_valid), Ordering::Relaxed);
+        (if is_valid { 200 } else { 403 }, Vec::new(), String::new())
     })
     .await
 }
 
 #[tokio::test]
-async fn a_roles_keys_are_asked_for_anew_before_they_end() {
-    let roles = Roles::new();
+async fn role_credentials_are_renewed_before_they_expire() {
+    let roles = MockSts::new();
     let sts = {
         let roles = roles.clone();
-        Peer::start(move |seen| roles.assume(seen)).await
+        MockServer::start(move |recorded| roles.assume(recorded)).await
     };
-    let refused = Arc::default();
-    let alertmanager = guarded(&roles, "aps", &refused).await;
-    let sns = guarded(&roles, "sns", &refused).await;
+    let rejected = Arc::default();
+    let alertmanager = start_service(&roles, "aps", &rejected).await;
+    let sns = start_service(&roles, "sns", &rejected).await;
     let sigv4 = format!(
         "sigv4: {{ region: {REGION}, access_key: AKIDBASE, secret_key: base-secret, external_id: ext & co, \
          role_arn: 'arn:aws:iam::1:role/alerts' }}"
@@ -218,27 +231,26 @@ async fn a_roles_keys_are_asked_for_anew_before_they_end() {
         .await;
     assert_eq!(tocsin.push(&firing(0..10)).await, Ok(200));
     wait_for_failure(&tocsin, "403 Forbidden: AccessDenied no").await;
-    assert!(alertmanager.seen().is_empty(), "nothing goes out unsigned");
+    assert!(alertmanager.requests().is_empty(), "nothing goes out unsigned");
 
-    // Both ask for themselves. Keys that end in little over a minute are kept for a moment only.
-    roles.set(Mood::Grants(Duration::from_secs(62)));
+    // Each client fetches its own credentials. Those that expire in just over a minute are cached
+    // only briefly.
+    roles.set(StsReply::Grant(Duration::from_secs(62)));
     alertmanager.wait_for(10).await;
-    eventually("a message to SNS", || async { sns.seen().pop() }).await;
-    let first = roles.handed_out();
-    roles.set(Mood::Grants(Duration::from_secs(900)));
+    eventually("a message to SNS", || async { sns.requests().pop() }).await;
+    let first = roles.issued();
+    roles.set(StsReply::Grant(Duration::from_secs(900)));
     eventually("a request signed with new keys", || async {
         assert_eq!(tocsin.push(&firing(0..10)).await, Ok(200));
-        let newest = format!("Credential=ASIA{}/", roles.handed_out());
-        let signed =
-            alertmanager.seen().iter().any(|seen| seen.header("authorization").contains(&newest));
-        (roles.handed_out() > first && signed).then_some(())
+        let newest = format!("Credential=ASIA{}/", roles.issued());
+        let signed = alertmanager
+            .requests()
+            .iter()
+            .any(|recorded| recorded.header("authorization").contains(&newest));
+        (roles.issued() > first && signed).then_some(())
     })
     .await;
-    assert_eq!(
-        refused.load(Ordering::Relaxed),
-        0,
-        "no key was used that had ended, or was another's"
-    );
-    assert_silent_about(&tocsin, &["base-secret", "temporary-", "session-"]).await;
+    assert_eq!(rejected.load(Ordering::Relaxed), 0, "no expired or unknown credentials were used");
+    assert_no_secrets_leak(&tocsin, &["base-secret", "temporary-", "session-"]).await;
     tocsin.assert_balance().await;
 }

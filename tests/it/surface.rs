@@ -1,7 +1,8 @@
 //! Nothing that a release offered to programs disappears.
 //!
-//! Each test probes the binary from outside and lists what it finds, one fact per line. Every line in
-//! `tests/fixtures/surface/releases/` must still be found. `tests/fixtures/surface/README.md` shows how to add a release.
+//! Each test probes the binary from outside and lists what it finds, one fact per line. Every line
+//! in `tests/fixtures/surface/releases/` must still be found. `tests/fixtures/surface/README.md`
+//! shows how to add a release.
 
 mod command_line;
 mod config_keys;
@@ -34,7 +35,8 @@ fn released(list: &str) -> Vec<(String, String)> {
     facts
 }
 
-/// Saves `found`, so that it can become a release's list, and asserts that it has every released fact.
+/// Saves `found`, so that it can become a release's list, and asserts that it has every released
+/// fact.
 fn assert_nothing_missing(list: &str, found: &Facts) {
     let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join("surface");
     std::fs::create_dir_all(&directory).expect("a directory");
@@ -52,7 +54,8 @@ fn assert_nothing_missing(list: &str, found: &Facts) {
     assert!(missing.is_empty(), "released, but missing from this binary:\n{}", missing.join("\n"));
 }
 
-/// Runs the binary in `directory`, which is also its home, so that no amtool configuration of the user applies.
+/// Runs the binary in `directory`, which is also its home, so that no amtool configuration of the
+/// user applies.
 async fn run(directory: &Path, arguments: &str) -> Output {
     let binary =
         std::env::var_os("TOCSIN_BINARY").unwrap_or_else(|| env!("CARGO_BIN_EXE_tocsin").into());

@@ -1,4 +1,4 @@
-//! `tocsin template render` beside amtool: the same bytes and the same exit code.
+//! `tocsin template render` has the same output and exit codes as amtool.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
@@ -41,7 +41,7 @@ fn run(program: &Path, directory: &Path, arguments: &[&str]) -> (Option<i32>, St
     let mut command = Command::new(program);
     command.args(["template", "render"]).args(arguments).current_dir(directory).env("TZ", "UTC");
     let Output { status, stdout, stderr } = command.output().expect("the program");
-    let text = |bytes| String::from_utf8(bytes).expect("text");
+    let text = |bytes| String::from_utf8(bytes).expect("UTF-8");
     (status.code(), text(stdout), text(stderr))
 }
 
@@ -53,7 +53,7 @@ fn amtool() -> PathBuf {
     program("prometheus-alertmanager", "0.33", "amtool")
 }
 
-/// What each case prints on [`DATA`], with the files `*.tmpl` loaded.
+/// The template type, the template and its output for [`DATA`], with the files `*.tmpl` loaded.
 const PRINTED: [(&str, &str, &str); 9] = [
     ("text", "{{ .Status }} {{ len .Alerts }}", "firing 2"),
     ("text", "{{ template `own` . }} {{ template `twice` }}", r"[team\.x] b"),
@@ -128,8 +128,8 @@ fn without_data_it_renders_amtools_example() {
     assert_renders_example(tocsin());
 }
 
-/// Arguments, and what standard error then has in it.
-const REFUSED: [(&[&str], &str); 14] = [
+/// Invalid arguments, each with a part of the expected error.
+const INVALID: [(&[&str], &str); 14] = [
     (&["--template.text=x"], "--template.glob"),
     (&["--template.glob=*.tmpl"], "--template.text"),
     (&["--template.glob=*.tmpl", "--template.text=a", "--template.text=b"], "--template.text"),
@@ -168,9 +168,9 @@ const REFUSED: [(&[&str], &str); 14] = [
 ];
 
 #[test]
-fn what_amtool_refuses_is_refused_with_its_exit_code() {
+fn invalid_arguments_fail_with_amtools_exit_code() {
     let directory = files();
-    for (arguments, message) in REFUSED {
+    for (arguments, message) in INVALID {
         let (code, out, err) = run(tocsin(), directory.path(), arguments);
         assert_eq!((code, out.as_str()), (Some(1), ""), "{arguments:?}: {err}");
         assert!(err.contains(message), "{arguments:?}: {err}");
@@ -186,10 +186,10 @@ fn amtool_prints_and_rejects_the_same() {
         amtool.ancestors().nth(2).expect("usr").join("share/prometheus/alertmanager/*.tmpl");
     assert_prints(&amtool, &[&format!("--template.glob={}", shipped.display())]);
     assert_renders_example(&amtool);
-    for (arguments, message) in REFUSED {
+    for (arguments, message) in INVALID {
         let (code, out, theirs) = run(&amtool, directory.path(), arguments);
         assert_eq!((code, out.as_str()), (Some(1), ""), "amtool: {arguments:?}: {theirs}");
-        // What is wrong in a template is reported in the same words.
+        // Template errors have the same wording.
         assert!(!message.starts_with("template:") || theirs.contains(message), "{theirs}");
     }
 }

@@ -1,4 +1,5 @@
-//! Data directories written by each release open whole. `tests/fixtures/releases/write.py` has the scenarios.
+//! Data directories written by each release open whole. `tests/fixtures/releases/write.py` has the
+//! scenarios.
 
 mod unreadable;
 mod virtual_time;

@@ -16,7 +16,8 @@ fn alertmanager_yml(hook: &Sink) -> String {
     )
 }
 
-/// A tocsin that falls back after a second. Its requests to the Alertmanagers time out after `timeout`.
+/// A tocsin that falls back after a second. Its requests to the Alertmanagers time out after
+/// `timeout`.
 fn fallback(alertmanagers: &[String], timeout: &str, hook: &Sink) -> TocsinBuilder {
     let entry = json!({ "timeout": timeout, "static_configs": [{ "targets": alertmanagers }] });
     TocsinBuilder::new(&format!("alerting:\n  alertmanagers:\n    - {entry}\n"))
@@ -26,7 +27,7 @@ fn fallback(alertmanagers: &[String], timeout: &str, hook: &Sink) -> TocsinBuild
         .flag("--delivery.fallback-after=1s")
 }
 
-/// Pushes an alert of the job `shop` that ends in so many seconds.
+/// Pushes an alert of the job `shop` that ends in `ends_in` seconds.
 async fn push(to: &Api, name: &str, ends_in: i64) {
     let labels = json!({ "alertname": name, "job": "shop" });
     let alerts =
@@ -34,7 +35,7 @@ async fn push(to: &Api, name: &str, ends_in: i64) {
     assert_eq!(to.push(&alerts).await, Ok(200));
 }
 
-/// A silence for the job `shop` that ends in so many seconds.
+/// A silence for the job `shop` that ends in `ends_in` seconds.
 fn silence(ends_in: i64) -> Value {
     json!({
         "startsAt": ago(0), "endsAt": ago(-ends_in), "createdBy": "test", "comment": "maintenance",
@@ -53,7 +54,8 @@ async fn active_silences(at: &Api) -> Vec<Value> {
         .collect()
 }
 
-/// Waits until all of `apis` have the same active silence and no other. Returns it as the first one shows it.
+/// Waits until all of `apis` have the same active silence and no other. Returns it as the first one
+/// shows it.
 async fn only_silence(apis: &[&Api]) -> Value {
     eventually("one active silence everywhere", || async {
         let mut all = Vec::new();

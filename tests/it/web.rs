@@ -1,4 +1,5 @@
-//! Who gets in and how: the web configuration file, Unix sockets, and what systemd hands over and hears.
+//! Listeners and access: the web config file, Unix sockets, and systemd's socket activation and
+//! notifications.
 
 use std::net::TcpListener;
 use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _};
@@ -13,7 +14,7 @@ use crate::harness::{
 
 const NO_ALERTMANAGERS: &str = "alerting: {}\n";
 
-/// A client that trusts `servers`, with a certificate of its own if there is one.
+/// A client that trusts `servers`, with the client certificate `own` if given.
 fn client(servers: &Authority, own: Option<&Pair>) -> Client {
     let root = Certificate::from_pem(servers.pem.as_bytes()).expect("a certificate");
     let builder = Client::builder().no_proxy().pool_max_idle_per_host(0).tls_certs_only([root]);
@@ -28,7 +29,7 @@ fn client(servers: &Authority, own: Option<&Pair>) -> Client {
 }
 
 #[tokio::test]
-async fn only_known_clients_get_in_and_certificates_may_change() {
+async fn client_certificates_are_required_and_the_server_certificate_is_reloaded() {
     let (servers, clients) = (Authority::new("servers"), Authority::new("clients"));
     let (pair, mine) = (servers.issue(LOOPBACK), clients.issue(LOOPBACK));
     let sink = Sink::start().await;
@@ -41,7 +42,7 @@ async fn only_known_clients_get_in_and_certificates_may_change() {
         .file("server.key", &pair.key)
         .file("clients.pem", &clients.pem)
         .flag("--web.config.file=web.yml")
-        .asked_by(client(&servers, Some(&mine)), "https")
+        .with_client(client(&servers, Some(&mine)), "https")
         .start()
         .await;
     assert_eq!(tocsin.push(&firing(0..10)).await, Ok(200));
@@ -49,24 +50,24 @@ async fn only_known_clients_get_in_and_certificates_may_change() {
 
     let url = tocsin.url("/-/ready");
     let stranger = servers.issue(LOOPBACK);
-    for refused in
+    for rejected in
         [client(&servers, None), client(&servers, Some(&stranger)), client(&clients, Some(&mine))]
     {
-        assert!(refused.get(&url).send().await.is_err());
+        assert!(rejected.get(&url).send().await.is_err());
     }
     let plain = reqwest::get(url.replace("https", "http")).await;
-    assert!(plain.is_err_and(|error| !error.is_timeout()), "plain HTTP is no way in");
+    assert!(plain.is_err_and(|error| !error.is_timeout()), "plain HTTP is rejected");
 
     let others = Authority::new("other servers");
     let pair = others.issue(LOOPBACK);
     tocsin.set_file("server.key", &pair.key);
     tocsin.set_file("server.pem", &pair.cert);
-    let knowing = client(&others, Some(&mine));
-    eventually("the new certificate", || async { knowing.get(&url).send().await.ok() }).await;
+    let trusting = client(&others, Some(&mine));
+    eventually("the new certificate", || async { trusting.get(&url).send().await.ok() }).await;
 }
 
 #[tokio::test]
-async fn users_log_in_and_every_answer_has_the_headers() {
+async fn basic_auth_is_enforced_and_every_response_has_the_configured_headers() {
     let hash = bcrypt::hash("some-secret", 4).expect("a hash");
     let mut tocsin = TocsinBuilder::new(NO_ALERTMANAGERS)
         .file(
@@ -78,31 +79,31 @@ async fn users_log_in_and_every_answer_has_the_headers() {
         .flag("--web.config.file=web.yml")
         .build();
     tocsin.spawn();
-    let ask = |user: &'static str, password: &'static str| {
+    let push_as = |user: &'static str, password: &'static str| {
         let request = tocsin.request(Method::POST, "/api/v2/alerts").json(&firing(0..1));
         async move { request.basic_auth(user, Some(password)).send().await.ok() }
     };
-    let allowed = eventually("an answer", || ask("someone", "some-secret")).await;
+    let allowed = eventually("a response", || push_as("someone", "some-secret")).await;
     assert_eq!(allowed.status(), 200);
     for (user, password) in [("someone", "wrong"), ("nobody", "some-secret"), ("", "")] {
-        let refused = ask(user, password).await.expect("an answer");
-        assert_eq!(refused.status(), 401);
-        assert_eq!(refused.headers()["www-authenticate"], "Basic");
-        assert_eq!(refused.headers()["x-frame-options"], "deny");
+        let rejected = push_as(user, password).await.expect("a response");
+        assert_eq!(rejected.status(), 401);
+        assert_eq!(rejected.headers()["www-authenticate"], "Basic");
+        assert_eq!(rejected.headers()["x-frame-options"], "deny");
     }
     for path in ["/metrics", "/-/healthy", "/-/ready", "/api/v2/status", "/nothing"] {
-        let refused = tocsin.request(Method::GET, path).send().await.expect("an answer");
-        assert_eq!(refused.status(), 401, "{path}");
-        assert_eq!(refused.text().await.expect("a text"), "Unauthorized\n");
+        let rejected = tocsin.request(Method::GET, path).send().await.expect("a response");
+        assert_eq!(rejected.status(), 401, "{path}");
+        assert_eq!(rejected.text().await.expect("a body"), "Unauthorized\n");
     }
-    let stranger = String::from_utf8(tocsin.command(&["queues"]).await.stderr).expect("a text");
+    let stranger = String::from_utf8(tocsin.command(&["queues"]).await.stderr).expect("UTF-8");
     assert!(stranger.contains("401 Unauthorized: write the user and the password"), "{stranger}");
     assert_eq!(allowed.headers()["x-frame-options"], "deny");
     assert_eq!(allowed.headers()["strict-transport-security"], "max-age=60");
 }
 
-/// Starts what cannot start; gives what it said.
-async fn refusal(builder: TocsinBuilder) -> String {
+/// Asserts that startup fails, and returns the log.
+async fn failed_startup(builder: TocsinBuilder) -> String {
     let mut tocsin = builder.build();
     tocsin.spawn();
     assert_eq!(tocsin.exit_code().await, Some(1));
@@ -110,20 +111,20 @@ async fn refusal(builder: TocsinBuilder) -> String {
 }
 
 #[tokio::test]
-async fn a_bad_web_file_ends_the_start_with_its_place() {
+async fn an_invalid_web_config_fails_startup_with_its_position() {
     let cases = [
         ("basic_auth_users: { someone: some-secret }", "web.yml:1:30"),
         ("tls_server_config:\n  cert_file: missing.pem\n  key_file: missing.key", "missing.pem"),
         ("http_server_config:\n  headers: { X-Powered-By: x }", "web.yml:2:14"),
         ("tls_sever_config: {}", "tls_server_config"),
     ];
-    for (text, place) in cases {
+    for (text, position) in cases {
         let builder = TocsinBuilder::new(NO_ALERTMANAGERS)
             .file("web.yml", text)
             .flag("--web.config.file=web.yml");
-        let said = refusal(builder).await;
-        assert!(said.contains(place) && said.contains("web.yml:"), "{said}");
-        assert!(!said.contains("some-secret"), "{said}");
+        let log = failed_startup(builder).await;
+        assert!(log.contains(position) && log.contains("web.yml:"), "{log}");
+        assert!(!log.contains("some-secret"), "{log}");
     }
 }
 
@@ -134,13 +135,13 @@ fn access(path: &Path) -> (u32, u32) {
 }
 
 #[tokio::test]
-async fn the_socket_has_the_mode_and_the_group_that_were_asked_for() {
+async fn the_socket_has_the_configured_mode_and_group() {
     let mut tocsin = TocsinBuilder::new(NO_ALERTMANAGERS).start().await;
     let (mode, own_group) = access(&tocsin.socket());
     assert_eq!(mode, 0o660);
     assert_eq!(tocsin.push_over_socket(&firing(0..1)).await, 200);
     assert_eq!(tocsin.stop().await, Some(0));
-    assert!(!tocsin.socket().exists(), "a clean stop takes the file along");
+    assert!(!tocsin.socket().exists(), "a clean shutdown removes the socket file");
 
     let directory = tempfile::tempdir().expect("a directory");
     let (_, any_group) = access(directory.path());
@@ -151,10 +152,11 @@ async fn the_socket_has_the_mode_and_the_group_that_were_asked_for() {
         .start()
         .await;
     assert_eq!(access(&tocsin.socket()), (0o600, group));
-    let said =
-        refusal(TocsinBuilder::new(NO_ALERTMANAGERS).flag("--web.socket-group=no-such-group"))
-            .await;
-    assert!(said.contains("no-such-group"), "{said}");
+    let log = failed_startup(
+        TocsinBuilder::new(NO_ALERTMANAGERS).flag("--web.socket-group=no-such-group"),
+    )
+    .await;
+    assert!(log.contains("no-such-group"), "{log}");
 }
 
 #[tokio::test]
@@ -170,9 +172,9 @@ async fn a_stale_socket_is_replaced_and_a_live_one_is_not() {
 
     let socket = tocsin.socket();
     let address = format!("--web.listen-address=unix:{}", socket.display());
-    let said = refusal(TocsinBuilder::new(NO_ALERTMANAGERS).flag(address)).await;
-    assert!(said.contains("another process is listening there"), "{said}");
-    assert_eq!(tocsin.push_over_socket(&firing(1..2)).await, 200, "the first goes on");
+    let log = failed_startup(TocsinBuilder::new(NO_ALERTMANAGERS).flag(address)).await;
+    assert!(log.contains("another process is listening there"), "{log}");
+    assert_eq!(tocsin.push_over_socket(&firing(1..2)).await, 200, "the first process still works");
 
     let builder = TocsinBuilder::new(NO_ALERTMANAGERS).file("tocsin.sock", "precious");
     let path = builder.directory().join("tocsin.sock");
@@ -184,26 +186,26 @@ async fn a_stale_socket_is_replaced_and_a_live_one_is_not() {
 }
 
 #[tokio::test]
-async fn a_second_process_does_not_take_the_same_journal() {
+async fn a_second_process_cannot_open_the_same_journal() {
     let tocsin = TocsinBuilder::new(NO_ALERTMANAGERS).start().await;
     let data = tocsin.directory().join("data");
     let builder = TocsinBuilder::new(NO_ALERTMANAGERS);
     let other = builder.directory().join("data");
     std::os::unix::fs::symlink(&data, other).expect("a link");
-    let said = refusal(builder).await;
-    assert!(said.contains("--storage.path"), "{said}");
-    assert_eq!(tocsin.push(&firing(0..1)).await, Ok(200), "the first goes on");
+    let log = failed_startup(builder).await;
+    assert!(log.contains("--storage.path"), "{log}");
+    assert_eq!(tocsin.push(&firing(0..1)).await, Ok(200), "the first process still works");
 }
 
 async fn received(socket: &UnixDatagram) -> String {
     let mut message = [0; 512];
     let received = tokio::time::timeout(DEADLINE, socket.recv(&mut message)).await;
     let size = received.expect("a message in time").expect("a message");
-    String::from_utf8(message[..size].to_vec()).expect("text")
+    String::from_utf8(message[..size].to_vec()).expect("UTF-8")
 }
 
 #[tokio::test]
-async fn systemd_hears_of_start_reload_and_stop() {
+async fn systemd_is_notified_of_startup_reload_and_shutdown() {
     let directory = tempfile::tempdir().expect("a directory");
     let path = directory.path().join("notify");
     let socket = UnixDatagram::bind(&path).expect("a socket");
@@ -225,42 +227,43 @@ async fn systemd_hears_of_start_reload_and_stop() {
 }
 
 #[tokio::test]
-async fn systemd_hands_over_a_socket_on_which_clients_wait_already() {
+async fn socket_activation_serves_clients_that_are_already_waiting() {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a loopback port");
     let mut tocsin: Tocsin = TocsinBuilder::new(NO_ALERTMANAGERS)
-        .given(listener)
+        .listener_as_stdin(listener)
         .launched_by(&["sh", "-c", r#"LISTEN_PID=$$ LISTEN_FDS=1 exec "$@" 3<&0"#, "sh"])
         .flag("--web.systemd-socket")
         .build();
     let early = tokio::spawn({
         let request = tocsin.request(Method::POST, "/api/v2/alerts").json(&firing(0..1));
-        async move { request.send().await.map(|answer| answer.status().as_u16()) }
+        async move { request.send().await.map(|response| response.status().as_u16()) }
     });
     tocsin.spawn();
-    assert_eq!(early.await.expect("an end").expect("an answer"), 200);
-    assert!(!tocsin.socket().exists(), "nothing else is listened on");
+    assert_eq!(early.await.expect("the task finishes").expect("a response"), 200);
+    assert!(!tocsin.socket().exists(), "no other listener is opened");
     assert_eq!(tocsin.stop().await, Some(0));
     tocsin.start().await;
     assert_eq!(tocsin.firing("n").await, ["0"]);
 }
 
 #[tokio::test]
-async fn without_sockets_from_systemd_it_does_not_start() {
-    let said = refusal(TocsinBuilder::new(NO_ALERTMANAGERS).flag("--web.systemd-socket")).await;
-    assert!(said.contains("systemd passed no sockets"), "{said}");
+async fn startup_fails_if_systemd_passes_no_sockets() {
+    let log =
+        failed_startup(TocsinBuilder::new(NO_ALERTMANAGERS).flag("--web.systemd-socket")).await;
+    assert!(log.contains("systemd passed no sockets"), "{log}");
 }
 
 #[tokio::test]
-async fn everything_is_below_the_prefix() {
+async fn all_routes_are_under_the_prefix_of_the_external_url() {
     let mut tocsin = TocsinBuilder::new(NO_ALERTMANAGERS)
         .flag("--web.external-url=http://example.org/tocsin/")
         .build();
     tocsin.spawn();
     eventually("tocsin is ready", || async {
-        tocsin.get("/tocsin/-/ready").await.filter(|answer| answer == "OK")
+        tocsin.get("/tocsin/-/ready").await.filter(|response| response == "OK")
     })
     .await;
     assert_eq!(tocsin.get("/-/ready").await.as_deref(), Some("404 page not found\n"));
     let push = tocsin.request(Method::POST, "/tocsin/api/v2/alerts").json(&firing(0..1));
-    assert_eq!(push.send().await.expect("an answer").status(), 200);
+    assert_eq!(push.send().await.expect("a response").status(), 200);
 }

@@ -1,4 +1,5 @@
-//! The integrations that are not compared with Alertmanager: it lacks them, or they need more than a status for an answer.
+//! Integrations that are left out of the comparison with Alertmanager: it lacks them, or they need
+//! a specific response body.
 
 use std::io;
 use std::net::SocketAddr;
@@ -7,7 +8,8 @@ use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 
-/// Half of the hostile texts. Pushover has one address, where they never arrive: its attempts shall not slow the others.
+/// Routes half of the hostile alerts. Pushover has a fixed URL, so its requests always fail here.
+/// It gets its own receiver, so that its retries do not delay the others.
 pub(super) const ROUTES: &str = "{receiver: pushover, matchers: [n=1], continue: true}, {receiver: rest, matchers: ['n=~\".?[13579]\"']}";
 
 pub(super) fn receivers(http: SocketAddr, mail: SocketAddr) -> String {
@@ -36,30 +38,30 @@ pub(super) fn receivers(http: SocketAddr, mail: SocketAddr) -> String {
     )
 }
 
-/// Takes every mail for as long as `tasks` are there.
+/// Accepts and discards every email until `tasks` is dropped.
 pub(super) async fn mail_server(tasks: &mut JoinSet<()>) -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
-    let address = listener.local_addr().expect("its address");
+    let address = listener.local_addr().expect("a local address");
     tasks.spawn(async move {
         while let Ok((connection, _)) = listener.accept().await {
-            tokio::spawn(take_mail(BufReader::new(connection)));
+            tokio::spawn(discard_mail(BufReader::new(connection)));
         }
     });
     address
 }
 
-async fn take_mail(mut connection: BufReader<TcpStream>) -> io::Result<()> {
+async fn discard_mail(mut connection: BufReader<TcpStream>) -> io::Result<()> {
     connection.write_all(b"220 here\r\n").await?;
     let (mut line, mut is_data) = (Vec::new(), false);
     while connection.read_until(b'\n', &mut line).await? > 0 {
-        let answer = match (is_data, &line[..]) {
+        let response = match (is_data, &line[..]) {
             (false, b"DATA\r\n") => "354 go on\r\n",
             (false, b"QUIT\r\n") => "221 bye\r\n",
             (false, _) | (true, b".\r\n") => "250 ok\r\n",
             (true, _) => "",
         };
-        is_data = !answer.starts_with('2');
-        connection.write_all(answer.as_bytes()).await?;
+        is_data = !response.starts_with('2');
+        connection.write_all(response.as_bytes()).await?;
         line.clear();
     }
     Ok(())

@@ -7,7 +7,7 @@ use http::Method;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
-use super::script::{Command, Script, matcher, written};
+use super::script::{Command, Script, matcher, rfc3339};
 use super::transcript::{Entry, Transcript};
 use crate::harness::{Reply, Sink};
 
@@ -56,7 +56,7 @@ struct Player<'a, S> {
 }
 
 pub(super) async fn play(system: &mut impl System, script: &Script) -> Transcript {
-    // Slightly in the past, so that no time that the system generates equals one that the script gives.
+    // Slightly in the past, so that no generated timestamp equals one from the script.
     let began = system.now() - Duration::from_millis(7);
     let config = script.config_for(system.sink());
     let mut player = Player {
@@ -135,7 +135,7 @@ impl<S: System> Player<'_, S> {
         let starts_at = self.system.now() + after;
         let mut silence = json!({
             "matchers": matchers.iter().map(|text| matcher(text)).collect::<Vec<_>>(),
-            "startsAt": written(starts_at), "endsAt": written(starts_at + lasts),
+            "startsAt": rfc3339(starts_at), "endsAt": rfc3339(starts_at + lasts),
             "createdBy": "alice", "comment": name,
         });
         if let Some(id) = self.silences.get(name) {
@@ -150,7 +150,9 @@ impl<S: System> Player<'_, S> {
 
     async fn wait_for(&mut self, count: usize) {
         let deadline = self.system.now() + AWAIT_TIMEOUT;
-        while self.system.sink().received().iter().filter(|request| request.taken).count() < count {
+        while self.system.sink().received().iter().filter(|request| request.accepted).count()
+            < count
+        {
             if self.system.now() > deadline {
                 let request = format!("await {count}");
                 self.responses.push(Entry::Response {

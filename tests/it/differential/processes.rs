@@ -1,4 +1,5 @@
-//! Runs a script against real processes on the wall clock, and measures whether the machine stalled meanwhile.
+//! Runs a script against real processes on the wall clock, and measures whether the machine stalled
+//! meanwhile.
 
 use std::time::Duration;
 
@@ -24,7 +25,8 @@ pub(super) enum Program {
     Tocsin,
 }
 
-/// Returns the transcript of the first run without a stall, or of a stalled run that `accept_stalled` accepts.
+/// Returns the transcript of the first run without a stall, or of a stalled run that
+/// `accept_stalled` accepts.
 pub(super) async fn run(
     program: Program,
     script: &Script,
@@ -192,12 +194,12 @@ impl Peer {
             let base = format!("http://{}{}", alertmanager.address(), prefix.unwrap_or_default());
             return Self {
                 process: Process::Alertmanager(Box::new(alertmanager)),
-                api: Api::asked_by(client, base),
+                api: Api::with_client(client, base),
             };
         }
         let mut builder = flags.into_iter().fold(TocsinBuilder::new(config), TocsinBuilder::flag);
         if let Some(prefix) = prefix {
-            builder = builder.below(prefix);
+            builder = builder.route_prefix(prefix);
         }
         let tocsin = builder.start().await;
         Self { api: Api::clone(&tocsin), process: Process::Tocsin(Box::new(tocsin)) }

@@ -1,4 +1,5 @@
-//! Transcripts of the real Alertmanager, checked in as JSON lines: a header, then one line for each entry.
+//! Transcripts of the real Alertmanager, checked in as JSON lines: a header, then one line for each
+//! entry.
 
 use std::path::PathBuf;
 
@@ -22,7 +23,8 @@ pub(super) fn write(script: &Script, transcript: &Transcript) {
     std::fs::write(path(script), lines.join("\n") + "\n").expect("a writable recording");
 }
 
-/// Fails if the recording is missing, is of another version of the script, or contradicts the script's summary.
+/// Fails if the recording is missing, is of another version of the script, or contradicts the
+/// script's summary.
 pub(super) fn read(script: &Script) -> Result<Transcript, String> {
     let name = &script.name;
     let advice = "Renew it as docs/dev/differential.md describes.";

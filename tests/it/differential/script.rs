@@ -1,15 +1,18 @@
-//! The script language: a configuration, what happens in which order, and who is notified of what.
+//! The script language: a config, a sequence of commands, and the expected notifications.
 //!
-//! A script is a text of parts that lines of `---` separate:
+//! Lines of `---` separate the parts of a script:
 //!
-//! 1. what it shows, as `#` lines, and settings: `flag FLAG`, `members N` (a cluster), `prefix /PATH`;
+//! 1. a description, as `#` lines, and settings: `flag FLAG`, `members N` (a cluster),
+//!    `prefix /PATH`;
 //! 2. the `alertmanager.yml`, with `$SINK` for the address of the webhook sink;
-//! 3. commands, one a line;
-//! 4. the expected notifications and API responses, in the form of [`Transcript::summary`](super::transcript::Transcript);
-//! 5. after a line `--- upstream`, Alertmanager's summary where tocsin deliberately differs. The first part gives the
-//!    reason. Without this part, every JSON field must be the same.
+//! 3. commands, one per line;
+//! 4. the expected notifications and API responses, in the form of
+//!    [`Transcript::summary`](super::transcript::Transcript);
+//! 5. after a line `--- upstream`, Alertmanager's summary where tocsin deliberately differs. The
+//!    first part gives the reason. Without this part, every JSON field must be the same.
 //!
-//! Commands follow from what was notified, not from the clock, so that a slow machine runs the same story.
+//! Commands wait for notifications instead of fixed times, so that a slow machine runs the same
+//! sequence.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -21,24 +24,25 @@ use crate::harness::Sink;
 /// One step of a script.
 #[derive(Debug, Clone)]
 pub(super) enum Command {
-    /// `alert NAME label=value … [start=TIME] [end=TIME] [note=TEXT] [link=URL]; NAME …`: one request. A time is
-    /// `now`, or relative to the script's begin (`-5s`).
+    /// `alert NAME label=value … [start=TIME] [end=TIME] [note=TEXT] [link=URL]; NAME …`: one
+    /// request. A time is `now`, or relative to the start of the script (`-5s`).
     Alert(Vec<AlertLine>),
-    /// `silence NAME MATCHER … [after=DURATION] [for=DURATION]`: created, or updated if the name is known.
+    /// `silence NAME MATCHER … [after=DURATION] [for=DURATION]`: created, or updated if the name is
+    /// known.
     Silence { name: String, matchers: Vec<String>, after: Duration, lasts: Duration },
     /// `expire NAME`
     Expire(String),
-    /// `await N`: until the sink has taken so many notifications.
+    /// `await N`: waits until the sink has accepted N notifications.
     Await(usize),
-    /// `pass DURATION`: at least that long.
+    /// `pass DURATION`: waits at least that long.
     Pass(Duration),
-    /// `reply PATH ok|never|STATUS`: how the sink answers.
+    /// `reply PATH ok|never|STATUS`: sets how the sink responds.
     Reply(String, String),
-    /// `reload OLD => NEW` and `reload-fails OLD => NEW`: replaces text of the configuration and has it read.
+    /// `reload OLD => NEW` and `reload-fails OLD => NEW`: replaces text in the config and reloads.
     Reload { old: String, new: String, fails: bool },
-    /// `restart`: a clean stop and a start.
+    /// `restart`: a clean shutdown and a startup.
     Restart,
-    /// `get PATH`, `request METHOD PATH BODY`: the answer is part of the transcript.
+    /// `get PATH`, `request METHOD PATH BODY`: the response becomes part of the transcript.
     Request { method: String, path: String, body: Option<String> },
 }
 
@@ -52,7 +56,6 @@ pub(super) struct AlertLine {
     link: Option<String>,
 }
 
-/// A script.
 #[derive(Debug, Clone)]
 pub(super) struct Script {
     pub(super) name: String,
@@ -64,12 +67,12 @@ pub(super) struct Script {
     config: String,
     pub(super) commands: Vec<Command>,
     pub(super) expected: String,
-    /// What Alertmanager does, where that is something else.
+    /// Alertmanager's summary, if it differs from tocsin's.
     pub(super) upstream: Option<String>,
 }
 
 impl Script {
-    /// Reads a script; panics with its name where it is none.
+    /// Panics with the script's name if the script is invalid.
     pub(super) fn parse(name: &str, text: &str) -> Self {
         let mut parts = vec![String::new()];
         let mut upstream = None;
@@ -84,8 +87,8 @@ impl Script {
                 part.push('\n');
             }
         }
-        let part = |place: usize| {
-            parts.get(place).cloned().unwrap_or_else(|| panic!("{name}: too few parts"))
+        let part = |index: usize| {
+            parts.get(index).cloned().unwrap_or_else(|| panic!("{name}: too few parts"))
         };
         let header = part(0);
         let settings: Vec<&str> =
@@ -118,7 +121,7 @@ impl Script {
         self.config.replace("$SINK", &sink.address().to_string())
     }
 
-    /// The times that the script gives relative to `began`: each as JSON carries it, and as the script has it.
+    /// Maps the RFC 3339 form of each relative time in the script to the script's own notation.
     pub(super) fn given_times(&self, began: jiff::Timestamp) -> BTreeMap<String, String> {
         let alerts = self.commands.iter().flat_map(|command| match command {
             Command::Alert(alerts) => alerts.as_slice(),
@@ -127,7 +130,7 @@ impl Script {
         let times = alerts.flat_map(|alert| [&alert.start, &alert.end]).flatten();
         times
             .filter(|time| *time != "now")
-            .map(|time| (moment(time, began, began), time.clone()))
+            .map(|time| (resolve_time(time, began, began), time.clone()))
             .collect()
     }
 }
@@ -159,7 +162,7 @@ fn command(line: &str) -> Command {
             let method = words.next().expect("a method");
             Command::Request { method, path: words.next().expect("a path"), body: words.next() }
         }
-        _ => panic!("no command: {line}"),
+        _ => panic!("unknown command: {line}"),
     }
 }
 
@@ -203,27 +206,27 @@ fn duration(text: &str) -> Duration {
     tocsin::model::parse_duration(text).unwrap_or_else(|error| panic!("{text}: {error}"))
 }
 
-/// A matcher as the API takes it.
+/// A matcher in the API's JSON form.
 pub(super) fn matcher(text: &str) -> Value {
-    let place = text.find(['=', '!']).unwrap_or_else(|| panic!("no matcher: {text}"));
-    let (name, rest) = text.split_at(place);
+    let index = text.find(['=', '!']).unwrap_or_else(|| panic!("invalid matcher: {text}"));
+    let (name, rest) = text.split_at(index);
     let (operator, value) = ["=~", "!~", "!=", "="]
         .into_iter()
         .find_map(|operator| Some((operator, rest.strip_prefix(operator)?)))
-        .unwrap_or_else(|| panic!("no matcher: {text}"));
+        .unwrap_or_else(|| panic!("invalid matcher: {text}"));
     json!({
         "name": name, "value": value,
         "isRegex": operator.ends_with('~'), "isEqual": operator.starts_with('='),
     })
 }
 
-/// A moment as JSON carries it.
-pub(super) fn written(time: jiff::Timestamp) -> String {
+/// RFC 3339 with milliseconds, as in the API.
+pub(super) fn rfc3339(time: jiff::Timestamp) -> String {
     time.strftime("%Y-%m-%dT%H:%M:%S.%3fZ").to_string()
 }
 
 impl AlertLine {
-    /// The alert as it is pushed, in a script that began at `began`.
+    /// The JSON to push, for a script that started at `began`.
     pub(super) fn json(&self, began: jiff::Timestamp, now: jiff::Timestamp) -> Value {
         let object = |pairs: &[(String, String)]| -> Value {
             pairs.iter().map(|(name, value)| (name.clone(), json!(value))).collect()
@@ -232,9 +235,9 @@ impl AlertLine {
         if !self.annotations.is_empty() {
             alert["annotations"] = object(&self.annotations);
         }
-        for (member, time) in [("startsAt", &self.start), ("endsAt", &self.end)] {
+        for (field, time) in [("startsAt", &self.start), ("endsAt", &self.end)] {
             if let Some(time) = time {
-                alert[member] = json!(moment(time, began, now));
+                alert[field] = json!(resolve_time(time, began, now));
             }
         }
         if let Some(link) = &self.link {
@@ -244,14 +247,14 @@ impl AlertLine {
     }
 }
 
-fn moment(text: &str, began: jiff::Timestamp, now: jiff::Timestamp) -> String {
+fn resolve_time(text: &str, began: jiff::Timestamp, now: jiff::Timestamp) -> String {
     let signed =
         |text: &str| jiff::SignedDuration::try_from(duration(text)).expect("a short duration");
     let time = match text.split_at(1) {
         ("-", rest) => began - signed(rest),
         ("+", rest) => began + signed(rest),
         _ if text == "now" => now,
-        _ => panic!("no time: {text}"),
+        _ => panic!("invalid time: {text}"),
     };
-    written(time)
+    rfc3339(time)
 }

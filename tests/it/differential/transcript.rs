@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::script::written;
+use super::script::rfc3339;
 use crate::harness::Sink;
 
 /// JSON fields that Alertmanager 0.34 added. The recordings are of 0.33.
@@ -24,19 +24,21 @@ pub(super) enum Entry {
     Response { request: String, status: u16, body: Value },
 }
 
-/// The notifications, sorted by path and group key and in order of arrival within a group; then the responses.
+/// The notifications, sorted by path and group key and in order of arrival within a group; then the
+/// responses.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct Transcript(pub(super) Vec<Entry>);
 
 impl Transcript {
-    /// `given_times` are the script's own times. They are the only ones that are the same in every run.
+    /// `given_times` are the script's own times. They are the only ones that are the same in every
+    /// run.
     pub(super) fn new(
         sink: &Sink,
         responses: Vec<Entry>,
         given_times: &BTreeMap<String, String>,
     ) -> Self {
         let mut accepted = sink.received();
-        accepted.retain(|request| request.taken);
+        accepted.retain(|request| request.accepted);
         accepted.sort_by_key(|request| (request.path.clone(), group_key(&request.body).to_owned()));
         let notifications = accepted.into_iter().map(|mut request| {
             request.headers.retain(|name, _| HEADERS.contains(&name.as_str()));
@@ -49,8 +51,9 @@ impl Transcript {
         Self(entries)
     }
 
-    /// A line for each path and group, and below it a line for each notification: the label values of its alerts, `!`
-    /// after a resolved one, `+N` for truncated alerts. Then a line for each response.
+    /// A line for each path and group, and below it a line for each notification: the label values
+    /// of its alerts, `!` after a resolved one, `+N` for truncated alerts. Then a line for each
+    /// response.
     pub(super) fn summary(&self) -> String {
         let mut text = String::new();
         let mut group = None;
@@ -156,7 +159,7 @@ fn normalise(value: &mut Value, given_times: &BTreeMap<String, String>) {
             if let Some(time) =
                 text.parse::<jiff::Timestamp>().ok().filter(|time| time.as_second() > 0)
             {
-                *text = given_times.get(&written(time)).map_or("a time", String::as_str).to_owned();
+                *text = given_times.get(&rfc3339(time)).map_or("a time", String::as_str).to_owned();
             }
         }
         _ => {}

@@ -1,8 +1,9 @@
 //! Runs a script against tocsin's engine in virtual time.
 //!
-//! This module replaces the daemon only: it owns the clock, passes events to each engine and carries out its actions.
-//! Configuration, decisions, webhook requests and API responses come from the product's code. Webhook requests reach the
-//! sink over loopback while the clock stands still, so the result does not depend on the machine's speed.
+//! This module replaces the daemon only: it owns the clock, passes events to each engine and
+//! carries out its actions. Configuration, decisions, webhook requests and API responses come from
+//! the product's code. Webhook requests reach the sink over loopback while the clock stands still,
+//! so the result does not depend on the machine's speed.
 
 mod instance;
 
@@ -29,7 +30,8 @@ const STEP: Duration = Duration::from_millis(10);
 
 /// Needs a runtime whose clock is paused.
 pub(super) async fn run(script: &Script) -> Transcript {
-    // While a blocking task runs, Tokio does not auto-advance the clock, so waiting for a socket fires no timeout.
+    // While a blocking task runs, Tokio does not auto-advance the clock, so waiting for a socket
+    // fires no timeout.
     let (_running, finished) = mpsc::channel::<()>();
     tokio::task::spawn_blocking(move || finished.recv());
 

@@ -1,4 +1,5 @@
-//! A TCP link to a server that a test can cut. A cut link drops traffic silently, so requests time out.
+//! A TCP link to a server that a test can cut. A cut link drops traffic silently, so requests time
+//! out.
 
 use tokio::io::copy_bidirectional;
 use tokio::net::{TcpListener, TcpStream};
@@ -20,7 +21,7 @@ impl Drop for Link {
 impl Link {
     pub(super) async fn to(server: String) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a loopback port");
-        let address = listener.local_addr().expect("its address").to_string();
+        let address = listener.local_addr().expect("a local address").to_string();
         let (is_up, state) = watch::channel(true);
         let task = tokio::spawn(async move {
             let mut connections = JoinSet::new();

@@ -1,4 +1,5 @@
-//! A network partition with a real Prometheus, a real Alertmanager and default timers. It takes about 15 minutes.
+//! A network partition with a real Prometheus, a real Alertmanager and default timers. It takes
+//! about 15 minutes.
 
 use std::time::Duration;
 
@@ -34,7 +35,8 @@ async fn start_prometheus(targets: &[String]) -> Prometheus {
     Prometheus::start_with("3.", &config, &rules, &[]).await
 }
 
-/// The Alertmanager's false resolve arrives while tocsin's incident is open, and the reminder follows it.
+/// The Alertmanager's false resolve arrives while tocsin's incident is open, and the reminder
+/// follows it.
 fn assert_incident_stayed_open(pager: &Pager, name: &str, cut_at: Instant) {
     let (firing, resolved) = (format!("+{name}"), format!("-{name}"));
     assert_eq!(pager.history(&regular_key(name)), [firing.as_str(), &resolved]);

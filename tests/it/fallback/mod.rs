@@ -1,7 +1,7 @@
-//! The fallback, judged by what a pager shows: incidents by group key.
+//! The fallback, checked by what a pager shows: incidents by group key.
 //!
-//! The full list of scenarios runs in virtual time in the engine's tests. Silence handover between clusters is in
-//! `upstream`.
+//! The full list of scenarios runs in virtual time in the engine's tests. Silence handover between
+//! clusters is in `upstream`.
 
 mod flags;
 mod interruptions;
@@ -26,7 +26,8 @@ const REGULAR: &str = r#"{}:{job="shop"}"#;
 /// Their group key at the fallback called `a`.
 const FALLBACK: &str = r#"{}:{job="shop", tocsin="fallback:a"}"#;
 
-/// A `--delivery.fallback-after` that a healthy Alertmanager does not exceed, even on a busy machine.
+/// A `--delivery.fallback-after` that a healthy Alertmanager does not exceed, even on a busy
+/// machine.
 const AFTER: &str = "5s";
 /// A validity, in seconds, that outlasts every test.
 const HOUR: i64 = 3600;
@@ -53,7 +54,7 @@ fn sidecar(alertmanager: &str, alertmanager_yml: &str, after: &str) -> TocsinBui
     unnamed_sidecar(alertmanager, alertmanager_yml, after).flag("--delivery.fallback-name=a")
 }
 
-/// Pushes alerts of the job `shop` that end in so many seconds.
+/// Pushes alerts of the job `shop` that end in `ends_in` seconds.
 async fn push(to: &Api, names: &[&str], ends_in: i64) {
     assert_eq!(to.push(&alerts(names, ends_in)).await, Ok(200));
 }

@@ -146,7 +146,8 @@ async fn a_site_resolves_only_its_own_incident_in_a_shared_group() {
     assert_eq!(pager.history(OTHER_SITE), ["+B"]);
 }
 
-/// The first Alertmanager accepts `A` and dies within its `group_wait`. The second keeps responding.
+/// The first Alertmanager accepts `A` and dies within its `group_wait`. The second keeps
+/// responding.
 #[tokio::test]
 #[ignore = "needs real peers"]
 async fn only_the_alerts_of_the_dead_entry_are_notified() {

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::{AFTER, FALLBACK, HOUR, Pager, REGULAR, alertmanager_yml, fire, let_groups_flush};
 use super::{post_silence, resolve, sidecar, silence};
-use crate::harness::{Alertmanager, Api, Peer, Seen, Tocsin, ago, eventually, ok};
+use crate::harness::{Alertmanager, Api, MockServer, RecordedRequest, Tocsin, ago, eventually, ok};
 
 /// Waits until exactly one silence is active, and returns it.
 async fn active_silence(at: &Api) -> Value {
@@ -56,7 +56,8 @@ async fn a_silence_from_the_outage_mutes_the_alertmanager_until_it_is_expired_th
     tocsin.assert_balance().await;
 }
 
-/// An Alertmanager that was killed before it stored its silence for `A`, and a tocsin that has a copy.
+/// An Alertmanager that was killed before it stored its silence for `A`, and a tocsin that has a
+/// copy.
 async fn with_a_lost_silence(pager: &Pager) -> (Alertmanager, Tocsin, Value) {
     let config = alertmanager_yml(pager);
     let mut alertmanager = Alertmanager::start("0.33", &config).await;
@@ -97,18 +98,18 @@ async fn a_silence_reaches_an_alertmanager_behind_a_proxy_before_the_alerts() {
     let (may_return, is_back) = (Arc::new(AtomicBool::new(false)), AtomicBool::new(false));
     let (accepted, mut posts) = tokio::sync::mpsc::channel(16);
     let is_allowed = Arc::clone(&may_return);
-    let proxy = Peer::start(move |seen: &Seen| {
+    let proxy = MockServer::start(move |recorded: &RecordedRequest| {
         // The Alertmanager returns between two requests with alerts.
-        if is_allowed.load(Ordering::Relaxed) && seen.uri.path() == "/api/v2/silences" {
+        if is_allowed.load(Ordering::Relaxed) && recorded.uri.path() == "/api/v2/silences" {
             is_back.store(true, Ordering::Relaxed);
         }
         if !is_back.load(Ordering::Relaxed) {
             return (503, Vec::new(), String::new());
         }
-        if seen.method == Method::POST && seen.body != "[]" {
-            accepted.try_send(seen.uri.path().to_owned()).ok();
+        if recorded.method == Method::POST && recorded.body != "[]" {
+            accepted.try_send(recorded.uri.path().to_owned()).ok();
         }
-        ok(if seen.method == Method::GET { "[]" } else { r#"{"silenceID":"1"}"# })
+        ok(if recorded.method == Method::GET { "[]" } else { r#"{"silenceID":"1"}"# })
     })
     .await;
     let tocsin = sidecar(&proxy.address(), &alertmanager_yml(&pager), "1s").start().await;

@@ -39,7 +39,7 @@ async fn alerts_for_a_hung_alertmanager_are_notified() {
 #[tokio::test]
 async fn a_rejected_alert_is_notified_without_the_rest_of_its_group() {
     let (pager, alertmanager) = (Pager::start().await, Sink::start().await);
-    alertmanager.set_reply(Reply::Refuse("Rejected".to_owned()));
+    alertmanager.set_reply(Reply::Reject("Rejected".to_owned()));
     let tocsin = sidecar(&alertmanager.address().to_string(), &alertmanager_yml(&pager), AFTER)
         .start()
         .await;

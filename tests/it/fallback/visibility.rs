@@ -63,8 +63,8 @@ async fn every_view_shows_the_start_and_the_end_of_a_fallback() {
     resolve(&tocsin, &["C"]).await;
     wait_for_views(&tocsin, &active(2, "2 alerts are stranded")).await;
 
-    // A push younger than the limit is covered as soon as the Alertmanager is back. It could reach the limit before
-    // its retry, which would start a second fallback.
+    // A push younger than the limit is covered as soon as the Alertmanager is back. It could reach
+    // the limit before its retry, which would start a second fallback.
     tokio::time::sleep(tocsin::model::parse_duration(AFTER).expect("a duration")).await;
     alertmanager.set_reply(Reply::Ok);
     wait_for_views(&tocsin, &idle([1, 1])).await;

@@ -14,7 +14,7 @@ use tokio::time::Instant;
 
 use crate::harness::{free_addr, peers_directory, plain_client};
 
-/// A version that was found.
+/// An Alertmanager binary in `TOCSIN_PEERS`.
 #[derive(Debug, Clone)]
 pub(crate) struct Binary {
     pub version: String,
@@ -22,7 +22,7 @@ pub(crate) struct Binary {
 }
 
 impl Binary {
-    /// Whether it is at least version 0.`minor`.
+    /// Returns true if the version is at least 0.`minor`.
     pub(crate) fn is_since(&self, minor: u32) -> bool {
         let found = self.version.split('.').nth(1).and_then(|minor| minor.parse::<u32>().ok());
         found.is_some_and(|found| found >= minor)
@@ -47,8 +47,8 @@ pub(crate) fn binaries() -> Vec<Binary> {
     found
 }
 
-/// Waits until `condition` gives something: longer than a busy machine needs, and less than the minute after which a
-/// full exchange would repair what rumours should have told.
+/// Polls `condition` for 40s. That is enough for a loaded machine, and less than the 1m after which
+/// a full state sync would hide a gossip failure.
 pub(crate) async fn eventually<T, F>(what: &str, condition: impl FnMut() -> F) -> T
 where
     F: Future<Output = Option<T>>,
@@ -56,7 +56,7 @@ where
     within(40, what, condition).await
 }
 
-/// Waits so long until `condition` gives something, and panics then.
+/// Polls `condition` until it returns a value. Panics after `seconds`.
 pub(crate) async fn within<T, F>(seconds: u64, what: &str, mut condition: impl FnMut() -> F) -> T
 where
     F: Future<Output = Option<T>>,
@@ -66,7 +66,7 @@ where
         if let Some(found) = condition().await {
             return found;
         }
-        assert!(Instant::now() < deadline, "not within {seconds} s: {what}");
+        assert!(Instant::now() < deadline, "not within {seconds}s: {what}");
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
 }
@@ -82,7 +82,7 @@ pub(crate) struct Alertmanager {
 }
 
 impl Alertmanager {
-    /// Starts one with these flags, that joins `peers` and tells `webhook`, if there is one.
+    /// Starts an Alertmanager that joins `peers` and notifies `webhook`, if given.
     pub(crate) async fn start(
         binary: &Binary,
         flags: &[&str],
@@ -97,13 +97,13 @@ impl Alertmanager {
         let client = plain_client().build().expect("a client");
         let child = spawn(binary, &flags, directory.path(), web, gossip);
         let started = Self { child, binary: binary.clone(), flags, web, gossip, directory, client };
-        started.is_up().await;
+        started.wait_until_up().await;
         started
     }
 
-    async fn is_up(&self) {
-        let answers = || async { self.client.get(self.url("/-/ready")).send().await.ok() };
-        eventually("Alertmanager answers", answers).await;
+    async fn wait_until_up(&self) {
+        let responds = || async { self.client.get(self.url("/-/ready")).send().await.ok() };
+        eventually("Alertmanager responds", responds).await;
     }
 
     fn url(&self, path: &str) -> String {
@@ -117,7 +117,7 @@ impl Alertmanager {
         assert!(status.success(), "kill -s {name} {pid}");
     }
 
-    /// Kills it at once and waits for its end.
+    /// Sends SIGKILL and waits for the exit.
     pub(crate) fn kill(&mut self) {
         self.child.kill().ok();
         self.child.wait().ok();
@@ -127,7 +127,7 @@ impl Alertmanager {
     pub(crate) async fn start_again(&mut self) {
         self.kill();
         self.child = spawn(&self.binary, &self.flags, self.directory.path(), self.web, self.gossip);
-        self.is_up().await;
+        self.wait_until_up().await;
     }
 
     pub(crate) async fn get(&self, path: &str) -> Option<Value> {
@@ -135,14 +135,15 @@ impl Alertmanager {
     }
 
     async fn post(&self, path: &str, body: &Value) -> Value {
-        let response = self.client.post(self.url(path)).json(body).send().await.expect("an answer");
+        let response =
+            self.client.post(self.url(path)).json(body).send().await.expect("a response");
         let status = response.status();
         let text = response.text().await.unwrap_or_default();
         assert!(status.is_success(), "{path}: {status}: {text}");
         serde_json::from_str(&text).unwrap_or_default()
     }
 
-    /// Names and addresses of the cluster's members, as this one sees them.
+    /// The name and address of each peer, as this Alertmanager sees them.
     pub(crate) async fn members(&self) -> BTreeMap<String, String> {
         let status = self.get("/api/v2/status").await.unwrap_or_default();
         let peers = status["cluster"]["peers"].as_array().cloned().unwrap_or_default();
@@ -155,7 +156,7 @@ impl Alertmanager {
         status["cluster"]["name"].as_str().unwrap_or_default().to_owned()
     }
 
-    /// Makes a silence and returns its id.
+    /// Creates a silence for the alert `Foo`, and returns its ID.
     pub(crate) async fn silence(&self, comment: &str) -> String {
         let now = jiff::Timestamp::now();
         let body = json!({
@@ -165,16 +166,16 @@ impl Alertmanager {
             "createdBy": "test",
             "comment": comment,
         });
-        let answer = self.post("/api/v2/silences", &body).await;
-        answer["silenceID"].as_str().expect("an id").to_owned()
+        let response = self.post("/api/v2/silences", &body).await;
+        response["silenceID"].as_str().expect("an id").to_owned()
     }
 
     pub(crate) async fn expire(&self, id: &str) {
-        let answer = self.client.delete(self.url(&format!("/api/v2/silence/{id}"))).send().await;
-        assert!(answer.expect("an answer").status().is_success());
+        let response = self.client.delete(self.url(&format!("/api/v2/silence/{id}"))).send().await;
+        assert!(response.expect("a response").status().is_success());
     }
 
-    /// The silence `id`, once this one knows it.
+    /// The silence `id`, if this Alertmanager has it.
     pub(crate) async fn get_silence(&self, id: &str) -> Option<Value> {
         self.get(&format!("/api/v2/silence/{id}")).await.filter(|silence| silence["id"] == id)
     }
@@ -189,7 +190,7 @@ impl Alertmanager {
         self.post("/api/v2/alerts", &alerts).await;
     }
 
-    /// The metric `name`, with labels as printed; 0 where it is not there.
+    /// The value of a series, written as on `/metrics`. Returns 0 if the series is missing.
     pub(crate) async fn metric(&self, name: &str) -> f64 {
         let response = self.client.get(self.url("/metrics")).send().await;
         let Ok(response) = response else { return f64::NAN };
@@ -198,7 +199,6 @@ impl Alertmanager {
         line.and_then(|value| value.trim().parse().ok()).unwrap_or(0.0)
     }
 
-    /// What it has logged.
     pub(crate) fn log(&self) -> String {
         fs::read_to_string(self.directory.path().join("log")).unwrap_or_default()
     }
@@ -243,8 +243,8 @@ fn spawn(
         .expect("Alertmanager starts")
 }
 
-/// Debian's builds read their templates from /usr/share. Where the package is only unpacked, its own is put there for
-/// the child alone.
+/// Debian's builds read their templates from `/usr/share`. If the package is only unpacked, its
+/// copy is bind-mounted there for the child alone.
 fn command(path: &Path) -> Command {
     let share = path
         .ancestors()
@@ -260,7 +260,7 @@ fn command(path: &Path) -> Command {
     command
 }
 
-/// A webhook is notified of every alert, after `GROUP_WAIT`.
+/// A config that sends every alert to `webhook` after `GROUP_WAIT`.
 pub(crate) fn configuration(webhook: Option<SocketAddr>) -> String {
     let mut text =
         "route:\n  receiver: hook\n  group_by: [alertname]\n  group_wait: 3s\n  group_interval: 5s\n  \

@@ -1,4 +1,4 @@
-//! The whole of tocsin in one cluster with a real Alertmanager: who pages, silences of either side, restarts.
+//! The tocsin binary in a cluster with a real Alertmanager: deduplication, silences and restarts.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -19,15 +19,15 @@ async fn tocsin_and_alertmanagers_page_once() {
         the_alertmanager_is_first_and_tocsin_stays_silent,
         tocsin_notifies_when_the_first_is_killed,
         the_alertmanager_notifies_when_tocsin_is_killed,
-        a_silence_of_an_alertmanager_holds_here,
-        its_negative_matchers_hold_everywhere,
-        a_restart_brings_back_what_was_shared,
-        a_cluster_settles_before_anybody_is_notified,
+        an_alertmanagers_silence_applies_in_tocsin,
+        negative_matchers_apply_on_both_peers,
+        shared_state_survives_a_restart,
+        notifications_wait_until_the_cluster_settles,
     ])
     .await;
 }
 
-/// A tocsin with a name, in a cluster with `peers`.
+/// Starts a tocsin called `name` that joins `peers`.
 async fn tocsin(
     name: &str,
     sink: &Sink,
@@ -47,8 +47,8 @@ async fn tocsin(
     (builder.start().await, addr)
 }
 
-async fn sees(tocsin: &Tocsin, count: usize) {
-    eventually(&format!("tocsin sees {count} members"), || async {
+async fn wait_for_peers(tocsin: &Tocsin, count: usize) {
+    eventually(&format!("tocsin sees {count} peers"), || async {
         let status = tocsin.json("/api/v2/status").await;
         (status["cluster"]["peers"].as_array()?.len() == count).then_some(())
     })
@@ -59,8 +59,8 @@ async fn pair(binary: &Binary, name: &str) -> (Tocsin, Alertmanager, Sink) {
     let sink = Sink::start().await;
     let (ours, addr) = tocsin(name, &sink, &[], &FLAGS).await;
     let theirs = Alertmanager::start(binary, &FLAGS, &[addr], Some(sink.addr)).await;
-    sees(&ours, 2).await;
-    eventually("two members", || async { (theirs.members().await.len() == 2).then_some(()) }).await;
+    wait_for_peers(&ours, 2).await;
+    eventually("two peers", || async { (theirs.members().await.len() == 2).then_some(()) }).await;
     (ours, theirs, sink)
 }
 
@@ -81,7 +81,8 @@ fn is_ours(ours: &Tocsin, by: &str) -> bool {
     by.ends_with(&format!(":{port}"))
 }
 
-/// Waits past everybody's turn: who has sent the one page that there is.
+/// Waits until every peer has had its turn, and asserts that exactly one notified. Returns the time
+/// and the sender.
 async fn one_page(sink: &Sink, name: &str, fired: Instant) -> (Instant, String) {
     eventually("a page", || async { sink.pages(name).pop() }).await;
     tokio::time::sleep_until(fired + GROUP_WAIT + PEER_TIMEOUT * 2 + Duration::from_secs(1)).await;
@@ -128,22 +129,22 @@ async fn the_alertmanager_notifies_when_tocsin_is_killed(binary: Binary) {
     assert!(!is_ours(&ours, &by) && at - fired >= PEER_TIMEOUT, "{by} after {:?}", at - fired);
 }
 
-async fn has_a_silence(ours: &Api) {
-    eventually("a silence here", || async {
+async fn wait_for_silence(ours: &Api) {
+    eventually("one active silence", || async {
         let active = ours.metric("alertmanager_silences", &["state=\"active\""]).await;
         (active == Some(1.0)).then_some(())
     })
     .await;
 }
 
-/// A silence made there holds here too, also when its author is gone.
-async fn a_silence_of_an_alertmanager_holds_here(binary: Binary) {
+/// The silence still applies after the Alertmanager that created it is gone.
+async fn an_alertmanagers_silence_applies_in_tocsin(binary: Binary) {
     let (ours, mut theirs, sink) = pair(&binary, "0-ours").await;
     let made = Instant::now();
-    // It silences the alert Foo.
+    // This silences the alert `Foo`.
     theirs.silence("made there").await;
-    has_a_silence(&ours).await;
-    measured("a silence of an Alertmanager holds at tocsin", &binary, made.elapsed());
+    wait_for_silence(&ours).await;
+    measured("a silence from Alertmanager applies in tocsin", &binary, made.elapsed());
     theirs.kill();
     let fired = Instant::now();
     for name in ["Foo", "Loud"] {
@@ -154,22 +155,22 @@ async fn a_silence_of_an_alertmanager_holds_here(binary: Binary) {
     ours.assert_balance().await;
 }
 
-/// Everything but `Loud` is silenced at the first member; nobody notifies of what is.
-async fn silence_all_but_loud(members: &[&Api], sink: &Sink) {
+/// Silences everything except `Loud` at the first peer, and asserts that only `Loud` is notified.
+async fn silence_all_but_loud(apis: &[&Api], sink: &Sink) {
     let silence = json!({
         "matchers": [{"name": "alertname", "value": "Loud", "isRegex": false, "isEqual": false}],
         "startsAt": ago(0), "endsAt": ago(-3600), "createdBy": "test", "comment": "all but one",
     });
-    let answer =
-        members[0].request(reqwest::Method::POST, "/api/v2/silences").json(&silence).send().await;
-    assert_eq!(answer.expect("an answer").status(), 200);
-    for member in members {
-        has_a_silence(member).await;
+    let response =
+        apis[0].request(reqwest::Method::POST, "/api/v2/silences").json(&silence).send().await;
+    assert_eq!(response.expect("a response").status(), 200);
+    for peer in apis {
+        wait_for_silence(peer).await;
     }
     let fired = Instant::now();
-    for member in members {
+    for peer in apis {
         for name in ["Quiet", "Loud"] {
-            assert_eq!(member.push(&alert(name)).await, Ok(200));
+            assert_eq!(peer.push(&alert(name)).await, Ok(200));
         }
     }
     one_page(sink, "Loud", fired).await;
@@ -177,31 +178,31 @@ async fn silence_all_but_loud(members: &[&Api], sink: &Sink) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_silence_of_negative_matchers_holds_in_a_pair() {
+async fn a_silence_with_negative_matchers_applies_on_both_tocsins() {
     let sink = Sink::start().await;
     let (first, addr) = tocsin("0-first", &sink, &[], &FLAGS).await;
     let (second, _) = tocsin("1-second", &sink, &[addr], &FLAGS).await;
-    sees(&first, 2).await;
+    wait_for_peers(&first, 2).await;
     silence_all_but_loud(&[&first, &second], &sink).await;
 }
 
-async fn its_negative_matchers_hold_everywhere(binary: Binary) {
+async fn negative_matchers_apply_on_both_peers(binary: Binary) {
     let (ours, theirs, sink) = pair(&binary, "0-ours").await;
     silence_all_but_loud(&[&Api::new(theirs.web.port()), &ours], &sink).await;
 }
 
-/// What the cluster has notified outlives us and them: each brings it back to the other.
-async fn a_restart_brings_back_what_was_shared(binary: Binary) {
+/// tocsin restores silences and the notification log from disk, and passes them to a new peer.
+async fn shared_state_survives_a_restart(binary: Binary) {
     let (mut ours, mut theirs, sink) = pair(&binary, "0-ours").await;
     let id = theirs.silence("shared").await;
-    has_a_silence(&ours).await;
+    wait_for_silence(&ours).await;
     let fired = fire(&ours, &theirs, "Notified").await;
     one_page(&sink, "Notified", fired).await;
     theirs.kill();
     assert_eq!(ours.stop().await, Some(0));
     ours.start().await;
-    has_a_silence(&ours).await;
-    // A new one with nothing on its disk, that knows us only.
+    wait_for_silence(&ours).await;
+    // A new Alertmanager with no data, whose only peer is tocsin.
     let addr = ours.json("/api/v2/status").await["cluster"]["peers"][0]["address"]
         .as_str()
         .map(str::to_owned);
@@ -210,11 +211,11 @@ async fn a_restart_brings_back_what_was_shared(binary: Binary) {
     eventually("the silence at the newcomer", || newcomer.get_silence(&id)).await;
     newcomer.alert("Notified").await;
     tokio::time::sleep(GROUP_WAIT + PEER_TIMEOUT + Duration::from_secs(2)).await;
-    assert_eq!(sink.pages("Notified").len(), 1, "the log came with the silence");
+    assert_eq!(sink.pages("Notified").len(), 1, "the notification log was synced too");
 }
 
-/// With Alertmanager's defaults a notification waits until the cluster holds still.
-async fn a_cluster_settles_before_anybody_is_notified(binary: Binary) {
+/// With the default flags, notifications wait until the set of peers is stable.
+async fn notifications_wait_until_the_cluster_settles(binary: Binary) {
     let sink = Sink::start().await;
     let theirs = Alertmanager::start(&binary, &[], &[], None).await;
     let started = Instant::now();

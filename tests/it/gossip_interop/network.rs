@@ -1,4 +1,4 @@
-//! What the network does: lost packets, partitions, labels, TLS, names that move.
+//! Network conditions: packet loss, partitions, cluster labels, and names that change address.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use tokio::time::Instant;
 
 use super::alertmanager::{Alertmanager, Binary, eventually, within};
 use super::node::{Node, mesh_silence, options, silence};
-use super::shim::Shim;
+use super::proxy::Proxy;
 use super::{measured, run, scenarios};
 use crate::harness::free_addr;
 
@@ -30,29 +30,29 @@ async fn long_a_stable_name_moves() {
     run(scenarios![a_stable_name_moves]).await;
 }
 
-async fn sees(alertmanager: &Alertmanager, count: usize) {
-    eventually(&format!("Alertmanager sees {count} members"), || async {
+async fn wait_for_peers(alertmanager: &Alertmanager, count: usize) {
+    eventually(&format!("Alertmanager sees {count} peers"), || async {
         (alertmanager.members().await.len() == count).then_some(())
     })
     .await;
 }
 
-/// No UDP reaches us; TCP does: nobody dies of it.
+/// UDP to tocsin is blocked, but TCP probes keep it in the cluster.
 async fn without_udp_probes_over_tcp_keep_a_node_alive(binary: Binary) {
     let theirs = Alertmanager::start(&binary, &[], &[], None).await;
     let mut ours = options("ours", &[theirs.gossip]);
     ours.listen = free_addr();
-    let shim = Shim::start(free_addr(), ours.listen).await;
-    shim.pass_udp(false);
-    ours.advertise = Some(shim.addr);
+    let proxy = Proxy::start(free_addr(), ours.listen).await;
+    proxy.pass_udp(false);
+    ours.advertise = Some(proxy.addr);
     let ours = Node::start(ours).await;
-    ours.sees_members(2).await;
-    sees(&theirs, 2).await;
+    ours.wait_for_peers(2).await;
+    wait_for_peers(&theirs, 2).await;
     eventually("Alertmanager notices that UDP is blocked", || async {
         theirs.log().contains("Was able to connect to ours").then_some(())
     })
     .await;
-    // Long enough for a suspicion to end in death.
+    // Longer than the suspicion timeout.
     let start = Instant::now();
     while start.elapsed() < Duration::from_secs(8) {
         assert_eq!(theirs.members().await.len(), 2);
@@ -61,41 +61,41 @@ async fn without_udp_probes_over_tcp_keep_a_node_alive(binary: Binary) {
     }
 }
 
-/// Partitioned, both sides make silences; healed, both have all.
+/// Both sides create a silence during the partition, and have both silences after it heals.
 async fn a_partition_heals(binary: Binary) {
-    let (their_way, our_way) = (free_addr(), free_addr());
-    let advertise = format!("--cluster.advertise-address={their_way}");
+    let (their_address, our_address) = (free_addr(), free_addr());
+    let advertise = format!("--cluster.advertise-address={their_address}");
     let theirs = Alertmanager::start(&binary, &[&advertise], &[], None).await;
-    let to_them = Shim::start(their_way, theirs.gossip).await;
-    let mut ours = options("ours", &[their_way]);
+    let to_them = Proxy::start(their_address, theirs.gossip).await;
+    let mut ours = options("ours", &[their_address]);
     ours.listen = free_addr();
-    ours.advertise = Some(our_way);
-    let to_us = Shim::start(our_way, ours.listen).await;
+    ours.advertise = Some(our_address);
+    let to_us = Proxy::start(our_address, ours.listen).await;
     let ours = Node::start(ours).await;
-    ours.sees_members(2).await;
-    sees(&theirs, 2).await;
-    for shim in [&to_them, &to_us] {
-        shim.pass_udp(false);
-        shim.pass_tcp(false);
+    ours.wait_for_peers(2).await;
+    wait_for_peers(&theirs, 2).await;
+    for proxy in [&to_them, &to_us] {
+        proxy.pass_udp(false);
+        proxy.pass_tcp(false);
     }
-    ours.sees_members(1).await;
-    sees(&theirs, 1).await;
+    ours.wait_for_peers(1).await;
+    wait_for_peers(&theirs, 1).await;
     let made_there = theirs.silence("made there").await;
     let made_here = "33333333-3333-4333-8333-333333333333";
     ours.silences.broadcast(mesh_silence(silence(made_here, "made here"))).expect("a silence");
-    for shim in [&to_them, &to_us] {
-        shim.pass_udp(true);
-        shim.pass_tcp(true);
+    for proxy in [&to_them, &to_us] {
+        proxy.pass_udp(true);
+        proxy.pass_tcp(true);
     }
     let healed = Instant::now();
-    eventually("their silence here", || ours.silence(&made_there)).await;
-    eventually("our silence there", || theirs.get_silence(made_here)).await;
+    eventually("Alertmanager's silence at tocsin", || ours.silence(&made_there)).await;
+    eventually("tocsin's silence at Alertmanager", || theirs.get_silence(made_here)).await;
     measured("a partition heals until both have all silences", &binary, healed.elapsed());
-    ours.sees_members(2).await;
-    sees(&theirs, 2).await;
+    ours.wait_for_peers(2).await;
+    wait_for_peers(&theirs, 2).await;
 }
 
-/// Clusters with different labels never merge; with the same one they do.
+/// Only peers with the same cluster label form a cluster.
 async fn labels_keep_clusters_apart(binary: Binary) {
     if !binary.is_since(26) {
         return;
@@ -108,28 +108,29 @@ async fn labels_keep_clusters_apart(binary: Binary) {
     let mut ours = options("ours", &[theirs.gossip]);
     ours.cluster.membership.label = "blue".into();
     let ours = Node::start(ours).await;
-    ours.sees_members(2).await;
+    ours.wait_for_peers(2).await;
     let id = theirs.silence("behind a label").await;
     eventually("the silence", || ours.silence(&id)).await;
     let tried = || async {
         let failed = |peer: &Peer| peer.snapshot().cluster.reconnections_failed;
         (failed(&stranger.peer) > 0 && failed(&unlabelled.peer) > 0).then_some(())
     };
-    eventually("the others have tried again", tried).await;
+    eventually("the others have retried", tried).await;
     assert_eq!(theirs.members().await.len(), 2);
     assert_eq!((stranger.peer.view().members.len(), unlabelled.peer.view().members.len()), (1, 1));
 }
 
-/// A stable name comes back on the same address at once; on another one while the first is alive it is a conflict.
+/// A peer with a fixed name can rejoin at once on the same address. On another address it is a
+/// conflict while the first is alive.
 async fn a_stable_name_comes_back(binary: Binary) {
     let theirs = Alertmanager::start(&binary, &[], &[], None).await;
     let first = Node::start(options("stable", &[theirs.gossip])).await;
-    first.sees_members(2).await;
+    first.wait_for_peers(2).await;
     let addr = first.kill().await;
     let mut again = options("stable", &[theirs.gossip]);
     again.listen = addr;
     let again = Node::start(again).await;
-    again.sees_members(2).await;
+    again.wait_for_peers(2).await;
     let elsewhere = Node::start(options("stable", &[theirs.gossip])).await;
     let conflicts =
         || async { (elsewhere.peer.snapshot().membership.name_conflicts > 0).then_some(()) };
@@ -137,11 +138,11 @@ async fn a_stable_name_comes_back(binary: Binary) {
     assert_eq!(theirs.members().await.get("stable"), Some(&addr.to_string()), "{}", binary.version);
 }
 
-/// A stable name that comes back elsewhere is a conflict until the old one is forgotten.
+/// A fixed name on a new address is a conflict until the old address is forgotten.
 async fn a_stable_name_moves(binary: Binary) {
     let theirs = Alertmanager::start(&binary, &[], &[], None).await;
     let first = Node::start(options("stable", &[theirs.gossip])).await;
-    first.sees_members(2).await;
+    first.wait_for_peers(2).await;
     first.kill().await;
     let moved = Instant::now();
     let elsewhere = Node::start(options("stable", &[theirs.gossip])).await;
@@ -152,32 +153,37 @@ async fn a_stable_name_moves(binary: Binary) {
     assert!(moved.elapsed() > Duration::from_secs(30), "{:?}", moved.elapsed());
 }
 
-/// Our process stops for three seconds, then for nine: suspected and refuted, then dead and back again.
+/// After a suspension of 3s, tocsin refutes the suspicion. After one of 9s, it is declared dead and
+/// rejoins.
 async fn we_are_stopped_and_come_back(binary: Binary) {
     let theirs = Alertmanager::start(&binary, &[], &[], None).await;
     let ours = options("stopped", &[theirs.gossip]);
     let (stop, stops) = std::sync::mpsc::channel::<Duration>();
-    let process = std::thread::spawn(move || process_that_stops(ours, &stops));
-    sees(&theirs, 2).await;
-    stop.send(Duration::from_secs(3)).expect("it runs");
+    let process = std::thread::spawn(move || run_suspendable_node(ours, &stops));
+    wait_for_peers(&theirs, 2).await;
+    stop.send(Duration::from_secs(3)).expect("a running process");
     let start = Instant::now();
     while start.elapsed() < Duration::from_secs(8) {
-        assert_eq!(theirs.members().await.len(), 2, "a suspect is a member");
+        assert_eq!(theirs.members().await.len(), 2, "a suspected peer stays in the cluster");
         tokio::time::sleep(Duration::from_millis(100)).await;
     }
-    stop.send(Duration::from_secs(9)).expect("it runs");
+    stop.send(Duration::from_secs(9)).expect("a running process");
     let stopped = Instant::now();
-    sees(&theirs, 1).await;
-    measured("we are stopped and dead to an Alertmanager", &binary, stopped.elapsed());
-    sees(&theirs, 2).await;
-    measured("of nine seconds stopped until we are back", &binary, stopped.elapsed());
+    wait_for_peers(&theirs, 1).await;
+    measured("Alertmanager declares a suspended tocsin dead", &binary, stopped.elapsed());
+    wait_for_peers(&theirs, 2).await;
+    measured(
+        "tocsin rejoins, counted from the start of a 9s suspension",
+        &binary,
+        stopped.elapsed(),
+    );
     assert!(theirs.log().contains("Marking stopped as failed"));
     drop(stop);
-    process.join().expect("it ends");
+    process.join().expect("the thread ends");
 }
 
-/// A node on a thread of its own, all of which sleeps when asked to, as after SIGSTOP.
-fn process_that_stops(
+/// Runs a node on its own thread, which blocks on request to imitate SIGSTOP.
+fn run_suspendable_node(
     options: tocsin::gossip::PeerOptions,
     stops: &std::sync::mpsc::Receiver<Duration>,
 ) {

@@ -1,4 +1,4 @@
-//! Our side: a node in this process, with as much of a host around it as the tests need.
+//! tocsin's gossip peer, run inside the test process without the daemon.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use tocsin::model::silencepb::{Matcher, MeshSilence, Silence};
 
 use super::alertmanager::eventually;
 
-/// The calendar of tests that talk to real Alertmanagers is the real one.
+/// Real Alertmanagers require the real clock.
 pub(crate) fn clock() -> Clock {
     Arc::new(now)
 }
@@ -26,7 +26,7 @@ pub(crate) fn now() -> Timestamp {
 
 static NODES: AtomicU64 = AtomicU64::new(1);
 
-/// Options of a node on a loopback port of its own.
+/// Options for a node on a free loopback port.
 pub(crate) fn options(name: &str, peers: &[SocketAddr]) -> PeerOptions {
     let seed = NODES.fetch_add(1, Ordering::Relaxed);
     let listen = "127.0.0.1:0".parse().expect("an address");
@@ -54,7 +54,8 @@ impl Node {
         self.peer.listening()
     }
 
-    /// Ends the node without a word, as kill -9 does, and waits until its address is free.
+    /// Drops the node without leaving the cluster, as `kill -9` does, and waits until its address
+    /// is free.
     pub(crate) async fn kill(self) -> SocketAddr {
         let addr = self.addr();
         drop(self);
@@ -62,19 +63,19 @@ impl Node {
         addr
     }
 
-    pub(crate) async fn sees_members(&self, count: usize) {
-        let what = format!("{} sees {count} members", self.peer.view().name);
+    pub(crate) async fn wait_for_peers(&self, count: usize) {
+        let what = format!("{} sees {count} peers", self.peer.view().name);
         eventually(&what, || async { (self.peer.view().members.len() == count).then_some(()) })
             .await;
     }
 
-    /// The entry `id`, once it is here.
+    /// The entry `id`, if this node has it.
     pub(crate) async fn entry(&self, key: StateKey, id: &str) -> Option<Entry> {
         let entries = self.peer.entries(key).await.ok()?;
         entries.into_iter().find(|entry| *entry.id == *id.as_bytes())
     }
 
-    /// The silence `id`, once it is here.
+    /// The silence `id`, if this node has it.
     pub(crate) async fn silence(&self, id: &str) -> Option<Silence> {
         self.entry(StateKey::Silences, id).await?.silence()?.silence
     }
@@ -97,7 +98,7 @@ pub(crate) fn silence(id: &str, comment: &str) -> Silence {
     .for_the_wire()
 }
 
-/// The bytes of a silence that is kept for two hours.
+/// Encodes a silence that is retained for two hours.
 pub(crate) fn mesh_silence(silence: Silence) -> Bytes {
     let expires_at = now() + Duration::from_hours(2);
     MeshSilence { silence: Some(silence), expires_at: Some(expires_at.into()) }
@@ -105,7 +106,7 @@ pub(crate) fn mesh_silence(silence: Silence) -> Bytes {
         .into()
 }
 
-/// The bytes of a log entry: `alertname` was notified as firing now.
+/// Encodes a notification log entry that says `alertname` was just notified as firing.
 pub(crate) fn mesh_entry(alertname: &str, firing: u64) -> Bytes {
     let entry = nflogpb::Entry {
         group_key: format!("{{}}:{{alertname={alertname:?}}}").into_bytes(),

@@ -1,4 +1,4 @@
-//! The TLS transport: two Alertmanagers and us, mutually authenticated.
+//! The TLS transport: two Alertmanagers and tocsin with mutual TLS.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -10,7 +10,7 @@ use tocsin::net::PeerTls;
 use super::alertmanager::{Alertmanager, Binary, eventually};
 use super::node::{Node, mesh_silence, options, silence};
 use super::{run, scenarios};
-use crate::cluster_tls::{certificate, shown};
+use crate::cluster_tls::{certificate, presented_certificate};
 use crate::harness::{Authority, LOOPBACK, Pair};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -19,7 +19,7 @@ async fn gossip_with_alertmanagers_over_tls() {
     run(scenarios![a_cluster_over_tls, renewed_certificates_are_used_by_both]).await;
 }
 
-/// Writes the files that `--cluster.tls-config` wants; its path is returned.
+/// Writes the file for `--cluster.tls-config` and those that it refers to. Returns its path.
 fn write(directory: &Path, authority: &Authority, pair: &Pair) -> PathBuf {
     for (name, text) in
         [("ca.pem", &authority.pem), ("cert.pem", &pair.cert), ("key.pem", &pair.key)]
@@ -35,10 +35,10 @@ fn write(directory: &Path, authority: &Authority, pair: &Pair) -> PathBuf {
 }
 
 fn peer_tls(file: &Path) -> PeerTls {
-    PeerTls::new(&ClusterTls::load(file).expect("its parts")).expect("its files")
+    PeerTls::new(&ClusterTls::load(file).expect("a valid config")).expect("valid certificates")
 }
 
-/// Both read a renewed certificate for the next handshake, in whichever direction.
+/// Both use a renewed certificate for the next handshake, in either direction.
 async fn renewed_certificates_are_used_by_both(binary: Binary) {
     let authority = Authority::new("cluster");
     let directories =
@@ -52,31 +52,35 @@ async fn renewed_certificates_are_used_by_both(binary: Binary) {
     ours.tls = Some(peer_tls(&files[1]));
     ours.cluster.membership.push_pull_interval = Duration::from_secs(1);
     let ours = Node::start(ours).await;
-    ours.sees_members(2).await;
+    ours.wait_for_peers(2).await;
 
     let renewed = [authority.issue(LOOPBACK), authority.issue(LOOPBACK)];
-    let visitor = authority.issue(LOOPBACK);
+    let client = authority.issue(LOOPBACK);
     for (side, addr) in [theirs.gossip, ours.addr()].into_iter().enumerate() {
         write(directories[side].path(), &authority, &renewed[side]);
-        eventually("the renewed certificate is shown", || async {
-            (shown(addr, &visitor, &authority.pem).await? == certificate(&renewed[side]))
-                .then_some(())
+        eventually("the renewed certificate is presented", || async {
+            (presented_certificate(addr, &client, &authority.pem).await?
+                == certificate(&renewed[side]))
+            .then_some(())
         })
         .await;
     }
-    let came = "alertmanager_tls_transport_stream_connections_received_total";
-    let came_here = || ours.peer.snapshot().tls.map_or(0, |tls| tls.stream_connections_received);
-    let before = (came_here(), theirs.metric(came).await);
-    eventually("connections come in both directions", || async {
-        (came_here() >= before.0 + 2 && theirs.metric(came).await >= before.1 + 2.0).then_some(())
+    let received_metric = "alertmanager_tls_transport_stream_connections_received_total";
+    let received_by_tocsin =
+        || ours.peer.snapshot().tls.map_or(0, |tls| tls.stream_connections_received);
+    let before = (received_by_tocsin(), theirs.metric(received_metric).await);
+    eventually("new connections in both directions", || async {
+        (received_by_tocsin() >= before.0 + 2
+            && theirs.metric(received_metric).await >= before.1 + 2.0)
+            .then_some(())
     })
     .await;
     let id = theirs.silence("made there").await;
-    eventually("their silence here", || ours.silence(&id)).await;
+    eventually("Alertmanager's silence at tocsin", || ours.silence(&id)).await;
     let id = "cccccccc-4444-4444-8444-444444444444";
     ours.silences.broadcast(mesh_silence(silence(id, "made here"))).expect("a silence");
-    eventually("our silence there", || theirs.get_silence(id)).await;
-    ours.sees_members(2).await;
+    eventually("tocsin's silence at Alertmanager", || theirs.get_silence(id)).await;
+    ours.wait_for_peers(2).await;
 }
 
 async fn a_cluster_over_tls(binary: Binary) {
@@ -89,23 +93,23 @@ async fn a_cluster_over_tls(binary: Binary) {
     let mut ours = options("ours", &[first.gossip]);
     ours.tls = Some(peer_tls(&file));
     let ours = Node::start(ours).await;
-    ours.sees_members(3).await;
+    ours.wait_for_peers(3).await;
     for theirs in [&first, &second] {
-        eventually("three members", || async { (theirs.members().await.len() == 3).then_some(()) })
+        eventually("three peers", || async { (theirs.members().await.len() == 3).then_some(()) })
             .await;
     }
     for comment in ["small".to_owned(), "x".repeat(2000)] {
         let id = second.silence(&comment).await;
-        eventually("their silence here", || ours.silence(&id)).await;
+        eventually("Alertmanager's silence at tocsin", || ours.silence(&id)).await;
     }
     for (id, comment) in [("aaaaaaaa", "small".to_owned()), ("bbbbbbbb", "y".repeat(2000))] {
         let id = format!("{id}-4444-4444-8444-444444444444");
         ours.silences.broadcast(mesh_silence(silence(&id, &comment))).expect("a silence");
         for theirs in [&first, &second] {
-            eventually("our silence there", || theirs.get_silence(&id)).await;
+            eventually("tocsin's silence at Alertmanager", || theirs.get_silence(&id)).await;
         }
     }
-    // Probes of both directions go by, and nobody is suspected.
+    // Probes succeed in both directions, and no peer is suspected.
     let pings = "alertmanager_cluster_pings_seconds_count{peer=\"ours\"}";
     eventually("pings", || async { (first.metric(pings).await >= 4.0).then_some(()) }).await;
     for theirs in [&first, &second] {
@@ -122,8 +126,8 @@ async fn a_cluster_over_tls(binary: Binary) {
     plain.cluster.membership.tcp_timeout = Duration::from_secs(1);
     plain.cluster.reconnect_interval = Duration::from_secs(2);
     let plain = Node::start(plain).await;
-    let refused =
+    let rejected =
         || async { (plain.peer.snapshot().cluster.reconnections_failed > 0).then_some(()) };
-    eventually("without TLS nobody joins", refused).await;
+    eventually("a peer without TLS fails to join", rejected).await;
     assert_eq!(plain.peer.view().members.len(), 1);
 }

@@ -1,5 +1,5 @@
-//! A network of nodes in virtual time, that loses, delays, duplicates and partitions. Everything that happens follows
-//! from the seed.
+//! A simulated network that drops, delays and duplicates packets and can be partitioned. A run is
+//! determined by its seed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{Ipv4Addr, SocketAddr};
@@ -12,43 +12,58 @@ use tocsin::model::Timestamp;
 
 const SECOND: Duration = Duration::from_secs(1);
 
-/// What the network does to what it carries.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Weather {
+pub(crate) struct Conditions {
     pub loss: f64,
     pub duplication: f64,
-    pub slowest: Duration,
+    pub max_delay: Duration,
 }
 
-impl Weather {
-    pub(crate) const FINE: Self =
-        Self { loss: 0.0, duplication: 0.05, slowest: Duration::from_millis(20) };
-    pub(crate) const STORM: Self =
-        Self { loss: 0.2, duplication: 0.2, slowest: Duration::from_millis(400) };
+impl Conditions {
+    pub(crate) const HEALTHY: Self =
+        Self { loss: 0.0, duplication: 0.05, max_delay: Duration::from_millis(20) };
+    pub(crate) const LOSSY: Self =
+        Self { loss: 0.2, duplication: 0.2, max_delay: Duration::from_millis(400) };
 }
 
 enum Event {
-    Packet { from: SocketAddr, to: SocketAddr, packet: Vec<u8> },
-    Request { node: usize, life: u32, id: DialId, to: SocketAddr, request: Vec<u8>, reply: bool },
-    Outcome { node: usize, life: u32, id: DialId, outcome: Result<Option<Vec<u8>>, String> },
+    Packet {
+        from: SocketAddr,
+        to: SocketAddr,
+        packet: Vec<u8>,
+    },
+    Request {
+        node: usize,
+        generation: u32,
+        id: DialId,
+        to: SocketAddr,
+        request: Vec<u8>,
+        reply: bool,
+    },
+    Outcome {
+        node: usize,
+        generation: u32,
+        id: DialId,
+        outcome: Result<Option<Vec<u8>>, String>,
+    },
 }
 
 pub(crate) struct Node {
     pub cluster: Option<Cluster>,
     pub addr: SocketAddr,
-    /// Nodes reach each other only within a group.
-    pub group: u32,
-    /// Counts the processes that this node has been.
-    life: u32,
-    /// What a restart finds: the journal.
-    pub kept: Vec<Entry>,
+    /// Nodes reach each other only within a partition.
+    pub partition: u32,
+    /// Incremented at each startup, so that responses to an earlier process are dropped.
+    generation: u32,
+    /// The entries that survive a restart.
+    pub journal: Vec<Entry>,
 }
 
 pub(crate) struct World {
     pub rng: fastrand::Rng,
     pub now: Duration,
     pub nodes: Vec<Node>,
-    pub weather: Weather,
+    pub conditions: Conditions,
     events: BTreeMap<(Duration, u64), Event>,
     next_event: u64,
     /// A digest of everything that happened.
@@ -63,15 +78,15 @@ impl World {
         let nodes = (0..count).map(|index| Node {
             cluster: None,
             addr: SocketAddr::new(Ipv4Addr::new(10, 0, 0, index as u8 + 1).into(), 9094),
-            group: 0,
-            life: 0,
-            kept: Vec::new(),
+            partition: 0,
+            generation: 0,
+            journal: Vec::new(),
         });
         let mut world = Self {
             nodes: nodes.collect(),
             rng,
             now: Duration::ZERO,
-            weather: Weather::FINE,
+            conditions: Conditions::HEALTHY,
             events: BTreeMap::new(),
             next_event: 0,
             digest: 0,
@@ -92,20 +107,20 @@ impl World {
         Now { elapsed: self.now, wall: self.wall() }
     }
 
-    /// Starts the process of a node, which joins the first nodes.
+    /// Starts a node, which joins the first three nodes.
     pub(crate) fn start(&mut self, index: usize) {
         let now = self.moment();
         let node = &mut self.nodes[index];
-        node.life += 1;
-        let life = if self.stable_names { 0 } else { node.life };
+        node.generation += 1;
+        let generation = if self.stable_names { 0 } else { node.generation };
         let mut options =
-            Options::new(&format!("{:04}-{index:02}-{life}", self.now.as_secs()), node.addr);
+            Options::new(&format!("{:04}-{index:02}-{generation}", self.now.as_secs()), node.addr);
         if self.stable_names {
             options.name = format!("node-{index:02}");
         }
         options.peers = (0..3).map(|peer| format!("10.0.0.{}:9094", peer + 1)).collect();
         let mut cluster = Cluster::new(options, fastrand::Rng::with_seed(self.rng.u64(..)), now);
-        for entry in node.kept.drain(..) {
+        for entry in node.journal.drain(..) {
             cluster.restore(now.wall, entry);
         }
         cluster.join(now, &self.configured());
@@ -118,11 +133,11 @@ impl World {
         self.nodes.iter().take(3).map(|node| node.addr).collect()
     }
 
-    /// Ends the process of a node, as kill -9 does; its journal keeps what it knew.
+    /// Ends a node as `kill -9` does. Its journal keeps its entries.
     pub(crate) fn kill(&mut self, index: usize) {
         if let Some(cluster) = self.nodes[index].cluster.take() {
             let states = StateKey::ALL.into_iter().filter_map(|key| cluster.state(key));
-            self.nodes[index].kept = states.flat_map(|state| state.entries().cloned()).collect();
+            self.nodes[index].journal = states.flat_map(|state| state.entries().cloned()).collect();
         }
     }
 
@@ -130,7 +145,7 @@ impl World {
         (0..self.nodes.len()).filter(|index| self.nodes[*index].cluster.is_some()).collect()
     }
 
-    /// A change made at a node.
+    /// Applies a local change at a node.
     pub(crate) fn set(&mut self, index: usize, entry: Entry) {
         let now = self.moment();
         if let Some(cluster) = &mut self.nodes[index].cluster {
@@ -159,7 +174,7 @@ impl World {
         while let Some(entry) = self.events.first_entry().filter(|entry| entry.key().0 <= self.now)
         {
             let event = entry.remove();
-            self.happen(event);
+            self.handle_event(event);
         }
         let now = self.moment();
         for index in 0..self.nodes.len() {
@@ -177,10 +192,10 @@ impl World {
     }
 
     fn connected(&self, from: usize, to: usize) -> bool {
-        self.nodes[from].group == self.nodes[to].group
+        self.nodes[from].partition == self.nodes[to].partition
     }
 
-    fn happen(&mut self, event: Event) {
+    fn handle_event(&mut self, event: Event) {
         let now = self.moment();
         match event {
             Event::Packet { from, to, packet } => {
@@ -198,11 +213,11 @@ impl World {
                     self.pump(receiver);
                 }
             }
-            Event::Request { node, life, id, to, request, reply } => {
-                self.deliver_request(node, life, id, to, &request, reply);
+            Event::Request { node, generation, id, to, request, reply } => {
+                self.deliver_request(node, generation, id, to, &request, reply);
             }
-            Event::Outcome { node, life, id, outcome } => {
-                if self.nodes[node].life == life
+            Event::Outcome { node, generation, id, outcome } => {
+                if self.nodes[node].generation == generation
                     && let Some(cluster) = &mut self.nodes[node].cluster
                 {
                     let outcome = outcome
@@ -217,7 +232,7 @@ impl World {
     fn deliver_request(
         &mut self,
         node: usize,
-        life: u32,
+        generation: u32,
         id: DialId,
         to: SocketAddr,
         request: &[u8],
@@ -232,19 +247,19 @@ impl World {
                     None => (Duration::from_millis(1), Err("connection refused".to_owned())),
                     Some(cluster) => {
                         let message = decoded(request, StreamDecoder::request(""));
-                        let answer = cluster.handle_stream(now, from, message);
+                        let response = cluster.handle_stream(now, from, message);
                         self.pump(receiver);
-                        let answer = answer.filter(|_| reply).map(|answer| answer.encode());
-                        (self.delay(), Ok(answer))
+                        let response = response.filter(|_| reply).map(|response| response.encode());
+                        (self.delay(), Ok(response))
                     }
                 }
             }
         };
-        self.schedule(after, Event::Outcome { node, life, id, outcome });
+        self.schedule(after, Event::Outcome { node, generation, id, outcome });
     }
 
     fn delay(&mut self) -> Duration {
-        self.weather.slowest.mul_f64(self.rng.f64().powi(3)) + Duration::from_micros(100)
+        self.conditions.max_delay.mul_f64(self.rng.f64().powi(3)) + Duration::from_micros(100)
     }
 
     fn schedule(&mut self, after: Duration, event: Event) {
@@ -253,13 +268,13 @@ impl World {
     }
 
     fn pump(&mut self, index: usize) {
-        let (from, life) = (self.nodes[index].addr, self.nodes[index].life);
+        let (from, generation) = (self.nodes[index].addr, self.nodes[index].generation);
         while let Some(output) = self.nodes[index].cluster.as_mut().and_then(Cluster::poll) {
             match output {
                 Output::Packet { to, packet } => {
-                    if self.rng.f64() >= self.weather.loss {
+                    if self.rng.f64() >= self.conditions.loss {
                         let after = self.delay();
-                        if self.rng.f64() < self.weather.duplication {
+                        if self.rng.f64() < self.conditions.duplication {
                             let again = self.delay();
                             self.schedule(
                                 again,
@@ -274,7 +289,7 @@ impl World {
                     let request = request.encode();
                     self.schedule(
                         after,
-                        Event::Request { node: index, life, id, to, request, reply },
+                        Event::Request { node: index, generation, id, to, request, reply },
                     );
                 }
                 Output::Resolve => {
@@ -289,12 +304,14 @@ impl World {
     }
 
     /// Whether every node sees exactly the nodes that it can reach.
-    pub(crate) fn sees_what_is_there(&self) -> bool {
+    pub(crate) fn sees_exactly_the_reachable_peers(&self) -> bool {
         self.alive().into_iter().all(|index| {
             let reachable: BTreeSet<SocketAddr> = self
                 .nodes
                 .iter()
-                .filter(|node| node.cluster.is_some() && node.group == self.nodes[index].group)
+                .filter(|node| {
+                    node.cluster.is_some() && node.partition == self.nodes[index].partition
+                })
                 .map(|node| node.addr)
                 .collect();
             let cluster = self.nodes[index].cluster.as_ref();
@@ -305,7 +322,7 @@ impl World {
         })
     }
 
-    /// What is not the same everywhere: the members or the state of a node that differ from the first one's.
+    /// Describes the first difference in peers or state between the nodes, if there is one.
     pub(crate) fn disagreement(&self) -> Option<String> {
         let alive = self.alive();
         let expected: BTreeSet<SocketAddr> =
@@ -338,5 +355,5 @@ impl World {
 
 fn decoded(bytes: &[u8], mut decoder: StreamDecoder) -> StreamMessage {
     decoder.raise_limit();
-    decoder.push(bytes).expect("our own message").expect("a whole message")
+    decoder.push(bytes).expect("a valid message").expect("a complete message")
 }

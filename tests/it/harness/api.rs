@@ -1,4 +1,4 @@
-//! What every tocsin answers, wherever it runs.
+//! An HTTP client for a running tocsin, Alertmanager or Prometheus.
 
 use std::time::Duration;
 
@@ -8,7 +8,6 @@ use tokio::net::TcpStream;
 
 use super::{eventually, plain_client};
 
-/// The HTTP side of a tocsin.
 #[derive(Debug, Clone)]
 pub(crate) struct Api {
     base: String,
@@ -16,18 +15,17 @@ pub(crate) struct Api {
 }
 
 impl Api {
-    /// At `127.0.0.1:port`, without TLS or login.
+    /// Connects to `127.0.0.1:port`, without TLS or credentials.
     pub(crate) fn new(port: u16) -> Self {
         let client = plain_client().timeout(Duration::from_secs(60)).build();
         Self { base: format!("http://127.0.0.1:{port}"), client: client.expect("a client") }
     }
 
-    /// The same tocsin, asked by another client at another base URL.
-    pub(crate) fn asked_by(client: reqwest::Client, base: String) -> Self {
+    /// Uses a custom client and base URL.
+    pub(crate) fn with_client(client: reqwest::Client, base: String) -> Self {
         Self { base, client }
     }
 
-    /// The base URL and the path.
     pub(crate) fn url(&self, path: &str) -> String {
         format!("{}{path}", self.base)
     }
@@ -37,47 +35,45 @@ impl Api {
         self.base.split("//").last().unwrap_or_default().to_owned()
     }
 
-    /// A request to be filled in.
     pub(crate) fn request(&self, method: reqwest::Method, path: &str) -> reqwest::RequestBuilder {
         self.client.request(method, self.url(path))
     }
 
-    /// The body of a page, whatever its status; `None` when nobody answers.
+    /// Returns the response body, whatever its status, or `None` if the request fails.
     pub(crate) async fn get(&self, path: &str) -> Option<String> {
-        let answer = self.request(reqwest::Method::GET, path).send().await.ok()?;
-        answer.text().await.ok()
+        let response = self.request(reqwest::Method::GET, path).send().await.ok()?;
+        response.text().await.ok()
     }
 
-    /// A JSON page.
     pub(crate) async fn json(&self, path: &str) -> Value {
-        let text = self.get(path).await.expect("an answer");
+        let text = self.get(path).await.expect("a response");
         serde_json::from_str(&text).unwrap_or_else(|error| panic!("{path}: {error}: {text}"))
     }
 
-    /// Pushes alerts over TCP; gives the status, or the error's text.
+    /// Pushes alerts over TCP. Returns the status, or the error as a string.
     pub(crate) async fn push(&self, alerts: &Value) -> Result<u16, String> {
         let request = self.request(reqwest::Method::POST, "/api/v2/alerts").json(alerts);
-        let answer = request.send().await.map_err(|error| format!("{error:?}"))?;
-        Ok(answer.status().as_u16())
+        let response = request.send().await.map_err(|error| format!("{error:?}"))?;
+        Ok(response.status().as_u16())
     }
 
-    /// `POST /-/reload`: status and text.
+    /// Sends `POST /-/reload`. Returns the status and the body.
     pub(crate) async fn reload(&self) -> (u16, String) {
-        let answer =
-            self.request(reqwest::Method::POST, "/-/reload").send().await.expect("an answer");
-        (answer.status().as_u16(), answer.text().await.expect("a text"))
+        let response =
+            self.request(reqwest::Method::POST, "/-/reload").send().await.expect("a response");
+        (response.status().as_u16(), response.text().await.expect("a body"))
     }
 
-    /// Sends bytes over a connection of their own and gives all that comes back until it is closed.
-    pub(crate) async fn wire(&self, request: &str) -> String {
+    /// Sends `request` verbatim on a new connection, and reads until the server closes it.
+    pub(crate) async fn raw_request(&self, request: &str) -> String {
         let mut connection = TcpStream::connect(self.address()).await.expect("a connection");
         connection.write_all(request.as_bytes()).await.expect("a request");
-        let mut answer = Vec::new();
-        connection.read_to_end(&mut answer).await.expect("an answer");
-        String::from_utf8(answer).expect("text")
+        let mut response = Vec::new();
+        connection.read_to_end(&mut response).await.expect("a response");
+        String::from_utf8(response).expect("UTF-8")
     }
 
-    /// The values of `label` of all alerts that fire, by the tocsin's own API, sorted as numbers if they are.
+    /// The values of `label` of all firing alerts, sorted numerically where possible.
     pub(crate) async fn firing(&self, label: &str) -> Vec<String> {
         let alerts = self.json("/api/v2/alerts").await;
         let values = alerts.as_array().expect("a list").iter();
@@ -87,10 +83,10 @@ impl Api {
         values
     }
 
-    /// The sum of the samples of one metric whose labels contain all of `labels` (as they are printed).
+    /// The sum of the samples of a metric whose lines contain every string in `labels`.
     pub(crate) async fn metric(&self, name: &str, labels: &[&str]) -> Option<f64> {
-        let page = self.get("/metrics").await?;
-        let samples: Vec<f64> = page
+        let exposition = self.get("/metrics").await?;
+        let samples: Vec<f64> = exposition
             .lines()
             .filter(|line| {
                 line.strip_prefix(name).is_some_and(|rest| rest.starts_with(['{', ' ']))
@@ -101,7 +97,7 @@ impl Api {
         (!samples.is_empty()).then(|| samples.iter().sum())
     }
 
-    /// Waits until a metric without labels has a value.
+    /// Waits until the samples of a metric add up to `wanted`.
     pub(crate) async fn wait_for_metric(&self, name: &str, wanted: f64) {
         eventually(&format!("{name} {wanted}"), || async {
             (self.metric(name, &[]).await? == wanted).then_some(())
@@ -109,7 +105,7 @@ impl Api {
         .await;
     }
 
-    /// Asserts the balance of G2: every accepted change is pending or has one outcome.
+    /// Asserts that every accepted change is either pending or has exactly one outcome.
     pub(crate) async fn assert_balance(&self) {
         eventually("accepted = pending + outcomes", || async {
             let accepted = self.metric("tocsin_changes_accepted_total", &[]).await?;

@@ -1,4 +1,4 @@
-//! A tocsin in this process, on a disk that does as the test says.
+//! Runs tocsin inside the test process, on a simulated disk.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -13,17 +13,16 @@ use tokio_util::sync::CancellationToken;
 
 use super::{Api, eventually, free_port};
 
-/// A running daemon with a runtime of its own, so that it can be ended as a kill would end it.
+/// A running daemon. It has its own runtime, so that a test can end it as abruptly as a kill.
 #[derive(Debug)]
 pub(crate) struct InProcess {
-    /// What it answers.
     pub(crate) api: Api,
     runtime: Option<Runtime>,
     _directory: TempDir,
 }
 
 impl InProcess {
-    /// Starts on `disk` and sends to the Alertmanagers at `targets`; returns when it is ready.
+    /// Starts on `disk`, forwarding to the Alertmanagers at `targets`. Returns once it is ready.
     pub(crate) async fn start(disk: SimulatedDisk, targets: &[String]) -> Self {
         let directory = tempfile::tempdir().expect("a directory");
         let configuration = json!({ "alerting": { "alertmanagers": [{ "static_configs": [{ "targets": targets }] }] } });
@@ -43,18 +42,18 @@ impl InProcess {
         });
         let api = Api::new(port);
         eventually("the daemon in this process is ready", || async {
-            api.get("/-/ready").await.filter(|answer| answer == "OK")
+            api.get("/-/ready").await.filter(|response| response == "OK")
         })
         .await;
         Self { api, runtime: Some(runtime), _directory: directory }
     }
 
-    /// Ends it in the middle of whatever it does.
+    /// Stops all tasks without a graceful shutdown.
     pub(crate) async fn kill(mut self) {
         let runtime = self.runtime.take().expect("a running daemon");
         let ended =
             tokio::task::spawn_blocking(move || runtime.shutdown_timeout(Duration::from_secs(10)));
-        ended.await.expect("the end of its runtime");
+        ended.await.expect("the runtime shuts down");
     }
 }
 

@@ -1,4 +1,4 @@
-//! What the tests from outside share: processes, a stand-in Alertmanager, and waiting.
+//! Shared by the integration tests: processes, mock servers and waiting for conditions.
 
 mod api;
 #[path = "../../../src/discovery/kubernetes/mock.rs"]
@@ -8,7 +8,7 @@ mod authority;
 mod in_process;
 #[path = "../../../src/net/smtp/mock.rs"]
 mod mail_server;
-mod peer;
+mod mock_server;
 mod peers;
 mod sink;
 mod tocsin;
@@ -30,51 +30,55 @@ pub(crate) use api_server::{ApiServer, Trouble};
 pub(crate) use authority::{Authority, Pair, self_signed};
 pub(crate) use in_process::InProcess;
 pub(crate) use mail_server::{Behaviour, MailServer};
-pub(crate) use peer::{Answer, LOOPBACK, Peer, Seen, ok, server_config};
+pub(crate) use mock_server::{
+    LOOPBACK, MockResponse, MockServer, RecordedRequest, ok, server_config,
+};
 pub(crate) use peers::{Alertmanager, Prometheus, peers_directory, program};
 pub(crate) use sink::{Reply, Sink};
 pub(crate) use tocsin::{Tocsin, TocsinBuilder};
 
-/// How long a condition may take to come true. Generous: the tests wait for conditions, not for time.
+/// How long a test waits for a condition. It is generous, so that a loaded machine passes.
 pub(crate) const DEADLINE: Duration = Duration::from_secs(60);
 
-/// Whether tests run at full size (`TOCSIN_TESTS=full`). It scales a test up and never decides whether one runs.
+/// Whether tests run at full size (`TOCSIN_TESTS=full`). It scales a test up and never decides
+/// whether one runs.
 pub(crate) fn full() -> bool {
     std::env::var("TOCSIN_TESTS").is_ok_and(|length| length == "full")
 }
 
-/// `whole` in a full run, else a tenth of it.
-pub(crate) fn scaled(whole: usize) -> usize {
-    if full() { whole } else { whole.div_ceil(10) }
+/// Returns `size` with `TOCSIN_TESTS=full`, otherwise a tenth of it.
+pub(crate) fn scaled(size: usize) -> usize {
+    if full() { size } else { size.div_ceil(10) }
 }
 
-/// The time so many seconds ago, as alerts carry it.
+/// The time `seconds` ago, truncated to whole seconds, in RFC 3339.
 pub(crate) fn ago(seconds: i64) -> String {
     let then = jiff::Timestamp::now() - jiff::SignedDuration::from_secs(seconds);
     then.strftime("%Y-%m-%dT%H:%M:%S.000Z").to_string()
 }
 
-/// An address of 127.0.0.1 that is free for TCP and UDP, given out once. Its port is none of those that the system
-/// gives to connections, so that nobody takes it before who asked for it does, or while who has it is down.
+/// Returns a loopback address that is free for TCP and UDP, and never the same one twice. The port
+/// is below the ephemeral range, so no outgoing connection can take it while its server is down.
 pub(crate) fn free_addr() -> SocketAddr {
-    static GIVEN: Mutex<BTreeSet<u16>> = Mutex::new(BTreeSet::new());
+    static USED: Mutex<BTreeSet<u16>> = Mutex::new(BTreeSet::new());
     loop {
         let addr = SocketAddr::from(([127, 0, 0, 1], fastrand::u16(10_000..32_000)));
         let is_free = TcpListener::bind(addr).is_ok() && UdpSocket::bind(addr).is_ok();
-        if is_free && GIVEN.lock().expect("no poison").insert(addr.port()) {
+        if is_free && USED.lock().expect("an unpoisoned lock").insert(addr.port()) {
             return addr;
         }
     }
 }
 
-/// The port of such an address.
+/// The port of a [`free_addr`].
 pub(crate) fn free_port() -> u16 {
     free_addr().port()
 }
 
-/// Puts `text` into `directory` as the kubelet puts a new version of a ConfigMap's file `name`: a new directory, a
-/// new link, a rename over the link `..data`. The link from `name` to `..data/name` is the caller's.
-pub(crate) fn swap(directory: &Path, name: &str, version: &str, text: &str) {
+/// Updates the file `name` as the kubelet updates a ConfigMap: it writes a new directory and
+/// renames a new symlink over `..data`. The caller creates the symlink from `name` to
+/// `..data/name`.
+pub(crate) fn swap_config_map(directory: &Path, name: &str, version: &str, text: &str) {
     let data = directory.join(format!("..{version}"));
     std::fs::create_dir(&data).expect("a directory");
     std::fs::write(data.join(name), text).expect("a file");
@@ -82,7 +86,7 @@ pub(crate) fn swap(directory: &Path, name: &str, version: &str, text: &str) {
     std::fs::rename(directory.join("..data_tmp"), directory.join("..data")).expect("a rename");
 }
 
-/// Waits until `condition` gives a value; panics with `what` at the deadline.
+/// Polls `condition` until it returns a value. Panics with `what` at the deadline.
 pub(crate) async fn eventually<T, F, Fut>(what: &str, condition: F) -> T
 where
     F: FnMut() -> Fut,
@@ -107,12 +111,13 @@ where
     }
 }
 
-/// An HTTP client without TLS roots: loading the system's costs more CPU time than most tests need in total.
+/// An HTTP client without TLS roots: loading the system's costs more CPU time than most tests need
+/// in total.
 pub(crate) fn plain_client() -> reqwest::ClientBuilder {
     reqwest::Client::builder().no_proxy().tls_certs_only([])
 }
 
-/// Alerts that fire, each with its own label `n`.
+/// Firing alerts, each with its number in the label `n`.
 pub(crate) fn firing(numbers: Range<usize>) -> Value {
     alerts(numbers, "2100-01-01T00:00:00Z")
 }
@@ -130,7 +135,7 @@ fn alerts(numbers: Range<usize>, ends_at: &str) -> Value {
         .collect()
 }
 
-/// The labels `n` of such alerts.
+/// The values of the label `n` in [`firing`].
 pub(crate) fn numbers(range: Range<usize>) -> Vec<String> {
     range.map(|number| number.to_string()).collect()
 }

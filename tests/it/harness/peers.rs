@@ -1,4 +1,4 @@
-//! Real Prometheus servers and Alertmanagers, as processes, from the directory that `tests/peers.sh` fills.
+//! Runs real Prometheus servers and Alertmanagers from the directory that `tests/peers.sh` fills.
 
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
@@ -33,8 +33,8 @@ pub(crate) fn program(package: &str, version: &str, name: &str) -> PathBuf {
     found.pop().unwrap_or_else(|| panic!("no {wanted}* in {}", peers.display()))
 }
 
-/// Debian's builds read their templates and pages from `/usr/share/prometheus`. The package is only unpacked, so its
-/// own folder is put there, in a mount namespace that ends with the process.
+/// Debian's builds read their templates and web assets from `/usr/share/prometheus`. The package is
+/// only unpacked, so its copy is bind-mounted there, in a private mount namespace.
 const WITH_SHARE: &str =
     r#"mkdir -p /usr/share/prometheus && mount --bind "$0" /usr/share/prometheus && exec "$@""#;
 
@@ -63,11 +63,11 @@ async fn terminate(child: &mut Option<Child>) {
     if let Some(mut child) = child.take() {
         let id = child.id().expect("a running peer").to_string();
         assert!(Command::new("kill").args(["-TERM", &id]).status().await.expect("kill").success());
-        child.wait().await.expect("its end");
+        child.wait().await.expect("the process exits");
     }
 }
 
-/// A real Alertmanager that tells a webhook.
+/// A real Alertmanager process.
 #[derive(Debug)]
 pub(crate) struct Alertmanager {
     program: PathBuf,
@@ -78,12 +78,12 @@ pub(crate) struct Alertmanager {
 }
 
 impl Alertmanager {
-    /// Starts the newest of `version` (such as `0.33`) with `alertmanager.yml`.
+    /// Starts the newest release whose version begins with `version`, such as `0.33`.
     pub(crate) async fn start(version: &str, alertmanager_yml: &str) -> Self {
         Self::start_with(version, alertmanager_yml, &["--cluster.listen-address=".to_owned()]).await
     }
 
-    /// Like [`Self::start`], with more flags. Without the one that says otherwise it has a cluster's port.
+    /// Like [`Self::start`], with custom flags. Clustering is on unless a flag disables it.
     pub(crate) async fn start_with(
         version: &str,
         alertmanager_yml: &str,
@@ -92,14 +92,14 @@ impl Alertmanager {
         let program = program("prometheus-alertmanager", version, "prometheus-alertmanager");
         let directory = tempfile::tempdir().expect("a directory");
         std::fs::write(directory.path().join("alertmanager.yml"), alertmanager_yml)
-            .expect("its configuration");
+            .expect("the config file");
         let mut alertmanager =
             Self { program, directory, port: free_port(), flags: flags.to_vec(), child: None };
         alertmanager.start_again().await;
         alertmanager
     }
 
-    /// Starts it again after [`Self::kill`] or [`Self::stop`], with what it has stored.
+    /// Restarts it on the same data after [`Self::kill`] or [`Self::stop`].
     pub(crate) async fn start_again(&mut self) {
         let mut arguments = vec![
             "--config.file=alertmanager.yml".to_owned(),
@@ -113,10 +113,10 @@ impl Alertmanager {
         eventually("the Alertmanager is ready", || async { self.get(&ready).await }).await;
     }
 
-    /// Replaces its configuration; it reads it when it is asked to.
+    /// Replaces the config file without reloading it.
     pub(crate) fn set_config(&self, alertmanager_yml: &str) {
         std::fs::write(self.directory.path().join("alertmanager.yml"), alertmanager_yml)
-            .expect("its configuration");
+            .expect("the config file");
     }
 
     /// `kill -9`
@@ -126,7 +126,7 @@ impl Alertmanager {
         }
     }
 
-    /// A clean stop: it writes its log of notifications.
+    /// Stops it with SIGTERM, which makes it write its notification log.
     pub(crate) async fn stop(&mut self) {
         terminate(&mut self.child).await;
     }
@@ -140,35 +140,35 @@ impl Alertmanager {
         self.port
     }
 
-    /// Its process.
+    /// The process ID.
     pub(crate) fn id(&self) -> u32 {
         self.child.as_ref().and_then(Child::id).expect("a running Alertmanager")
     }
 
-    /// Where it keeps its files: `alertmanager.yml`, `data`, `log`.
+    /// The directory with `alertmanager.yml`, `data` and `log`.
     pub(crate) fn directory(&self) -> &Path {
         self.directory.path()
     }
 
     async fn get(&self, path: &str) -> Option<String> {
         let client = plain_client().build().expect("a client");
-        let answer = client.get(format!("http://{}{path}", self.address())).send().await.ok()?;
-        answer.error_for_status().ok()?.text().await.ok()
+        let response = client.get(format!("http://{}{path}", self.address())).send().await.ok()?;
+        response.error_for_status().ok()?.text().await.ok()
     }
 
-    /// The sum of the samples of one of its metrics, as [`Api::metric`] gives it.
+    /// See [`Api::metric`].
     pub(crate) async fn metric(&self, name: &str, labels: &[&str]) -> Option<f64> {
         Api::new(self.port).metric(name, labels).await
     }
 
-    /// Its alerts, as its API shows them.
+    /// The response to `GET /api/v2/alerts`, or an empty list if the request fails.
     pub(crate) async fn alerts(&self) -> Vec<Value> {
         let text = self.get("/api/v2/alerts").await.unwrap_or_default();
         serde_json::from_str(&text).unwrap_or_default()
     }
 }
 
-/// A real Prometheus.
+/// A real Prometheus process.
 #[derive(Debug)]
 pub(crate) struct Prometheus {
     program: PathBuf,
@@ -179,7 +179,7 @@ pub(crate) struct Prometheus {
 }
 
 impl Prometheus {
-    /// Starts the newest of `version` with `prometheus.yml` and the rule file `rules.yml`.
+    /// Starts the newest release whose version begins with `version`.
     pub(crate) async fn start(version: &str, prometheus_yml: &str, rules_yml: &str) -> Self {
         Self::start_with(
             version,
@@ -200,8 +200,8 @@ impl Prometheus {
         let program = program("prometheus", version, "prometheus");
         let directory = tempfile::tempdir().expect("a directory");
         std::fs::write(directory.path().join("prometheus.yml"), prometheus_yml)
-            .expect("its configuration");
-        std::fs::write(directory.path().join("rules.yml"), rules_yml).expect("its rules");
+            .expect("the config file");
+        std::fs::write(directory.path().join("rules.yml"), rules_yml).expect("the rule file");
         let mut prometheus = Self {
             program,
             directory,
@@ -213,7 +213,7 @@ impl Prometheus {
         prometheus
     }
 
-    /// Starts it again after [`Self::kill`], with what it has stored.
+    /// Restarts it on the same data after [`Self::kill`].
     pub(crate) async fn start_again(&mut self) {
         let mut arguments = vec![
             "--config.file=prometheus.yml".to_owned(),
@@ -224,8 +224,8 @@ impl Prometheus {
         arguments.extend_from_slice(&self.flags);
         self.child = Some(spawn(&self.program, self.directory.path(), &arguments));
         eventually("Prometheus is ready", || async {
-            let answer = self.api.request(reqwest::Method::GET, "/-/ready").send().await.ok()?;
-            answer.status().is_success().then_some(())
+            let response = self.api.request(reqwest::Method::GET, "/-/ready").send().await.ok()?;
+            response.status().is_success().then_some(())
         })
         .await;
     }
@@ -237,24 +237,23 @@ impl Prometheus {
         }
     }
 
-    /// Replaces its rules; it reads them when it starts or is asked to.
+    /// Replaces the rule file without reloading it.
     pub(crate) fn write_rules(&self, rules_yml: &str) {
-        std::fs::write(self.directory.path().join("rules.yml"), rules_yml).expect("its rules");
+        std::fs::write(self.directory.path().join("rules.yml"), rules_yml).expect("the rule file");
     }
 
-    /// Replaces its rules and has it read them.
+    /// Replaces the rule file and reloads it.
     pub(crate) async fn set_rules(&self, rules_yml: &str) {
         self.write_rules(rules_yml);
         let (status, text) = self.api.reload().await;
         assert_eq!(status, 200, "{text}");
     }
 
-    /// Its HTTP API.
     pub(crate) fn api(&self) -> &Api {
         &self.api
     }
 
-    /// The sum of the samples of one of its metrics, as [`Api::metric`] gives it.
+    /// See [`Api::metric`].
     pub(crate) async fn metric(&self, name: &str, labels: &[&str]) -> Option<f64> {
         self.api.metric(name, labels).await
     }

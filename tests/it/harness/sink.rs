@@ -1,4 +1,4 @@
-//! A stand-in Alertmanager: keeps what arrives and answers as the test wants.
+//! A mock Alertmanager or webhook receiver that records requests and responds as the test sets.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -16,51 +16,50 @@ use serde_json::Value;
 use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
 
-/// What the sink does with a request.
+/// How the sink responds.
 #[derive(Debug, Clone)]
 pub(crate) enum Reply {
-    /// Takes the alerts.
+    /// Accepts the alerts.
     Ok,
-    /// Takes nothing and answers this status.
+    /// Rejects the alerts with this status.
     Status(u16),
-    /// Takes the alerts, and answers after so long.
+    /// Accepts the alerts, and responds after this delay.
     Slow(Duration),
     /// Accepts the alerts, and responds once the test has set another reply.
     Held,
-    /// Never answers.
+    /// Never responds.
     Never,
-    /// Takes anything, and keeps no trace of it.
-    Forget,
-    /// Answers 400 and takes nothing if one of the alerts has this `alertname`.
-    Refuse(String),
+    /// Accepts any request without recording it.
+    Discard,
+    /// Rejects the whole request with 400 if one of its alerts has this `alertname`.
+    Reject(String),
 }
 
-/// One request that the sink answered, or holds.
+/// A recorded request. It is recorded before the response is sent.
 #[derive(Debug, Clone)]
 pub(crate) struct Received {
-    /// When it had come.
+    /// The time of arrival.
     pub(crate) at: tokio::time::Instant,
-    /// The path.
     pub(crate) path: String,
-    /// Its headers, names in lower case.
+    /// The names are in lower case.
     pub(crate) headers: BTreeMap<String, String>,
-    /// Its body, or null if that is no JSON.
+    /// Null if the body is not JSON.
     pub(crate) body: Value,
-    /// The alerts of its body, if that is a list.
+    /// The elements of the body, if it is an array.
     pub(crate) alerts: Vec<Value>,
-    /// Whether they were taken.
-    pub(crate) taken: bool,
+    /// True if the status is 200.
+    pub(crate) accepted: bool,
 }
 
 #[derive(Debug)]
 struct State {
     reply: Reply,
-    /// By path; these count before the other.
+    /// Overrides `reply` for single paths.
     replies: BTreeMap<String, Reply>,
     received: Vec<Received>,
 }
 
-/// A stand-in Alertmanager on a loopback port; stops when dropped.
+/// Listens on a loopback port, and stops when it is dropped.
 #[derive(Debug)]
 pub(crate) struct Sink {
     address: SocketAddr,
@@ -75,25 +74,25 @@ impl Drop for Sink {
 }
 
 impl Sink {
-    /// Starts on a port of its own.
+    /// Starts on a free port.
     pub(crate) async fn start() -> Self {
         Self::start_at("127.0.0.1:0".parse().expect("an address")).await
     }
 
-    /// For gigabytes that nobody wants to see.
-    pub(crate) async fn forgetful() -> Self {
+    /// A sink that records nothing, for tests that send gigabytes.
+    pub(crate) async fn discarding() -> Self {
         let sink = Self::start().await;
-        sink.set_reply(Reply::Forget);
+        sink.set_reply(Reply::Discard);
         sink
     }
 
-    /// Starts at `address`, where it must come up before the deadline (a port may linger).
+    /// Starts at `address`, waiting for the previous listener to release the port.
     pub(crate) async fn start_at(address: SocketAddr) -> Self {
         let listener = super::eventually("a port for the sink", || async {
             TcpListener::bind(address).await.ok()
         })
         .await;
-        let address = listener.local_addr().expect("its address");
+        let address = listener.local_addr().expect("a local address");
         let state = Arc::new(Mutex::new(State {
             reply: Reply::Ok,
             replies: BTreeMap::new(),
@@ -108,24 +107,24 @@ impl Sink {
         self.address
     }
 
-    /// From now on requests are answered so.
+    /// Sets the reply to future requests.
     pub(crate) fn set_reply(&self, reply: Reply) {
-        self.state.lock().expect("no poison").reply = reply;
+        self.state.lock().expect("an unpoisoned lock").reply = reply;
     }
 
-    /// From now on requests for `path` are answered so.
+    /// Sets the reply to future requests for `path`.
     pub(crate) fn set_reply_at(&self, path: &str, reply: Reply) {
-        self.state.lock().expect("no poison").replies.insert(path.to_owned(), reply);
+        self.state.lock().expect("an unpoisoned lock").replies.insert(path.to_owned(), reply);
     }
 
     /// All requests so far.
     pub(crate) fn received(&self) -> Vec<Received> {
-        self.state.lock().expect("no poison").received.clone()
+        self.state.lock().expect("an unpoisoned lock").received.clone()
     }
 
-    /// How many there were.
+    /// The number of requests so far.
     pub(crate) fn count(&self) -> usize {
-        self.state.lock().expect("no poison").received.len()
+        self.state.lock().expect("an unpoisoned lock").received.len()
     }
 
     /// The bodies of all requests so far.
@@ -133,7 +132,7 @@ impl Sink {
         self.received().into_iter().map(|request| request.body).collect()
     }
 
-    /// Waits for a request whose body is as wanted.
+    /// Waits for a request whose body satisfies `is_wanted`.
     pub(crate) async fn wait_for_body(&self, is_wanted: impl Fn(&Value) -> bool) {
         super::eventually("a request at the sink", || async {
             self.bodies().iter().any(&is_wanted).then_some(())
@@ -141,30 +140,30 @@ impl Sink {
         .await;
     }
 
-    /// All alerts taken so far, in order of arrival.
-    pub(crate) fn taken(&self) -> Vec<Value> {
-        let state = self.state.lock().expect("no poison");
+    /// All alerts accepted so far, in order of arrival.
+    pub(crate) fn accepted(&self) -> Vec<Value> {
+        let state = self.state.lock().expect("an unpoisoned lock");
         state
             .received
             .iter()
-            .filter(|request| request.taken)
+            .filter(|request| request.accepted)
             .flat_map(|request| request.alerts.clone())
             .collect()
     }
 
-    /// The value of `label` of every alert taken so far, in order of arrival.
+    /// The value of `label` of every alert accepted so far, in order of arrival.
     pub(crate) fn accepted_labels(&self, label: &str) -> Vec<String> {
-        self.taken()
+        self.accepted()
             .iter()
             .filter_map(|alert| alert["labels"][label].as_str().map(str::to_owned))
             .collect()
     }
 
-    /// Waits until `count` alerts were taken, and gives them.
+    /// Waits until `count` alerts have been accepted, and returns them.
     pub(crate) async fn wait_for(&self, count: usize) -> Vec<Value> {
         super::eventually(&format!("{count} alerts at the sink"), || async {
-            let taken = self.taken();
-            (taken.len() >= count).then_some(taken)
+            let accepted = self.accepted();
+            (accepted.len() >= count).then_some(accepted)
         })
         .await
     }
@@ -175,8 +174,8 @@ async fn accept(listener: TcpListener, state: Arc<Mutex<State>>) {
     while let Ok((stream, _)) = listener.accept().await {
         let state = Arc::clone(&state);
         connections.spawn(async move {
-            let service = service_fn(move |request| answer(request, Arc::clone(&state)));
-            // A broken connection is the client's business.
+            let service = service_fn(move |request| respond(request, Arc::clone(&state)));
+            // Errors are ignored, because tests break connections on purpose.
             drop(
                 hyper::server::conn::http1::Builder::new()
                     .serve_connection(TokioIo::new(stream), service)
@@ -186,13 +185,14 @@ async fn accept(listener: TcpListener, state: Arc<Mutex<State>>) {
     }
 }
 
-async fn answer(
+async fn respond(
     request: Request<Incoming>,
     state: Arc<Mutex<State>>,
 ) -> Result<Response<Full<Bytes>>, Infallible> {
     let path = request.uri().path().to_owned();
     if path.ends_with("/api/v2/status") {
-        // Whoever opens a connection to an Alertmanager asks that: it is nothing that anybody is sent.
+        // tocsin requests the status on each new connection. Recording that would disturb the
+        // counts.
         return Ok(Response::new(Full::new(Bytes::from_static(
             br#"{"uptime":"2026-01-01T00:00:00.000Z"}"#,
         ))));
@@ -210,10 +210,10 @@ async fn answer(
     };
     let at = tokio::time::Instant::now();
     let reply = {
-        let state = state.lock().expect("no poison");
+        let state = state.lock().expect("an unpoisoned lock");
         state.replies.get(&path).unwrap_or(&state.reply).clone()
     };
-    if matches!(reply, Reply::Forget) {
+    if matches!(reply, Reply::Discard) {
         return Ok(Response::new(Full::new(Bytes::from_static(
             br#"{"ok":true,"success":true,"access_token":"t0ken"}"#,
         ))));
@@ -221,37 +221,37 @@ async fn answer(
     let body: Value = serde_json::from_slice(&body).unwrap_or_default();
     let alerts = body.as_array().cloned().unwrap_or_default();
     let (status, text) = match &reply {
-        // Beside a fallback an Alertmanager is asked for its silences.
+        // In fallback mode, tocsin polls the Alertmanager's silences.
         Reply::Ok | Reply::Slow(_) | Reply::Held if path.ends_with("/api/v2/silences") => {
             (200, "[]")
         }
         Reply::Ok | Reply::Slow(_) | Reply::Held => (200, ""),
         Reply::Status(status) => (*status, "as wanted"),
         Reply::Never => (500, ""),
-        Reply::Refuse(name)
+        Reply::Reject(name)
             if alerts.iter().any(|alert| alert["labels"]["alertname"] == name.as_str()) =>
         {
             (400, "\"start time must be before end time\"")
         }
-        Reply::Refuse(_) | Reply::Forget => (200, ""),
+        Reply::Reject(_) | Reply::Discard => (200, ""),
     };
-    state.lock().expect("no poison").received.push(Received {
+    state.lock().expect("an unpoisoned lock").received.push(Received {
         at,
         path,
         headers,
         body,
         alerts,
-        taken: status == 200,
+        accepted: status == 200,
     });
     match reply {
         Reply::Slow(pause) => tokio::time::sleep(pause).await,
         Reply::Held => {
-            while matches!(state.lock().expect("no poison").reply, Reply::Held) {
+            while matches!(state.lock().expect("an unpoisoned lock").reply, Reply::Held) {
                 tokio::time::sleep(Duration::from_millis(10)).await;
             }
         }
         Reply::Never => std::future::pending().await,
-        Reply::Ok | Reply::Status(_) | Reply::Refuse(_) | Reply::Forget => {}
+        Reply::Ok | Reply::Status(_) | Reply::Reject(_) | Reply::Discard => {}
     }
     let mut response = Response::new(Full::new(Bytes::from(text)));
     *response.status_mut() = http::StatusCode::from_u16(status).expect("a status");

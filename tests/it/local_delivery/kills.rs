@@ -1,4 +1,5 @@
-//! Kills, reloads and failing receivers at random: what people heard, and what the history says that they heard.
+//! Random kills, reloads and receiver failures: checks what the receivers got, and that the history
+//! agrees.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,19 +11,20 @@ use tokio::time::Instant;
 use super::{alertmanager_yml, ended, firing, notifying};
 use crate::harness::{Reply, Sink, Tocsin, eventually, scaled};
 
-/// Alerts that begin and end while the process is killed again and again.
+/// Alerts that fire and resolve while the process is killed repeatedly.
 struct Load {
     random: fastrand::Rng,
-    /// Those that fire.
+    /// The firing alerts.
     alive: Vec<String>,
-    /// Those that are resolved: rule engines repeat that for a while.
+    /// The resolved alerts, which rule engines resend for a while.
     ended: Vec<String>,
     count: usize,
 }
 
 impl Load {
-    /// The time between two kills: often shorter than the history gathers, sometimes longer.
-    async fn live(&mut self, tocsin: &Tocsin, sink: &Sink, yaml: &str) {
+    /// Runs until the next kill: usually for less than the history's batching interval, sometimes
+    /// for longer.
+    async fn run(&mut self, tocsin: &Tocsin, sink: &Sink, yaml: &str) {
         let longest = if self.random.u8(..3) == 0 { 2000 } else { 400 };
         let until = Instant::now() + Duration::from_millis(self.random.u64(20..longest));
         while Instant::now() < until {
@@ -40,15 +42,15 @@ impl Load {
         }
     }
 
-    /// Pushes what a rule engine would: everything that fires, with a new alert or without one that fired until now,
-    /// and what has ended. Whether the tocsin took it.
+    /// Starts or resolves one alert, then pushes all firing and recently resolved alerts. Returns
+    /// true if tocsin accepted them.
     async fn push(&mut self, tocsin: &Tocsin) -> bool {
         if self.alive.len() < 8 && self.random.bool() {
             self.alive.push(format!("Alert{}", self.count));
             self.count += 1;
         } else if self.alive.len() > 2 {
-            let place = self.random.usize(..self.alive.len());
-            self.ended.push(self.alive.swap_remove(place));
+            let index = self.random.usize(..self.alive.len());
+            self.ended.push(self.alive.swap_remove(index));
         }
         let alerts = |names: &[String], ends: bool| -> Vec<Value> {
             let alert =
@@ -61,27 +63,27 @@ impl Load {
     }
 }
 
-/// What each receiver was sent of each alert: the status, and how many requests had come before, for every message
-/// that was taken.
-fn stories(sink: &Sink) -> BTreeMap<(String, String), Vec<(String, usize)>> {
-    let mut stories: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    for (place, request) in
-        sink.received().into_iter().enumerate().filter(|(_, request)| request.taken)
+/// For each receiver path and alert, the status and the request index of every accepted
+/// notification.
+fn timelines(sink: &Sink) -> BTreeMap<(String, String), Vec<(String, usize)>> {
+    let mut timelines: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for (index, request) in
+        sink.received().into_iter().enumerate().filter(|(_, request)| request.accepted)
     {
         let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
         let name = text(&request.body["groupLabels"]["alertname"]);
-        stories
+        timelines
             .entry((request.path, name))
             .or_default()
-            .push((text(&request.body["status"]), place));
+            .push((text(&request.body["status"]), index));
     }
-    stories
+    timelines
 }
 
-/// After every kill nothing is lost, and for each kill at most one message of each group and receiver comes twice.
-/// `TOCSIN_KILL_SECONDS` says for how long it goes on at least.
+/// No notification is lost, and each kill causes at most one duplicate per group and receiver.
+/// `TOCSIN_KILL_SECONDS` sets the minimum duration.
 #[tokio::test]
-async fn killed_again_and_again_nobody_is_left_with_a_stale_incident() {
+async fn repeated_kills_leave_no_stale_incident() {
     let sink = Sink::start().await;
     let yaml = alertmanager_yml(&sink, "0s", "1s").replace(
         "webhook_configs: [",
@@ -91,10 +93,11 @@ async fn killed_again_and_again_nobody_is_left_with_a_stale_incident() {
     let random = fastrand::Rng::with_seed(7);
     let mut load = Load { random, alive: Vec::new(), ended: Vec::new(), count: 0 };
     let mut kills = Vec::new();
-    let asked = std::env::var("TOCSIN_KILL_SECONDS").ok().and_then(|seconds| seconds.parse().ok());
-    let until = Instant::now() + Duration::from_secs(asked.unwrap_or(0));
+    let requested =
+        std::env::var("TOCSIN_KILL_SECONDS").ok().and_then(|seconds| seconds.parse().ok());
+    let until = Instant::now() + Duration::from_secs(requested.unwrap_or(0));
     while kills.len() < scaled(200) || Instant::now() < until {
-        load.live(&tocsin, &sink, &yaml).await;
+        load.run(&tocsin, &sink, &yaml).await;
         tocsin.kill().await;
         kills.push(sink.count());
         tocsin.start().await;
@@ -102,12 +105,12 @@ async fn killed_again_and_again_nobody_is_left_with_a_stale_incident() {
     sink.set_reply_at("/hook", Reply::Ok);
     sink.set_reply_at("/other", Reply::Ok);
     assert!(load.push(&tocsin).await);
-    eventually("everybody is notified of what fires", || async {
-        let stories = stories(&sink);
+    eventually("both receivers are notified of all firing alerts", || async {
+        let timelines = timelines(&sink);
         let received = |name: &String| {
             ["/hook", "/other"]
                 .iter()
-                .all(|&path| stories.contains_key(&(path.to_owned(), name.clone())))
+                .all(|&path| timelines.contains_key(&(path.to_owned(), name.clone())))
         };
         load.alive.iter().all(received).then_some(())
     })
@@ -119,28 +122,33 @@ async fn killed_again_and_again_nobody_is_left_with_a_stale_incident() {
         (tocsin.metric("tocsin_changes_pending", &[]).await? == 0.0).then_some(())
     })
     .await;
-    let stories = stories(&sink);
-    for (of, story) in &stories {
+    let timelines = timelines(&sink);
+    for (key, timeline) in &timelines {
         assert_eq!(
-            story.last().map(|(status, _)| status.as_str()),
+            timeline.last().map(|(status, _)| status.as_str()),
             Some("resolved"),
-            "{of:?}: {story:?}"
+            "{key:?}: {timeline:?}"
         );
-        for pair in story.windows(2) {
+        for pair in timeline.windows(2) {
             let [(before, from), (after, to)] = pair else { continue };
             assert!(
                 before != "resolved" || after == "resolved",
-                "an older state later: {of:?}: {story:?}"
+                "firing after resolved: {key:?}: {timeline:?}"
             );
             let killed = kills.iter().any(|kill| (from + 1..=*to).contains(kill));
             assert!(
                 before != after || killed,
-                "twice without a kill: {of:?}: {story:?}, kills at {kills:?}"
+                "a duplicate without a kill: {key:?}: {timeline:?}, kills at {kills:?}"
             );
         }
     }
-    // An alert that fired and was resolved between two flushes that both failed need not have been notified at all.
-    assert!(stories.len() > load.count, "{} stories of {} alerts", stories.len(), load.count);
+    // An alert that fired and resolved between two failed flushes may never be notified.
+    assert!(
+        timelines.len() > load.count,
+        "{} timelines for {} alerts",
+        timelines.len(),
+        load.count
+    );
     tocsin.assert_balance().await;
     assert_eq!(tocsin.stop().await, Some(0));
     println!("{} kills, {} requests", kills.len(), sink.count());
@@ -148,16 +156,16 @@ async fn killed_again_and_again_nobody_is_left_with_a_stale_incident() {
     tocsin.assert_replayed().await;
 }
 
-/// Each request that came is in the history, and nothing else is, but for those at which tocsin was killed: they may have
-/// come or not.
+/// Asserts that the history has exactly the requests that arrived. Those in flight during a kill
+/// may or may not have arrived.
 fn assert_history_agrees(tocsin: &Tocsin, sink: &Sink) {
-    let mut came: BTreeMap<(String, String), [u32; 2]> = BTreeMap::new();
+    let mut arrived: BTreeMap<(String, String), [u32; 2]> = BTreeMap::new();
     // A kill may cut a request off.
     for request in sink.received().into_iter().filter(|request| !request.body.is_null()) {
         let integration = format!("webhook[{}]", u8::from(request.path == "/hook"));
         let name = request.body["groupLabels"]["alertname"].as_str().expect("a name").to_owned();
-        let [requests, taken] = came.entry((integration, name)).or_default();
-        (*requests, *taken) = (*requests + 1, *taken + u32::from(request.taken));
+        let [requests, accepted] = arrived.entry((integration, name)).or_default();
+        (*requests, *accepted) = (*requests + 1, *accepted + u32::from(request.accepted));
     }
 
     let history =
@@ -166,7 +174,7 @@ fn assert_history_agrees(tocsin: &Tocsin, sink: &Sink) {
                 group_concat(concat_ws(' ', at, attempts, outcome, reason), '; ') FROM notifications GROUP BY 1, 2";
     let mut sums = history.prepare(sums).expect("a query");
     for row in sums.query_map([], |row| row.try_into()).expect("rows") {
-        let (integration, name, attempts, answered, unknown, rows): (
+        let (integration, name, attempts, delivered, unknown, rows): (
             String,
             String,
             u32,
@@ -174,11 +182,11 @@ fn assert_history_agrees(tocsin: &Tocsin, sink: &Sink) {
             u32,
             String,
         ) = row.expect("a row");
-        let of = (integration, name);
-        let [requests, taken] = came.remove(&of).unwrap_or_default();
+        let key = (integration, name);
+        let [requests, accepted] = arrived.remove(&key).unwrap_or_default();
         let agrees = (attempts - unknown..=attempts).contains(&requests)
-            && (answered..=answered + unknown).contains(&taken);
-        assert!(agrees, "{of:?}: {requests} came, {taken} were taken: {rows}");
+            && (delivered..=delivered + unknown).contains(&accepted);
+        assert!(agrees, "{key:?}: {requests} arrived, {accepted} were accepted: {rows}");
     }
-    assert!(came.is_empty(), "not in the history: {came:?}");
+    assert!(arrived.is_empty(), "not in the history: {arrived:?}");
 }

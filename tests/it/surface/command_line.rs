@@ -11,7 +11,7 @@ pub(super) async fn facts() -> Facts {
         let arguments = format!("{} --help", command.trim_start_matches("tocsin"));
         let output = run(&fixtures(), &arguments).await;
         assert!(output.status.success(), "{command} --help: {output:?}");
-        let help = String::from_utf8(output.stdout).expect("text");
+        let help = String::from_utf8(output.stdout).expect("UTF-8");
         commands.extend(subcommands(&help).map(|name| format!("{command} {name}")));
         add_flags(&mut facts, &command, &help);
         facts.insert(format!("command {command}"));

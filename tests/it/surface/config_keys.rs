@@ -1,7 +1,8 @@
 //! The keys of every kind of configuration file.
 //!
-//! The binary cannot list its keys, so each released key is offered to it in a file of its own. That file also holds an
-//! unknown key: its error proves that the block was read, and keeps anything from being started.
+//! The binary cannot list its keys, so each released key is offered to it in a file of its own.
+//! That file also holds an unknown key: its error proves that the block was read, and keeps
+//! anything from being started.
 
 use std::path::Path;
 
@@ -60,8 +61,9 @@ pub(super) async fn facts() -> Facts {
 }
 
 impl Format {
-    /// A file with a key such as `receivers[].name` at line 2, column 2. Its value is 0, because an unsupported key is
-    /// accepted while it is null. A key that cannot be set without another one is listed as `key=null`.
+    /// A file with a key such as `receivers[].name` at line 2, column 2. Its value is 0, because an
+    /// unsupported key is accepted while it is null. A key that cannot be set without another one
+    /// is listed as `key=null`.
     fn document(&self, key: &str) -> String {
         let (path, value) = key.split_once('=').unwrap_or((key, "0"));
         let mut keys = path.rsplit('.');

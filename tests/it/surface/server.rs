@@ -51,7 +51,7 @@ struct Scenario {
 impl Scenario {
     async fn start() -> Self {
         let (alertmanager, receiver) = (Sink::start().await, Sink::start().await);
-        alertmanager.set_reply(Reply::Refuse("Rejected".to_owned()));
+        alertmanager.set_reply(Reply::Reject("Rejected".to_owned()));
         receiver.set_reply_at("/broken", Reply::Status(400));
         let mut builder = TocsinBuilder::forwarding_to(&[alertmanager.address().to_string()])
             .flag("--config.file=alertmanager.yml")
@@ -61,7 +61,7 @@ impl Scenario {
             .flag("--cluster.gossip-interval=10ms");
         for entry in std::fs::read_dir(fixtures().join("files")).expect("the files") {
             let entry = entry.expect("a file");
-            let text = std::fs::read_to_string(entry.path()).expect("text");
+            let text = std::fs::read_to_string(entry.path()).expect("UTF-8");
             let text = text.replace("$RECEIVER", &receiver.address().to_string());
             builder = builder.file(entry.file_name().to_str().expect("a name"), text);
         }
@@ -185,9 +185,9 @@ impl Scenario {
     }
 }
 
-fn add_metrics(facts: &mut Facts, page: &str) {
+fn add_metrics(facts: &mut Facts, exposition: &str) {
     let label = Regex::new(r#"(\w+)="([^"]*)""#).expect("a regex");
-    for line in page.lines() {
+    for line in exposition.lines() {
         if let Some(name_and_type) = line.strip_prefix("# TYPE ") {
             facts.insert(format!("metric {name_and_type}"));
         } else if let Some((name, labels)) = line.split_once('{').filter(|_| !line.starts_with('#'))

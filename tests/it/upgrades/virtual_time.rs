@@ -1,4 +1,5 @@
-//! The exact state after recovery, and what follows from it. Time continues from the fixture's last record.
+//! The exact state after recovery, and what follows from it. Time continues from the fixture's last
+//! record.
 
 use std::collections::BTreeSet;
 use std::io::Read as _;
@@ -92,7 +93,8 @@ impl Running {
         Alert::clone(&self.engine.alerts().get(&labels(name)).expect("a stored alert").alert)
     }
 
-    /// Lets time pass, and returns the notifications sent. Those under a fallback key end in its label.
+    /// Lets time pass, and returns the notifications sent. Those under a fallback key end in its
+    /// label.
     fn run_for(&mut self, duration: Duration) -> Vec<String> {
         let (end, mut sent) = (self.now + duration, Vec::new());
         while self.now < end {
@@ -285,7 +287,8 @@ fn merge(running: &mut Running, fixture: Fixture) {
     assert_eq!(merge_set_aside(&mut running.engine, &storage, running.now, retention).len(), 1);
 }
 
-/// An engine that knows only the fixture's plan, and has run for this long since the fixture was written.
+/// An engine that knows only the fixture's plan, and has run for this long since the fixture was
+/// written.
 fn empty_after(fixture: Fixture, duration: Duration) -> Running {
     let old = recovered(fixture);
     let mut running = Running {

@@ -1,4 +1,5 @@
-//! Silences that are created, edited or expired in tocsin during a fallback reach real Alertmanagers once.
+//! Silences that are created, edited or expired in tocsin during a fallback reach real
+//! Alertmanagers once.
 
 use reqwest::Method;
 use serde_json::{Value, json};
@@ -88,7 +89,8 @@ impl Deployment {
         only_silence(&[&self.tocsins[0], &self.tocsins[1]]).await;
     }
 
-    /// Resumes the Alertmanagers. They end up with one silence, and expiring it ends the silence everywhere.
+    /// Resumes the Alertmanagers. They end up with one silence, and expiring it ends the silence
+    /// everywhere.
     async fn assert_one_copy(&self) {
         signal(&self.alertmanagers, "CONT").await;
         let [first, second] = [0, 1].map(|index| Api::new(self.alertmanagers[index].port()));

@@ -6,12 +6,14 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use serde_json::json;
 
 use super::{fallback, only_silence, push, silence};
-use crate::harness::{Answer, Peer, Reply, Seen, Sink, TocsinBuilder, ago, eventually, ok};
+use crate::harness::{
+    MockResponse, MockServer, RecordedRequest, Reply, Sink, TocsinBuilder, ago, eventually, ok,
+};
 
 const SILENCE_ID: &str = "0b9f2a64-5c1e-4d37-9a58-7e3c6f1d2b40";
 
 /// An Alertmanager that has one silence, which mutes the alert `Down`.
-fn alertmanager(request: &Seen) -> Answer {
+fn alertmanager(request: &RecordedRequest) -> MockResponse {
     let mut silence = silence(3600);
     (silence["id"], silence["updatedAt"]) = (json!(SILENCE_ID), json!(ago(0)));
     silence["status"] = json!({ "state": "active" });
@@ -32,7 +34,7 @@ fn alertmanager(request: &Seen) -> Answer {
 async fn the_log_and_readiness_warn_while_silences_cannot_be_read() {
     let allows_get = Arc::new(AtomicBool::new(false));
     let is_allowed = Arc::clone(&allows_get);
-    let proxy = Peer::start(move |request| {
+    let proxy = MockServer::start(move |request| {
         if request.method == "POST" || is_allowed.load(Ordering::Relaxed) {
             alertmanager(request)
         } else {
@@ -54,14 +56,14 @@ async fn the_log_and_readiness_warn_while_silences_cannot_be_read() {
 }
 
 /// The address of the one that hangs sorts first.
-fn both(hung: &Sink, healthy: &Peer) -> [String; 2] {
+fn both(hung: &Sink, healthy: &MockServer) -> [String; 2] {
     [hung.address().to_string(), healthy.address().replace("127.0.0.1", "localhost")]
 }
 
 #[tokio::test]
 async fn a_hung_alertmanager_does_not_delay_the_silences_of_another() {
     let (hook, hung, healthy) =
-        (Sink::start().await, Sink::start().await, Peer::start(alertmanager).await);
+        (Sink::start().await, Sink::start().await, MockServer::start(alertmanager).await);
     hung.set_reply(Reply::Never);
     let tocsin = fallback(&both(&hung, &healthy), "1h", &hook).start().await;
     assert_eq!(only_silence(&[&tocsin]).await["id"], SILENCE_ID);
@@ -69,7 +71,7 @@ async fn a_hung_alertmanager_does_not_delay_the_silences_of_another() {
 
 #[tokio::test]
 async fn a_hung_alertmanager_does_not_keep_explain_from_asking_another() {
-    let (hung, healthy) = (Sink::start().await, Peer::start(alertmanager).await);
+    let (hung, healthy) = (Sink::start().await, MockServer::start(alertmanager).await);
     let tocsin = TocsinBuilder::forwarding_to(&both(&hung, &healthy)).start().await;
     push(&tocsin, "Down", 3600).await;
     tocsin.wait_for_metric("prometheus_notifications_sent_total", 2.0).await;

@@ -24,7 +24,8 @@ async fn a_pending_resolve_does_not_close_an_incident_in_which_a_restored_alert_
     tocsin.stop().await;
     alertmanager.start_again().await;
     tocsin.start().await;
-    // Firing alerts flow while the resolve is held. Two of them outlast the first flush of any group.
+    // Firing alerts flow while the resolve is held. Two of them outlast the first flush of any
+    // group.
     for job in ["after", "later"] {
         assert_eq!(tocsin.push(&canary(job)).await, Ok(200));
         hook.wait_for_body(|body| body["groupLabels"]["job"] == job).await;

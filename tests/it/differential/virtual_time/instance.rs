@@ -60,7 +60,7 @@ impl Instance {
         self.apply_config(now);
     }
 
-    /// A clean stop, and a start from its snapshot.
+    /// Shuts down cleanly and starts from the snapshot.
     pub(super) fn restart(&mut self, now: Timestamp) {
         assert!(
             self.runner.is_empty(),

@@ -1,0 +1,69 @@
+//! Resolved alerts do not keep firing alerts out of a full store.
+
+use serde_json::Value;
+
+use super::{
+    Reply, Server, fires, notifying, push, resolved, routes_yml, sent, wait_for_notifications,
+};
+use crate::harness::{TocsinBuilder, eventually, free_addr};
+
+const CAPACITY: usize = 1000;
+
+fn all(change: fn(&str, &str) -> Value, round: usize) -> Vec<Value> {
+    (0..CAPACITY).map(|number| change("shop", &format!("Alert{round}-{number}"))).collect()
+}
+
+fn fires_long(job: &str, name: &str) -> Value {
+    fires(job, name, 3600.0)
+}
+
+/// One of two Alertmanagers is dead, and five times the store's capacity in resolves is pending for
+/// it.
+#[tokio::test]
+async fn resolves_pending_for_a_dead_alertmanager_do_not_block_new_alerts() {
+    let healthy = Server::start().await;
+    let tocsin = TocsinBuilder::forwarding_to(&[healthy.address(), free_addr().to_string()])
+        .flag(format!("--alerts.max={CAPACITY}"))
+        .start()
+        .await;
+    let mut changes = 0;
+    for round in 0..5 {
+        for change in [fires_long, resolved] {
+            push(&tocsin, &all(change, round)).await;
+            changes += CAPACITY;
+            eventually("the healthy Alertmanager has accepted the changes", || async {
+                let sent = tocsin
+                    .metric("prometheus_notifications_sent_total", &[&healthy.address()])
+                    .await?;
+                (sent >= changes as f64).then_some(())
+            })
+            .await;
+        }
+    }
+    push(&tocsin, &[fires("shop", "Critical", 3600.0)]).await;
+    eventually("the critical alert at the healthy Alertmanager", || async {
+        sent(&healthy).contains(&"Critical firing".to_owned()).then_some(())
+    })
+    .await;
+    tocsin.assert_balance().await;
+}
+
+/// A receiver's token is revoked after it was paged, so its resolves stay pending.
+#[tokio::test]
+async fn resolves_pending_for_a_failing_receiver_do_not_block_new_alerts() {
+    let hook = Server::start().await;
+    let tocsin = notifying(&routes_yml(&hook, "- {matchers: [job=shop], receiver: other}"))
+        .flag(format!("--alerts.max={CAPACITY}"))
+        .start()
+        .await;
+    push(&tocsin, &all(fires_long, 0)).await;
+    eventually("the page", || async { (!hook.messages("/other").is_empty()).then_some(()) }).await;
+    tocsin.wait_for_metric("tocsin_changes_pending", 0.0).await;
+    hook.set_handler(
+        |request| if request.path == "/other" { Reply::Status(401, 0) } else { Reply::Ok },
+    );
+    push(&tocsin, &all(resolved, 0)).await;
+    push(&tocsin, &[fires("critical", "Critical", 3600.0)]).await;
+    assert_eq!(wait_for_notifications(&hook, 1).await, ["Critical firing"]);
+    tocsin.assert_balance().await;
+}

@@ -1,0 +1,86 @@
+//! Many notifications at once: none waits for another's response, and none is sent twice.
+
+use std::collections::BTreeSet;
+
+use serde_json::Value;
+
+use super::{Reply, Server, alertmanager_yml, fires, notifying, push, routes_yml};
+use crate::harness::{Tocsin, eventually, full};
+
+/// Lengthens `group_interval`, so that a later flush cannot hide a lost notification.
+fn with_long_interval(alertmanager_yml: &str) -> String {
+    alertmanager_yml.replace("group_interval: 1s", "group_interval: 1h")
+}
+
+/// One alert in each of `groups` groups.
+fn storm(groups: usize) -> Vec<Value> {
+    (0..groups).map(|group| fires(&format!("{group}"), "Storm", 3600.0)).collect()
+}
+
+/// Releases the held requests, and asserts that each group was notified once.
+async fn assert_each_once(tocsin: &Tocsin, hook: &Server, groups: usize) {
+    hook.release();
+    tocsin.wait_for_metric("tocsin_changes_pending", 0.0).await;
+    let accepted = hook.accepted();
+    let notified: BTreeSet<String> =
+        accepted.iter().map(|request| request.body["groupKey"].to_string()).collect();
+    assert_eq!((notified.len(), accepted.len()), (groups, groups));
+    tocsin.assert_balance().await;
+}
+
+/// The receiver responds only after all requests have arrived.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_slow_receiver_has_all_notifications_at_once() {
+    rlimit::increase_nofile_limit(u64::MAX).expect("a higher limit on open files");
+    let groups = if full() { 2000 } else { 400 };
+    let hook = Server::start().await;
+    hook.set_handler(|_| Reply::Hold);
+    let tocsin = notifying(&with_long_interval(&alertmanager_yml(&hook))).start().await;
+    push(&tocsin, &storm(groups)).await;
+    eventually("all notifications are in flight", || async {
+        (hook.accepted().len() >= groups).then_some(())
+    })
+    .await;
+    assert_each_once(&tocsin, &hook, groups).await;
+}
+
+/// Hanging requests delay only their own groups.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_critical_alert_does_not_wait_for_requests_that_hang() {
+    let hook = Server::start().await;
+    hook.set_handler(|request| {
+        let is_critical =
+            request.alerts().iter().any(|alert| alert["labels"]["alertname"] == "Critical");
+        if is_critical { Reply::Ok } else { Reply::Hold }
+    });
+    let tocsin = notifying(&with_long_interval(&alertmanager_yml(&hook))).start().await;
+    push(&tocsin, &storm(200)).await;
+    eventually("the others hang", || async { (hook.accepted().len() >= 200).then_some(()) }).await;
+    push(&tocsin, &[fires("critical", "Critical", 3600.0)]).await;
+    eventually("the critical alert is notified while the others hang", || async {
+        hook.messages("/team").contains(&"Critical firing".to_owned()).then_some(())
+    })
+    .await;
+}
+
+/// With a low limit on open files, hanging requests leave descriptors for other receivers and for
+/// pushes.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_hanging_receiver_does_not_exhaust_file_descriptors() {
+    let hook = Server::start().await;
+    hook.set_handler(|request| if request.path == "/team" { Reply::Hold } else { Reply::Ok });
+    let routes = routes_yml(&hook, "- {matchers: [alertname=Critical], receiver: other}");
+    let tocsin = notifying(&with_long_interval(&routes))
+        .launched_by(&["sh", "-c", r#"ulimit -n 128; exec "$@""#, "sh"])
+        .start()
+        .await;
+    push(&tocsin, &storm(200)).await;
+    eventually("some hang", || async { (hook.accepted().len() >= 10).then_some(()) }).await;
+    push(&tocsin, &[fires("critical", "Critical", 3600.0)]).await;
+    eventually("the critical alert is notified", || async {
+        hook.messages("/other").contains(&"Critical firing".to_owned()).then_some(())
+    })
+    .await;
+    assert!(hook.accepted().len() < 128, "the requests in flight are limited");
+    assert_each_once(&tocsin, &hook, 201).await;
+}
