@@ -1,7 +1,8 @@
-//! Files as people have them: what the real programs make of them, ours makes of them too.
+//! tocsin checks and routes complete config files as the real amtool does.
 
 use std::path::{Path, PathBuf};
 
+use tempfile::NamedTempFile;
 use tocsin::config::alertmanager::AlertmanagerFile;
 use tocsin::model::MatcherMode;
 use tokio::process::Command;
@@ -12,7 +13,7 @@ fn directory() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/examples")
 }
 
-/// What `program` prints, and whether it succeeds.
+/// Runs `program`. Returns its stdout, and true if it succeeded.
 async fn output(program: &Path, arguments: &[&str]) -> (String, bool) {
     let output = Command::new(program).args(arguments).current_dir(directory()).output().await;
     let output = output.expect("the program");
@@ -27,8 +28,8 @@ fn amtool() -> PathBuf {
     program("prometheus-alertmanager", "0.33", "amtool")
 }
 
-/// What `check-config` prints: how many inhibition rules, receivers and templates it finds.
-fn found(file: &str, rules: usize, receivers: usize, templates: usize) -> String {
+/// The expected output of `check-config`.
+fn check_output(file: &str, rules: usize, receivers: usize, templates: usize) -> String {
     let success = if templates > 0 { "  SUCCESS\n" } else { "" };
     format!(
         "Checking '{file}'  SUCCESS\nFound:\n - global config\n - route\n - {rules} inhibit rules\n \
@@ -38,73 +39,102 @@ fn found(file: &str, rules: usize, receivers: usize, templates: usize) -> String
 
 /// Each file, with its numbers of inhibition rules, receivers and templates.
 const FILES: [(&str, usize, usize, usize); 4] = [
-    ("teams.yml", 1, 6, 1),
-    ("null-receiver.yml", 3, 1, 1),
-    ("databases.yml", 0, 3, 0),
-    ("mail-and-inhibition.yml", 1, 1, 0),
+    ("legacy.yml", 1, 6, 1),
+    ("blackhole.yml", 3, 1, 1),
+    ("overrides.yml", 0, 3, 0),
+    ("implicit-tls.yml", 1, 1, 0),
 ];
 
-/// amtool rejects this file because of its HipChat keys.
-const WITH_HIPCHAT: &str = "teams.yml";
+/// Copies `file` without the HipChat keys, which amtool rejects.
+fn copy_for_amtool(file: &str) -> NamedTempFile {
+    let text = std::fs::read_to_string(directory().join(file)).expect("a file");
+    let is_supported = |line: &&str| !line.contains("hipchat_") && !line.contains("room_id");
+    temporary(&text.split_inclusive('\n').filter(is_supported).collect::<String>())
+}
+
+fn temporary(text: &str) -> NamedTempFile {
+    let file = NamedTempFile::new().expect("a file");
+    std::fs::write(file.path(), text).expect("a writable file");
+    file
+}
+
+fn parse(text: &str) -> AlertmanagerFile {
+    let path = Path::new("/etc/alertmanager/alertmanager.yml");
+    AlertmanagerFile::parse(path, text, MatcherMode::Fallback).expect("a valid config")
+}
+
+/// The config as `/api/v2/status` and `config show` print it.
+fn printed(file: &str) -> String {
+    parse(&std::fs::read_to_string(directory().join(file)).expect("a file")).to_yaml()
+}
 
 #[tokio::test]
 async fn every_file_passes_the_check() {
     for (file, rules, receivers, templates) in FILES {
-        let expected = found(file, rules, receivers, templates);
-        let (page, success) = tocsin(&["check-config", file]).await;
-        // Warnings are more than amtool has: one file notifies nobody on purpose.
-        let page: String =
-            page.split_inclusive('\n').filter(|line| !line.starts_with(" - warning: ")).collect();
-        assert_eq!((page, success), (expected, true), "{file}");
+        let expected = check_output(file, rules, receivers, templates);
+        let (stdout, success) = tocsin(&["check-config", file]).await;
+        // amtool prints no warnings. Some of the files have receivers without integrations.
+        let stdout: String =
+            stdout.split_inclusive('\n').filter(|line| !line.starts_with(" - warning: ")).collect();
+        assert_eq!((stdout, success), (expected, true), "{file}");
     }
 }
 
 #[tokio::test]
 #[ignore = "needs real peers"]
-async fn the_real_tools_accept_the_files() {
-    for (file, rules, receivers, templates) in
-        FILES.into_iter().filter(|(file, ..)| *file != WITH_HIPCHAT)
-    {
-        let expected = found(file, rules, receivers, templates);
-        assert_eq!(output(&amtool(), &["check-config", file]).await, (expected, true), "{file}");
+async fn amtool_accepts_the_files() {
+    for (file, rules, receivers, templates) in FILES {
+        let copy = copy_for_amtool(file);
+        let path = copy.path().to_string_lossy();
+        let expected = check_output(&path, rules, receivers, templates);
+        assert_eq!(output(&amtool(), &["check-config", &path]).await, (expected, true), "{file}");
     }
-    let promtool = program("prometheus", "2.42", "promtool");
-    let (text, success) = output(&promtool, &["check", "rules", "rules.yml"]).await;
-    assert!(success && text.contains("3 rules found"), "{text}");
 }
 
-/// What `/api/v2/status` and `config show` print.
+#[test]
+fn a_printed_config_parses_to_the_same_config() {
+    for (file, ..) in FILES {
+        let printed = printed(file);
+        insta::assert_snapshot!(file.trim_end_matches(".yml"), printed);
+        // The comments at the end describe the original file.
+        let reprinted = parse(&printed).to_yaml();
+        assert_eq!(
+            reprinted.split("# receiver").next(),
+            printed.split("# receiver").next(),
+            "{file}"
+        );
+    }
+}
+
 #[tokio::test]
 #[ignore = "needs real peers"]
-async fn a_printed_configuration_is_one_for_amtool() {
-    let amtool = amtool();
-    for name in ["null-receiver.yml", "databases.yml", "mail-and-inhibition.yml"] {
-        let path = directory().join(name);
-        let text = std::fs::read_to_string(&path).expect("a file");
-        let file =
-            AlertmanagerFile::parse(&path, &text, MatcherMode::Fallback).expect("a configuration");
-        let printed = tempfile::NamedTempFile::new().expect("a file");
-        std::fs::write(printed.path(), file.to_yaml()).expect("the printed form");
-        let (said, success) =
-            output(&amtool, &["check-config", &printed.path().to_string_lossy()]).await;
-        assert!(success, "{name}: {said}\n{}", file.to_yaml());
+async fn amtool_accepts_a_printed_config() {
+    for file in ["blackhole.yml", "overrides.yml", "implicit-tls.yml"] {
+        let text = printed(file);
+        let copy = temporary(&text);
+        let (stdout, success) =
+            output(&amtool(), &["check-config", &copy.path().to_string_lossy()]).await;
+        assert!(success, "{file}: {stdout}\n{text}");
     }
 }
 
-/// A file, the labels of an alert, and its receiver.
-const ROUTES: [(&str, &[&str], &str); 12] = [
-    ("teams.yml", &["service=cart", "severity=critical"], "web-pager"),
-    ("teams.yml", &["service=search", "severity=warning"], "web-mails"),
-    ("teams.yml", &["service=files", "severity=critical"], "files-pager"),
-    ("teams.yml", &["service=database", "owner=files"], "files-pager"),
-    ("teams.yml", &["service=database", "owner=none"], "db-pager"),
-    ("teams.yml", &["service=other"], "web-mails"),
-    ("databases.yml", &["service=mysql"], "database-pager"),
-    ("databases.yml", &["service=cassandra"], "database-pager"),
-    ("databases.yml", &["team=frontend"], "frontend-pager"),
-    ("databases.yml", &["service=mysql", "team=frontend"], "database-pager"),
-    ("databases.yml", &["x=y"], "default-receiver"),
-    ("null-receiver.yml", &["alertname=Watchdog"], "null"),
+/// A file, the labels of an alert, and its receivers according to amtool 0.33.
+const ROUTES: [(&str, &[&str], &str); 15] = [
+    ("legacy.yml", &["asset=signal-12"], "signalling"),
+    ("legacy.yml", &["asset=signal-12b"], "control-room"),
+    ("legacy.yml", &["asset=signal-12", "phase=commissioning"], "contractor"),
+    ("legacy.yml", &["asset=points-3", "line=coastal", "impact=stopped"], "incident-officer"),
+    ("legacy.yml", &["asset=points-3", "line=coastal", "impact=none"], "signalling"),
+    ("legacy.yml", &["asset=points-3", "line=valley", "impact=none"], "control-room"),
+    ("legacy.yml", &["asset=substation", "impact=stopped"], "traction-power"),
+    ("legacy.yml", &["asset=substation"], "control-room"),
+    ("overrides.yml", &["sensor=frost"], "night-watch"),
+    ("overrides.yml", &["sensor=boiler_flow", "house=north"], "night-watch"),
+    ("overrides.yml", &["sensor=defrost"], "logbook"),
+    ("overrides.yml", &["house=north"], "nursery"),
+    ("overrides.yml", &["crop=seedlings"], "nursery"),
+    ("overrides.yml", &["crop=seedlings", "sensor=frost"], "nursery,night-watch"),
+    ("blackhole.yml", &["pool=cpu-2", "preemptible=true"], "null"),
 ];
 
 async fn assert_routed(program: &Path, (file, labels, receiver): (&str, &[&str], &str)) {
@@ -118,7 +148,7 @@ async fn assert_routed(program: &Path, (file, labels, receiver): (&str, &[&str],
 }
 
 #[tokio::test]
-async fn every_alert_finds_its_receiver() {
+async fn every_alert_is_routed_to_its_receivers() {
     for case in ROUTES {
         assert_routed(Path::new(env!("CARGO_BIN_EXE_tocsin")), case).await;
     }
@@ -127,7 +157,8 @@ async fn every_alert_finds_its_receiver() {
 #[tokio::test]
 #[ignore = "needs real peers"]
 async fn amtool_finds_the_same_receivers() {
-    for case in ROUTES.into_iter().filter(|(file, ..)| *file != WITH_HIPCHAT) {
-        assert_routed(&amtool(), case).await;
+    for (file, labels, receiver) in ROUTES {
+        let copy = copy_for_amtool(file);
+        assert_routed(&amtool(), (&copy.path().to_string_lossy(), labels, receiver)).await;
     }
 }

@@ -1,5 +1,5 @@
-//! A routing file as people have had it for years: its alerts arrive as mails and as PagerDuty's
-//! events, and its HipChat receiver, to which no route leads, can be tried out.
+//! A config in the deprecated syntax works from end to end: alerts arrive as emails and PagerDuty
+//! events, and `notify test` reaches its unrouted HipChat receiver.
 
 use std::collections::BTreeMap;
 
@@ -12,10 +12,9 @@ use crate::harness::{
 use crate::notify_test::notify_test;
 use crate::transport::tunnel;
 
-/// The file, its services filled in: a mail server, and a proxy that leads to a server that is
-/// whatever is asked for.
-fn teams_yml(mail: &MailServer, proxy: &str) -> String {
-    let yaml = include_str!("../fixtures/teams.yml");
+/// The config, pointed at the mock mail server and at a proxy that tunnels every host to one mock.
+fn alertmanager_yml(mail: &MailServer, proxy: &str) -> String {
+    let yaml = include_str!("../fixtures/examples/legacy.yml");
     let services = format!(
         "smtp_smarthost: '{}'\n  smtp_tls_config: {{ca_file: ca.pem}}\n  \
          http_config: {{proxy_url: 'http://{proxy}', tls_config: {{ca_file: ca.pem, server_name: localhost}}}}",
@@ -26,7 +25,7 @@ fn teams_yml(mail: &MailServer, proxy: &str) -> String {
     filled
 }
 
-/// Of every mail to whom it is and of what, in order.
+/// The recipient and the subject of each email, in order.
 fn mails(mail: &MailServer) -> Vec<(String, String)> {
     let header = |lines: &[String], name: &str| {
         lines.iter().find_map(|line| line.strip_prefix(name)).unwrap_or_default().to_owned()
@@ -34,7 +33,7 @@ fn mails(mail: &MailServer) -> Vec<(String, String)> {
     mail.mails().iter().map(|lines| (header(lines, "To: "), header(lines, "Subject: "))).collect()
 }
 
-/// Of every event its host, path, key, kind and description, in order.
+/// The host, path, service key, type and description of each PagerDuty event, in order.
 fn events(services: &MockServer) -> Vec<[String; 5]> {
     let event = |recorded: &crate::harness::RecordedRequest| {
         let body: Value = serde_json::from_slice(&recorded.body).unwrap_or_default();
@@ -46,7 +45,7 @@ fn events(services: &MockServer) -> Vec<[String; 5]> {
 }
 
 #[tokio::test]
-async fn five_receivers_are_notified_and_the_sixth_can_be_tried() {
+async fn every_receiver_of_a_legacy_config_is_notified() {
     let authority = Authority::new("services");
     let mail = MailServer::start(Behaviour {
         extensions: vec!["STARTTLS", "AUTH PLAIN"],
@@ -57,27 +56,29 @@ async fn five_receivers_are_notified_and_the_sixth_can_be_tried() {
     let services = MockServer::start(|_| ok("taken")).await;
     services.set_tls(&authority.issue(LOOPBACK), None);
     let (proxy, _) = tunnel(services.address()).await;
-    let tocsin =
-        TocsinBuilder::new(&teams_yml(&mail, &proxy)).file("ca.pem", &authority.pem).start().await;
+    let tocsin = TocsinBuilder::new(&alertmanager_yml(&mail, &proxy))
+        .file("ca.pem", &authority.pem)
+        .start()
+        .await;
 
-    // Whom each alert reaches: by mail, and by PagerDuty's key.
+    // Each alert's email recipient and PagerDuty service key.
     for (name, labels, to, key) in [
-        ("CartSlow", &[("service", "cart"), ("severity", "warning")][..], "web@shop.example", ""),
+        ("TestRunFailed", &[("phase", "commissioning")][..], "site@contractor.example", ""),
+        ("LampOut", &[("asset", "signal-12")], "", "signalling-key"),
         (
-            "CartDown",
-            &[("service", "cart"), ("severity", "critical")],
-            "web-critical@shop.example",
-            "web-key",
+            "PointsJammed",
+            &[("asset", "points-3"), ("line", "coastal"), ("impact", "stopped")],
+            "officer@rail.example",
+            "officer-key",
         ),
-        ("FilesSlow", &[("service", "files"), ("severity", "warning")], "files@shop.example", ""),
-        ("FilesDown", &[("service", "files"), ("severity", "critical")], "", "files-key"),
-        ("Locks", &[("service", "database"), ("owner", "nobody")], "", "db-key"),
-        ("Other", &[("service", "other")], "web@shop.example", ""),
+        ("HeaterOff", &[("asset", "points-3"), ("impact", "none")], "control@rail.example", ""),
+        ("BreakerOpen", &[("asset", "substation"), ("impact", "stopped")], "", "power-key"),
+        ("GateOpen", &[("asset", "substation")], "control@rail.example", ""),
     ] {
         let (mails_before, events_before) = (mails(&mail).len(), events(&services).len());
         let mut all: BTreeMap<&str, &str> = labels.iter().copied().collect();
         all.insert("alertname", name);
-        // Older than its group waits, so that it is notified at once.
+        // An alert that is older than `group_wait` is notified at once.
         assert_eq!(tocsin.push(&json!([{ "labels": all, "startsAt": ago(60) }])).await, Ok(200));
         let (wanted_mails, wanted_events) = (
             mails_before + usize::from(!to.is_empty()),
@@ -111,16 +112,16 @@ async fn five_receivers_are_notified_and_the_sixth_can_be_tried() {
     .await;
     tocsin.assert_balance().await;
 
-    let arguments = ["--config.file=prometheus.yml", "--receiver=web-hipchat"];
+    let arguments = ["--config.file=prometheus.yml", "--receiver=depot-chat"];
     let (code, printed, errors) = notify_test(tocsin.directory(), &arguments).await;
-    let expected = "web-hipchat/hipchat/0: delivered: 200 OK: taken\n";
+    let expected = "depot-chat/hipchat/0: delivered: 200 OK: taken\n";
     assert_eq!((code, printed.as_str(), errors.as_str()), (Some(0), expected, ""));
     let recorded = services.requests();
     let room = recorded.last().expect("a message");
-    assert_eq!(room.header("host"), "chat.shop.example");
+    assert_eq!(room.header("host"), "chat.rail.example");
     assert_eq!(
         room.uri.path_and_query().map(|path| path.as_str()),
-        Some("/v2/room/85/notification?auth_token=room-token")
+        Some("/v2/room/412/notification?auth_token=depot-token")
     );
     let body: Value = serde_json::from_slice(&room.body).expect("JSON");
     assert_eq!((&body["message_format"], &body["notify"]), (&"html".into(), &true.into()));
