@@ -1,4 +1,5 @@
-//! What a cluster costs: three nodes at rest, and a large state for one that joins.
+//! The cost of gossip: the CPU time of three idle peers, and the time to join a cluster with a
+//! large state.
 
 use std::fs;
 use std::net::SocketAddr;
@@ -15,7 +16,7 @@ use tokio::time::Instant;
 const SILENCES: usize = 10_000;
 const LOG_ENTRIES: usize = 100_000;
 
-/// The bench's calendar stands still: nothing expires.
+/// The wall clock is fixed, so that nothing expires.
 fn now() -> Timestamp {
     Timestamp::from_unix(1_800_000_000, 0)
 }
@@ -83,7 +84,7 @@ fn cpu_time() -> Duration {
     Duration::from_nanos(nanos.sum())
 }
 
-async fn rest(time: Duration) {
+async fn idle(time: Duration) {
     let first = node("a", &[], Vec::new()).await;
     let addrs = [first.listening()];
     let others = [node("b", &addrs, Vec::new()).await, node("c", &addrs, Vec::new()).await];
@@ -93,7 +94,7 @@ async fn rest(time: Duration) {
     let cpu = cpu_time();
     tokio::time::sleep(time).await;
     let spent = (cpu_time() - cpu).as_secs_f64() / time.as_secs_f64() / 3.0;
-    println!("gossip/rest: {:.3} % of a core for each of three nodes", spent * 100.0);
+    println!("gossip/idle: {:.3}% of a core for each of three peers", spent * 100.0);
     assert!(first.view().members.len() == 3);
 }
 
@@ -101,10 +102,10 @@ async fn join(silences: usize, log: usize) {
     let known =
         node("a", &[], (0..silences).map(silence).chain((0..log).map(log_entry)).collect()).await;
     let start = Instant::now();
-    let comes = node("b", &[known.listening()], Vec::new()).await;
+    let joining = node("b", &[known.listening()], Vec::new()).await;
     loop {
-        let got = comes.entries(StateKey::Log).await.expect("the node runs").len();
-        let silenced = comes.entries(StateKey::Silences).await.expect("the node runs").len();
+        let got = joining.entries(StateKey::Log).await.expect("the node runs").len();
+        let silenced = joining.entries(StateKey::Silences).await.expect("the node runs").len();
         if (got, silenced) == (log, silences) {
             break;
         }
@@ -123,10 +124,10 @@ fn main() {
         tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build();
     runtime.expect("a runtime").block_on(async {
         if is_short {
-            rest(Duration::from_secs(1)).await;
+            idle(Duration::from_secs(1)).await;
             join(SILENCES / 10, LOG_ENTRIES / 10).await;
         } else {
-            rest(Duration::from_secs(30)).await;
+            idle(Duration::from_secs(30)).await;
             join(SILENCES, LOG_ENTRIES).await;
         }
     });

@@ -1,9 +1,11 @@
-//! How long answers about a month of history take: 10,000 alerts a day fire, are forwarded, notified and resolved.
+//! Query latency on a month of history, in which 10,000 alerts a day fire, are forwarded, are
+//! notified and resolve.
 //!
 //!     cargo bench --bench history [-- different]
 //!
-//! Asks a running tocsin, as `tocsin history` and `tocsin explain` do; then the queries of `docs/history.md` are put to a copy. Ten
-//! times an alert fires; with `different` each is another one. With `--test` there is a hundredth of it.
+//! It queries a running tocsin as `tocsin history` and `tocsin explain` do, then runs the SQL in
+//! `docs/history.md` on an export. Each alert fires ten times; with `different`, all alerts are
+//! distinct. `--test` uses a hundredth of the data.
 
 #[expect(dead_code, reason = "other benches use the rest")]
 mod support;
@@ -25,32 +27,33 @@ use tokio::time::Instant;
 
 const DAYS: u64 = 30;
 const ALERTS: u64 = 10_000 * DAYS;
-/// What is asked, seven times each.
-const QUESTIONS: [(&str, &str); 8] = [
-    ("a page of the history", "history"),
-    ("as the web page shows it", "history?hours=24"),
-    ("of one receiver", "history?receiver=team-3"),
-    ("about one name", "history?filter=alertname=%22Alert7%22"),
-    ("with a text", "history?text=node-0007"),
-    ("explain a name", "explain?filter=alertname=%22Alert7%22"),
-    ("explain an instance", "explain?filter=instance=%22node-0007:9100%22"),
-    ("explain what has not fired", "explain?filter=alertname=%22Never%22"),
+/// Each query runs seven times.
+const QUERIES: [(&str, &str); 8] = [
+    ("latest events", "history"),
+    ("web UI, last 24h", "history?hours=24"),
+    ("by receiver", "history?receiver=team-3"),
+    ("by alert name", "history?filter=alertname=%22Alert7%22"),
+    ("by text", "history?text=node-0007"),
+    ("explain by alert name", "explain?filter=alertname=%22Alert7%22"),
+    ("explain by instance", "explain?filter=instance=%22node-0007:9100%22"),
+    ("explain an unknown alert", "explain?filter=alertname=%22Never%22"),
 ];
 
 fn main() {
-    let is_asked = |wanted: &str| std::env::args().any(|argument| argument == wanted);
-    let count = if is_asked("--test") { ALERTS / 100 } else { ALERTS };
-    let instances = if is_asked("different") { u64::MAX } else { 600 };
+    let has_argument = |wanted: &str| std::env::args().any(|argument| argument == wanted);
+    let count = if has_argument("--test") { ALERTS / 100 } else { ALERTS };
+    let instances = if has_argument("different") { u64::MAX } else { 600 };
     let configuration = "route: {receiver: nobody}\nreceivers: [{name: nobody}]\n";
     let server = Server::start(Command::new(support::program()), configuration, &[]);
     let data = server.directory.join("data");
-    // Its own thread has nothing to write meanwhile.
+    // The server's own history writer is idle meanwhile.
     let history = record(&data, count, instances);
     let files = ["history.db", "history.db-wal"].map(|name| std::fs::metadata(data.join(name)));
     let bytes: u64 = files.iter().flatten().map(std::fs::Metadata::len).sum();
     println!("{count} alerts, {:.0} MB", bytes as f64 / 1e6);
-    for (name, path) in QUESTIONS {
-        let mut times: Vec<Duration> = (0..7).map(|_time| ask(&server, path, count)).collect();
+    for (name, path) in QUERIES {
+        let mut times: Vec<Duration> =
+            (0..7).map(|_time| time_query(&server, path, count)).collect();
         times.sort_unstable();
         println!("{name:<28} {:>8.1?} {:>8.1?}", times[0], times[3]);
     }
@@ -65,9 +68,9 @@ fn main() {
     copied.finish().expect("a copy");
     println!("{:<28} {:>8.1?}", "export", began.elapsed());
     let copy = rusqlite::Connection::open(copy).expect("the copy");
-    let page = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/history.md"))
-        .expect("a page");
-    for text in page.split("```sql\n").skip(1).filter_map(|rest| rest.split("```").next()) {
+    let markdown = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/history.md"))
+        .expect("the page");
+    for text in markdown.split("```sql\n").skip(1).filter_map(|rest| rest.split("```").next()) {
         let began = Instant::now();
         let mut query = copy.prepare(text).expect("a query");
         let mut rows = query.query([]).expect("rows");
@@ -76,7 +79,7 @@ fn main() {
     }
 }
 
-/// `tocsin replay` of five days, which are 100,000 changes, and `tocsin test` of 200 cases.
+/// Times `tocsin replay` on five days (100,000 changes), and `tocsin test` on 200 cases.
 fn commands(server: &Server, count: u64) {
     let write =
         |name: &str, text: &str| std::fs::write(server.directory.join(name), text).expect("a file");
@@ -117,20 +120,21 @@ fn commands(server: &Server, count: u64) {
     }
 }
 
-/// How long an answer takes.
-fn ask(server: &Server, path: &str, count: u64) -> Duration {
+/// The latency of one query.
+fn time_query(server: &Server, path: &str, count: u64) -> Duration {
     let began = Instant::now();
-    let answer = String::from_utf8(server.ask(&format!("/api/v1/{path}")).expect("an answer"))
-        .expect("a text");
+    let response =
+        String::from_utf8(server.raw_get(&format!("/api/v1/{path}")).expect("a response"))
+            .expect("UTF-8");
     let took = began.elapsed();
-    let is_right = match path {
+    let is_expected = match path {
         "history" => {
-            answer.contains(&format!(r#""counts":{{"notified":{count},"resolved":{count}}}"#))
+            response.contains(&format!(r#""counts":{{"notified":{count},"resolved":{count}}}"#))
         }
-        _ if path.contains("Never") => answer.starts_with("HTTP/1.1 404"),
-        _ => answer.starts_with("HTTP/1.1 200"),
+        _ if path.contains("Never") => response.starts_with("HTTP/1.1 404"),
+        _ => response.starts_with("HTTP/1.1 200"),
     };
-    assert!(is_right, "{path}: {}", &answer[..answer.len().min(400)]);
+    assert!(is_expected, "{path}: {}", &response[..response.len().min(400)]);
     took
 }
 
@@ -149,7 +153,8 @@ fn record(directory: &Path, count: u64, instances: u64) -> History {
         let at = begin
             + Duration::from_hours(24 * DAYS) * u32::try_from(number).unwrap_or(0) / count as u32;
         history.record(facts(number, at, instances));
-        // No faster than it is written. The server's own start is of now.
+        // Wait for the writer, so that its queue does not overflow. The upper limit excludes the
+        // server's startup event, which has the current time.
         let (before, after) = (at - Duration::from_hours(1), at + Duration::from_hours(24));
         let is_written =
             || recorded_until(directory).is_some_and(|until| (before..after).contains(&until));
@@ -162,9 +167,9 @@ fn record(directory: &Path, count: u64, instances: u64) -> History {
     history
 }
 
-/// What becomes of an alert.
+/// The events of one alert, from firing to the notification of its resolve.
 fn facts(number: u64, at: Timestamp, instances: u64) -> [Fact; 6] {
-    // 50 rules, each for so many instances.
+    // 50 rules, each with `instances` instances.
     let (name, instance) =
         (format!("Alert{}", number % 50), format!("node-{:04}:9100", number * 7 / 50 % instances));
     let severity = if number % 50 < 5 { "critical" } else { "warning" };

@@ -1,5 +1,5 @@
-//! What a record costs on a real disk when commits are shared: wall time by criterion, and the CPU time of all
-//! threads, which is what counts beside a Prometheus.
+//! The cost of a journal commit on a real disk: wall time by criterion, and the CPU time of all
+//! threads, which matters most next to a Prometheus.
 
 use std::fs;
 use std::time::Duration;
@@ -8,9 +8,9 @@ use criterion::{Criterion, Throughput, criterion_group, criterion_main};
 use tocsin::journal::{Disk, Durability, Journal, Options, SimulatedDisk};
 use tokio::time::Instant;
 
-/// Alerts in a push.
+/// Alerts per push.
 const BATCH: u64 = 256;
-/// A record of 256 new alerts, and one of 256 repeats.
+/// The size of a record of 256 new alerts, and of 256 resends.
 const SIZES: [(&str, usize); 2] = [("new", 200_000), ("repeat", 2_000)];
 
 fn journal(criterion: &mut Criterion) {
@@ -47,7 +47,8 @@ fn journal(criterion: &mut Criterion) {
     group.finish();
 }
 
-/// How long a push waits for a disk that hangs. `cargo bench` fails at two seconds; `cargo test` does not check the time.
+/// How long a push waits for a disk that hangs. `cargo bench` fails at two seconds; `cargo test`
+/// does not check the time.
 fn hanging_disk(_criterion: &mut Criterion) {
     let runtime =
         tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
@@ -66,7 +67,7 @@ fn hanging_disk(_criterion: &mut Criterion) {
     }
 }
 
-/// CPU time of this process, user and system, to 10 ms.
+/// The user and system CPU time of this process, with a resolution of 10ms.
 fn cpu_time() -> Duration {
     let stat = fs::read_to_string("/proc/self/stat").unwrap_or_default();
     let fields = stat.rsplit(") ").next().unwrap_or_default().split(' ').collect::<Vec<_>>();

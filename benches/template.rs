@@ -1,4 +1,5 @@
-//! Rendering of the default Slack and e-mail templates. `tests/template_oracle/bench.go` measures the same in Go.
+//! Rendering time of the default Slack and email templates. `tests/template_oracle/bench.go`
+//! measures the same in Go.
 
 use std::{hint::black_box, path::Path, process::Command, sync::Arc};
 
@@ -6,10 +7,11 @@ use criterion::{BenchmarkId, Criterion, criterion_group, criterion_main};
 use tocsin::template::{Alert, Data, Environment, Kv, Template, TemplateSet, Time, Zone};
 use tokio::time::Instant;
 
-/// How many alerts a notification has.
+/// Alerts per notification.
 const COUNTS: [usize; 3] = [1, 10, 100];
 
-/// What a Slack notification renders: title, link, fallback, colour and a text with every alert.
+/// The fields of a Slack notification: title, link, fallback, color, and a text that lists every
+/// alert.
 const SLACK: &str = r#"{{ template "slack.default.title" . }}
 {{ template "slack.default.titlelink" . }}
 {{ template "slack.default.fallback" . }}
@@ -79,10 +81,13 @@ fn render(criterion: &mut Criterion) {
     group.finish();
 }
 
-/// The same in Go and here, in turns, where `TOCSIN_TEMPLATE_ORACLE` names the program of `tests/template_oracle`.
+/// Compares with Go, if `TOCSIN_TEMPLATE_ORACLE` names the binary built from
+/// `tests/template_oracle`.
 fn against_go(_: &mut Criterion) {
     let Some(oracle) = std::env::var_os("TOCSIN_TEMPLATE_ORACLE") else {
-        eprintln!("left out: Go (set TOCSIN_TEMPLATE_ORACLE; see tests/template_oracle/README.md)");
+        eprintln!(
+            "skipping the comparison with Go (set TOCSIN_TEMPLATE_ORACLE; see tests/template_oracle/README.md)"
+        );
         return;
     };
     let source = |name| Path::new(env!("CARGO_MANIFEST_DIR")).join("src/template").join(name);
@@ -95,25 +100,25 @@ fn against_go(_: &mut Criterion) {
         let row = rows.find(|row| row.starts_with(&wanted)).expect("a row of the oracle");
         row[4].parse().expect("nanoseconds")
     };
-    println!("\nmicroseconds a rendering; Go parses once, or anew each time as Alertmanager does");
+    println!("\nmicroseconds per render; Go parses once, or on every render as Alertmanager does");
     for (name, template) in templates() {
         for count in COUNTS {
             let ours = nanoseconds(&template, count);
-            let (once, anew) =
+            let (once, reparsed) =
                 (measured(name, count, "parsed-once"), measured(name, count, "parsed-anew"));
             println!(
                 "{name} {count:3} alerts: {:7.1}   Go {:7.1} and {:7.1}, {:.1} and {:.1} times as long",
                 ours / 1e3,
                 once / 1e3,
-                anew / 1e3,
+                reparsed / 1e3,
                 once / ours,
-                anew / ours
+                reparsed / ours
             );
         }
     }
 }
 
-/// The mean in the fastest of 200 batches of some 5 ms, as on the other side.
+/// The mean of the fastest of 200 batches of about 5ms each, which is how the Go side measures.
 fn nanoseconds(template: &Template, count: usize) -> f64 {
     let (environment, data) = (environment(), data(count));
     let mean = |runs: u32| {

@@ -1,4 +1,4 @@
-//! A rule engine of one made-up rule that hands its alerts to tocsin over the local socket:
+//! A minimal rule engine that pushes the alerts of one rule to tocsin's Unix socket:
 //!
 //! ```yaml
 //! - alert: DiskAlmostFull
@@ -6,8 +6,8 @@
 //!   for: 2 intervals
 //! ```
 //!
-//! The disk fills and empties in turn. `cargo run --example rule_engine -- --once` ends after the first alert has
-//! fired and was resolved.
+//! The simulated disk fills and empties in a cycle. `cargo run --example rule_engine -- --once`
+//! exits after the first alert has fired and resolved.
 
 use std::error::Error;
 use std::path::PathBuf;
@@ -20,7 +20,7 @@ use tocsin::client::{
 };
 
 #[derive(Parser)]
-#[command(about = "Evaluates a made-up rule and pushes its alerts to tocsin's socket")]
+#[command(about = "Evaluates an example rule and pushes its alerts to tocsin's socket")]
 struct Flags {
     /// The socket that tocsin listens on.
     #[arg(long, default_value = "/run/tocsin/tocsin.sock")]
@@ -28,10 +28,10 @@ struct Flags {
     /// How often the rule is evaluated.
     #[arg(long, default_value = "1s", value_parser = parse_duration)]
     interval: Duration,
-    /// How long a firing alert is not sent again.
+    /// The minimum time before a firing alert is resent.
     #[arg(long = "rules.alert.resend-delay", default_value = "1m", value_parser = parse_duration)]
     resend_delay: Duration,
-    /// End after the first alert was resolved.
+    /// Exit after the first alert has resolved.
     #[arg(long)]
     once: bool,
 }
@@ -55,28 +55,31 @@ async fn main() -> Result<(), Box<dyn Error>> {
         match client.send_alerts(at, flags.interval, &source, &mut rule.alerts).await {
             Ok(0) => {}
             Ok(count) => println!("sent {count}: {}", rule.describe()),
-            // Whatever did not arrive is due again at the next evaluation.
+            // Alerts that were not delivered are sent again at the next evaluation.
             Err(error) => eprintln!("not sent: {error}"),
         }
-        if flags.once && rule.end_was_sent() {
+        if flags.once && rule.resolve_was_sent() {
             break;
         }
     }
     Ok(())
 }
 
-/// The made-up series: 20 steps from 30 % down and up again, below 10 % in the middle of them.
+/// The simulated series: a cycle of 20 steps from 30% down to 0% and back.
 fn disk_free_percent(step: u64) -> u64 {
     30 - 3 * (step % 20).min(20 - step % 20)
 }
 
-#[expect(clippy::disallowed_methods, reason = "a program of its own reads its own clock")]
+#[expect(
+    clippy::disallowed_methods,
+    reason = "the example is a separate program with its own clock"
+)]
 fn now() -> Timestamp {
     let since_1970 = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
     Timestamp::UNIX_EPOCH + since_1970
 }
 
-/// The rule with its alerts: one at most, since the series is one.
+/// The rule and its alerts. There is at most one, because there is one series.
 struct Rule {
     hold: Duration,
     alerts: Vec<Alert>,
@@ -116,7 +119,7 @@ impl Rule {
         lines.join(", ")
     }
 
-    fn end_was_sent(&self) -> bool {
+    fn resolve_was_sent(&self) -> bool {
         self.alerts
             .iter()
             .any(|alert| !alert.resolved_at.is_zero() && alert.last_sent_at >= alert.resolved_at)

@@ -1,6 +1,6 @@
-//! Writes the manual pages and the completions of shells into a directory, from the same table as `--help`.
+//! Writes the man pages and shell completions to a directory, from the same definition as `--help`.
 //!
-//! An example for Cargo, so that neither the program nor its users have the crates that do it.
+//! This is a Cargo example, so that the generator crates are not dependencies of tocsin.
 
 use std::error::Error;
 use std::path::PathBuf;

@@ -5,8 +5,8 @@ use std::process::Command;
 
 use super::support::Server;
 
-/// Instructions executed. The history writer is separate because it commits by the clock: on a slower machine the same
-/// work takes more transactions.
+/// Instructions executed. The history writer is separate because it commits by the clock: on a
+/// slower machine the same work takes more transactions.
 #[derive(Clone, Copy)]
 pub(super) struct Instructions {
     pub(super) history_writer: u64,
@@ -22,7 +22,8 @@ pub(super) fn start(program: &str, configurations: &[&str], flags: &[&str]) -> S
     Server::start_in(Path::new("/dev/shm"), valgrind, configurations, flags)
 }
 
-/// The instructions of `work` and of everything that follows from it. The server must be idle before.
+/// The instructions of `work` and of everything that follows from it. The server must be idle
+/// before.
 pub(super) fn count(server: &Server, work: impl FnOnce()) -> Instructions {
     let before = read(server);
     work();
@@ -34,7 +35,8 @@ pub(super) fn count(server: &Server, work: impl FnOnce()) -> Instructions {
     }
 }
 
-/// Settles twice, because the history writer may begin its 500ms of batching late on a loaded machine.
+/// Settles twice, because the history writer may begin its 500ms of batching late on a loaded
+/// machine.
 pub(super) fn wait_until_idle(server: &Server) {
     server.settle();
     server.settle();
@@ -60,7 +62,8 @@ fn read(server: &Server) -> Instructions {
     counted
 }
 
-/// Valgrind's number for the thread named `history`, from lines such as "Thread 2: status = … (lwpid 16941)".
+/// Valgrind's number for the thread named `history`, from lines such as "Thread 2: status = …
+/// (lwpid 16941)".
 fn history_writer(server: &Server) -> u32 {
     let threads = monitor(server, "v.info scheduler");
     let found = threads.lines().find_map(|line| {

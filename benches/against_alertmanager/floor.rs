@@ -1,5 +1,6 @@
-//! The least that a notification costs with our libraries on this machine: a server that syncs each request to the disk,
-//! answers it, and posts each of its alerts to the webhook as it came. It parses nothing and keeps nothing.
+//! A baseline for the cost of a notification with these libraries on this machine. This server
+//! syncs each request to disk, responds, and posts each of its alerts to the webhook unchanged. It
+//! parses and stores nothing.
 
 use std::convert::Infallible;
 use std::fs::File;
@@ -17,21 +18,22 @@ use hyper_util::rt::TokioIo;
 use tokio::net::TcpListener;
 use tokio::sync::{Semaphore, oneshot};
 
-/// The works that it can do.
-pub(super) const WORKS: [&str; 2] = ["page", "groups"];
+/// The workloads that it supports.
+pub(super) const WORKLOADS: [&str; 2] = ["page", "groups"];
 
-/// How long the file is, which is written again and again, and how much of a request goes there: tocsin compresses a long one.
-const FILE: usize = 4 << 20;
-const WRITTEN: usize = 20 << 10;
+/// The size of the file, which is overwritten in a cycle.
+const FILE_BYTES: usize = 4 << 20;
+/// How much of a request is written. tocsin compresses long requests to about this size.
+const MAX_WRITE_BYTES: usize = 20 << 10;
 /// The average length of an alert.
-const ALERT: usize = 790;
+const ALERT_BYTES: usize = 790;
 
 #[derive(Clone)]
 struct Floor {
     disk: mpsc::Sender<(Bytes, oneshot::Sender<()>)>,
     client: reqwest::Client,
     webhook: reqwest::Url,
-    turns: Arc<Semaphore>,
+    permits: Arc<Semaphore>,
 }
 
 /// Serves at `address` until it is killed.
@@ -40,31 +42,33 @@ pub(super) fn serve(address: &str) {
     let webhook =
         configuration.split('\'').nth(1).and_then(|url| url.parse().ok()).expect("a webhook");
     let client = reqwest::Client::builder().no_proxy().build().expect("a client");
-    let floor = Floor { disk: disk(), client, webhook, turns: Arc::new(Semaphore::new(64)) };
+    let floor = Floor { disk: disk(), client, webhook, permits: Arc::new(Semaphore::new(64)) };
     tokio::runtime::Runtime::new().expect("a runtime").block_on(async {
         let listener = TcpListener::bind(address).await.expect("a port");
         while let Ok((stream, _peer)) = listener.accept().await {
-            stream.set_nodelay(true).expect("no delay");
+            stream.set_nodelay(true).expect("TCP_NODELAY");
             let floor = floor.clone();
-            let service = service_fn(move |request| floor.clone().answer(request));
+            let service = service_fn(move |request| floor.clone().respond(request));
             tokio::spawn(http1::Builder::new().serve_connection(TokioIo::new(stream), service));
         }
     });
 }
 
-/// A thread that writes what waits, syncs once, and says so.
+/// Starts a thread that writes all queued requests, syncs once, and signals each of them.
 fn disk() -> mpsc::Sender<(Bytes, oneshot::Sender<()>)> {
     let file = File::create("floor").expect("a file");
-    file.write_all_at(&vec![0; FILE + WRITTEN], 0).and_then(|()| file.sync_all()).expect("zeros");
+    file.write_all_at(&vec![0; FILE_BYTES + MAX_WRITE_BYTES], 0)
+        .and_then(|()| file.sync_all())
+        .expect("zeros");
     let (disk, requests) = mpsc::channel::<(Bytes, oneshot::Sender<()>)>();
     thread::spawn(move || {
         let mut end = 0;
         while let Ok(first) = requests.recv() {
             let all: Vec<_> = std::iter::once(first).chain(requests.try_iter()).collect();
             for (body, _) in &all {
-                let written = &body[..body.len().min(WRITTEN)];
+                let written = &body[..body.len().min(MAX_WRITE_BYTES)];
                 file.write_all_at(written, end as u64).expect("a disk");
-                end = (end + written.len()) % FILE;
+                end = (end + written.len()) % FILE_BYTES;
             }
             file.sync_data().expect("a disk");
             all.into_iter().for_each(|(_, synced)| synced.send(()).unwrap_or_default());
@@ -74,7 +78,7 @@ fn disk() -> mpsc::Sender<(Bytes, oneshot::Sender<()>)> {
 }
 
 impl Floor {
-    async fn answer(
+    async fn respond(
         self,
         request: Request<Incoming>,
     ) -> Result<Response<Empty<Bytes>>, Infallible> {
@@ -83,12 +87,12 @@ impl Floor {
         self.disk.send((body.clone(), synced)).expect("a disk");
         is_synced.await.expect("a disk");
         for start in memchr::memmem::find_iter(&body, br#"{"annotations""#) {
-            let alert = body.slice(start..body.len().min(start + ALERT));
+            let alert = body.slice(start..body.len().min(start + ALERT_BYTES));
             let request = self.client.post(self.webhook.clone()).body(alert);
-            let turn = Arc::clone(&self.turns).acquire_owned().await;
+            let permit = Arc::clone(&self.permits).acquire_owned().await;
             tokio::spawn(async move {
-                request.send().await.expect("an answer");
-                drop(turn);
+                request.send().await.expect("a response");
+                drop(permit);
             });
         }
         Ok(Response::new(Empty::new()))

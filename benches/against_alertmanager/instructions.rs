@@ -1,9 +1,11 @@
-//! The instruction gate: counts the instructions of fixed workloads, and fails if one exceeds its limit.
+//! The instruction gate: counts the instructions of fixed workloads, and fails if one exceeds its
+//! limit.
 //!
-//!     TOCSIN_BINARY=$PWD/target/packages/tocsin cargo test --bench against_alertmanager -- instructions
+//!     TOCSIN_BINARY=$PWD/target/packages/tocsin \
+//!         cargo test --bench against_alertmanager -- instructions
 //!
-//! [`LIMITS`] apply to the binary that `.ci/run` builds. If `TOCSIN_BEFORE` names another binary, they are derived from
-//! that one's counts instead. `docs/measured.md` describes the method.
+//! [`LIMITS`] apply to the binary that `.ci/run` builds. If `TOCSIN_BEFORE` names another binary,
+//! they are derived from that one's counts instead. `docs/measured.md` describes the method.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -19,20 +21,22 @@ use super::support::{BATCH, Server, Sink};
 use super::upstream::MockAlertmanager;
 use super::{ONE_ROUTE, configuration};
 
-/// Each count's name, its limit in thousands of instructions, and the limit's headroom over the last count. Lower a limit
-/// when its count drops.
+/// Each count's name, its limit in thousands of instructions, and the limit's headroom over the
+/// last count. Lower a limit when its count drops.
 const LIMITS: [(&str, f64, f64); 8] = [
     ("new alert", 62.9, 1.05),
     ("resend", 48.2, 1.05),
     ("alert in a list", 33.8, 1.05),
     ("notification", 404.1, 1.05),
     ("history: new alert", 8.6, 1.05),
-    // Each transaction rewrites a growing block, so the last costs 22% more than the first. Any of them may be the lowest.
+    // Each transaction rewrites a growing block, so the last costs 22% more than the first. Any of
+    // them may be the lowest.
     ("history: notification", 157.3, 1.25),
     ("fallback mode: new alert", 93.0, 1.05),
     ("fallback mode: resend", 78.7, 1.05),
 ];
-/// What the limits were measured with. They also apply to other compilers, because users run what the compiler makes.
+/// What the limits were measured with. They also apply to other compilers, because users run what
+/// the compiler makes.
 const ARCHITECTURE: &str = "x86_64";
 const COMPILER: &str = "rustc 1.95.0";
 /// No workload is this cheap, so a lower count means that the measurement is broken.
@@ -115,8 +119,8 @@ fn standalone(program: &str) -> Vec<f64> {
     notify(0..1);
     callgrind::wait_until_idle(&server);
 
-    // The history comes first: the writer rewrites its open block each time, and after a burst that block's size depends
-    // on timing.
+    // The history comes first: the writer rewrites its open block each time, and after a burst that
+    // block's size depends on timing.
     let history_notification = transaction(&server, |round| notify(1 + round..2 + round));
     let failures = warm_up(&server, &mix, push);
     let history_new = transaction(&server, |round| push(&mix, BATCH + ALERTS + round * BATCH));
@@ -161,8 +165,8 @@ fn fallback(program: &str) -> Vec<f64> {
     counts.to_vec()
 }
 
-/// Pushes the first batch. Valgrind translates code on first use, which can take longer than the journal's commit timeout.
-/// Returns the journal's failures so far.
+/// Pushes the first batch. Valgrind translates code on first use, which can take longer than the
+/// journal's commit timeout. Returns the journal's failures so far.
 fn warm_up(server: &Server, mix: &Mix, push: impl Fn(&Mix, usize)) -> f64 {
     push(mix, 0);
     wait_for(server, "a durable journal", || server.metric("tocsin_journal_durable") == 1.0);
@@ -181,8 +185,8 @@ fn intake(server: &Server, mix: &Mix, push: impl Fn(&Mix, usize)) -> [f64; 2] {
     })
 }
 
-/// Thousands of instructions of the history writer for work that fits into one transaction. A stall can split it into two,
-/// which only adds instructions, so the lowest count is used.
+/// Thousands of instructions of the history writer for work that fits into one transaction. A stall
+/// can split it into two, which only adds instructions, so the lowest count is used.
 fn transaction(server: &Server, work: impl Fn(usize)) -> f64 {
     let counts =
         (0..TRANSACTIONS).map(|round| callgrind::count(server, || work(round)).history_writer);
@@ -193,7 +197,8 @@ fn thousands_each(instructions: Instructions, operations: usize) -> f64 {
     instructions.other_threads as f64 / operations as f64 / 1e3
 }
 
-/// Fails unless the counts cover all of the work: every alert stored, journaled and recorded in the history.
+/// Fails unless the counts cover all of the work: every alert stored, journaled and recorded in the
+/// history.
 fn check(server: &Server, alerts: usize, journal_failures: f64) {
     for (metric, expected) in [
         ("tocsin_alerts", alerts as f64),

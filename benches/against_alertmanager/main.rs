@@ -1,15 +1,18 @@
-//! What the same work costs tocsin and the real Alertmanager, in alternation: medians of five runs.
+//! Compares the cost of the same workloads in tocsin and the real Alertmanager. The programs
+//! alternate, and each figure is the median of five runs.
 //!
-//!     TOCSIN_PEERS=$(tests/peers.sh) cargo bench --bench against_alertmanager [-- WORK… PROGRAM… --runs=N]
+//!     TOCSIN_PEERS=$(tests/peers.sh) \
+//!         cargo bench --bench against_alertmanager [-- WORKLOAD… PROGRAM… --runs=N]
 //!
-//! [`WORKS`] has the names of the works. The programs are `tocsin` (`TOCSIN_BINARY` names another build), `no-history` (the
-//! same with `--history.enabled=false`), `before` (the build that `TOCSIN_BEFORE` names), `floor` (`floor.rs`) and
-//! `alertmanager`. Without names all are measured that are there. Processor time and resident memory are the kernel's for
-//! the server's process; the journal is in the build directory, and every answer waits for it.
+//! [`WORKLOADS`] lists the workloads. The programs are `tocsin` (or the build in `TOCSIN_BINARY`),
+//! `no-history` (the same with `--history.enabled=false`), `before` (the build in `TOCSIN_BEFORE`),
+//! `floor` (see `floor.rs`) and `alertmanager`. By default, all that are available are measured.
+//! CPU time and resident memory are the kernel's figures for the server process. The journal is in
+//! the build directory, and every response waits for its sync.
 //!
-//! With `--test` a hundredth of the work is done once, to see that it runs. With `--gate` it is a fifth, and a failure if
-//! tocsin exceeds a limit or its share of Alertmanager's figure; run that on an idle machine. `instructions` counts
-//! instructions instead of time (`instructions.rs`).
+//! `--test` runs a hundredth of each workload once, to check that it works. `--gate` runs a fifth,
+//! and fails if tocsin exceeds a limit or its allowed fraction of Alertmanager's figure; it needs
+//! an idle machine. `instructions` counts instructions instead of time (see `instructions.rs`).
 
 mod callgrind;
 mod floor;
@@ -30,10 +33,10 @@ use support::{Server, Sink, real_alertmanager};
 /// A root route that puts the alerts into a few large groups.
 const ONE_ROUTE: &str = "group_by: [namespace]";
 
-/// Does the work with a program and says what it cost; nothing if the program cannot do it.
-type Work = fn(&Program, Size) -> Vec<Figure>;
+/// Runs a workload and returns its figures, or none if the program does not support it.
+type Workload = fn(&Program, Size) -> Vec<Figure>;
 
-const WORKS: [(&str, Work); 14] = [
+const WORKLOADS: [(&str, Workload); 14] = [
     ("rest", receiving::rest),
     ("intake", receiving::intake),
     ("million", receiving::million),
@@ -70,12 +73,16 @@ fn main() {
     };
     let runs = arguments.iter().find_map(|argument| argument.strip_prefix("--runs=")?.parse().ok());
     let runs = runs.unwrap_or(if size.0 == 1 { 5 } else { 1 });
-    let programs = chosen(Program::all(), has);
-    for (name, work) in chosen(WORKS.to_vec(), has) {
+    let programs = selected(Program::all(), has);
+    for (name, workload) in selected(WORKLOADS.to_vec(), has) {
         let mut results = vec![Vec::new(); programs.len()];
         for _run in 0..runs {
             for ((_, program), results) in programs.iter().zip(&mut results) {
-                results.push(if program.can_do(name) { work(program, size) } else { Vec::new() });
+                results.push(if program.supports(name) {
+                    workload(program, size)
+                } else {
+                    Vec::new()
+                });
             }
         }
         let medians: Vec<Vec<Figure>> = results.iter().map(|runs| medians(runs)).collect();
@@ -83,15 +90,15 @@ fn main() {
         if has("--gate") {
             assert!(
                 matches!(programs[..], [("tocsin", _), .., ("alertmanager", _)]),
-                "a gate compares the two"
+                "--gate needs both tocsin and alertmanager"
             );
             gate(&medians[0], &medians[medians.len() - 1]);
         }
     }
 }
 
-/// Those that are named, or else all.
-fn chosen<T>(mut all: Vec<(&str, T)>, is_named: impl Fn(&str) -> bool) -> Vec<(&str, T)> {
+/// The entries that are named on the command line, or all if none is.
+fn selected<T>(mut all: Vec<(&str, T)>, is_named: impl Fn(&str) -> bool) -> Vec<(&str, T)> {
     if all.iter().any(|(name, _)| is_named(name)) {
         all.retain(|(name, _)| is_named(name));
     }
@@ -99,23 +106,23 @@ fn chosen<T>(mut all: Vec<(&str, T)>, is_named: impl Fn(&str) -> bool) -> Vec<(&
 }
 
 fn medians(runs: &[Vec<Figure>]) -> Vec<Figure> {
-    let median = |place: usize| {
-        let mut figures: Vec<Figure> = runs.iter().map(|run| run[place]).collect();
+    let median = |index: usize| {
+        let mut figures: Vec<Figure> = runs.iter().map(|run| run[index]).collect();
         figures.sort_by(|left, right| left.value.total_cmp(&right.value));
         figures[figures.len() / 2]
     };
     (0..runs[0].len()).map(median).collect()
 }
 
-fn print(work: &str, programs: &[(&str, Program)], figures: &[Vec<Figure>]) {
-    print!("\n{work:<48}");
+fn print(workload: &str, programs: &[(&str, Program)], figures: &[Vec<Figure>]) {
+    print!("\n{workload:<48}");
     programs.iter().for_each(|(name, _)| print!("{name:>14}"));
-    for (place, figure) in figures[0].iter().enumerate() {
+    for (index, figure) in figures[0].iter().enumerate() {
         print!("\n  {:<46}", figure.name);
         for figures in figures {
             print!(
                 "{:>14}",
-                figures.get(place).map(|figure| format!("{:.3}", figure.value)).unwrap_or_default()
+                figures.get(index).map(|figure| format!("{:.3}", figure.value)).unwrap_or_default()
             );
         }
     }
@@ -136,12 +143,13 @@ fn gate(ours: &[Figure], theirs: &[Figure]) {
     }
 }
 
-/// What something cost.
+/// One measured value.
 #[derive(Clone, Copy)]
 struct Figure {
     name: &'static str,
     value: f64,
-    /// The part of Alertmanager's figure that it may be, even in a build that is hardly optimised.
+    /// The highest fraction of Alertmanager's figure that `--gate` accepts, even in a barely
+    /// optimized build.
     share: Option<f64>,
     /// The highest value that `--gate` accepts.
     limit: f64,
@@ -161,7 +169,7 @@ impl Figure {
     }
 }
 
-/// By how much the work is divided.
+/// The divisor that scales a workload down.
 #[derive(Clone, Copy)]
 struct Size(usize);
 
@@ -176,7 +184,7 @@ impl Size {
 }
 
 enum Program {
-    /// A build, and its flags.
+    /// A binary and its flags.
     Tocsin(String, &'static [&'static str]),
     Floor,
     Alertmanager(PathBuf),
@@ -198,8 +206,8 @@ impl Program {
         all
     }
 
-    fn can_do(&self, work: &str) -> bool {
-        !matches!(self, Self::Floor) || floor::WORKS.contains(&work)
+    fn supports(&self, workload: &str) -> bool {
+        !matches!(self, Self::Floor) || floor::WORKLOADS.contains(&workload)
     }
 
     fn is_tocsin(&self) -> bool {
@@ -220,7 +228,7 @@ impl Program {
         }
     }
 
-    /// With this in the root route, and `more` beside it. No group is ever due.
+    /// Starts with `route` in the root route and `more` at the top level. No group ever flushes.
     fn start_quiet(&self, route: &str, more: &str) -> Server {
         self.start(&configuration(
             &Sink::start(|_request| {}),
@@ -230,7 +238,7 @@ impl Program {
     }
 }
 
-/// A configuration with one receiver, which is the sink.
+/// A config whose only receiver is the sink.
 fn configuration(sink: &Sink, route: &str, more: &str) -> String {
     format!(
         "route: {{receiver: sink, repeat_interval: 12h, {route}}}\n{more}receivers:\n  - name: sink\n    \

@@ -1,7 +1,8 @@
-//! The alerts of the benchmarks: eleven alerting rules with different label sets and texts, as Prometheus encodes them.
+//! The alerts of the benchmarks: eleven alerting rules with different label sets and texts, as
+//! Prometheus encodes them.
 //!
-//! Consecutive alerts come from different rules, so nothing is gained from the previous alert of a request. The number of
-//! rules is prime, so a group of every nth alert contains all of them.
+//! Consecutive alerts come from different rules, so nothing is gained from the previous alert of a
+//! request. The number of rules is prime, so a group of every nth alert contains all of them.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -11,7 +12,8 @@ use jiff::Timestamp;
 /// The label that every alert has, as an external label of its Prometheus.
 pub(super) const CLUSTER: &str = "eu-west-1-prod";
 
-/// `#` in any string stands for the alert's number. Every description names the node, by which a webhook recognises the alert.
+/// `#` in any string stands for the alert's number. Every description names the node, by which a
+/// webhook recognises the alert.
 struct Rule {
     name: &'static str,
     expression: &'static str,
@@ -206,7 +208,7 @@ impl Mix {
         Self::new(Timestamp::now(), 0)
     }
 
-    /// The same alerts, resent so many minutes later: only `endsAt` differs.
+    /// The same alerts, resent `minutes` later. Only `endsAt` differs.
     pub(super) fn resent(&self, minutes: u64) -> Self {
         Self::new(self.starts_at, minutes)
     }
@@ -214,7 +216,7 @@ impl Mix {
     fn new(starts_at: Timestamp, minutes: u64) -> Self {
         let ends_at = starts_at + Duration::from_hours(24) + Duration::from_mins(minutes);
         let templates = std::array::from_fn(|index| {
-            // Each rule is evaluated at a time of its own.
+            // Each rule has its own evaluation time.
             let offset = Duration::from_millis(index as u64);
             RULES[index].template(starts_at - offset, ends_at - offset)
         });
@@ -226,7 +228,8 @@ impl Mix {
         self.labelled(number, &[])
     }
 
-    /// The same with more labels. To keep the labels sorted, their names must sort after `uid`.
+    /// The JSON of an alert with more labels. To keep the labels sorted, their names must sort
+    /// after `uid`.
     pub(super) fn labelled(&self, number: usize, labels: &[(&str, &str)]) -> String {
         let mut json = self.templates[number % RULES.len()].replace('#', &format!("{number:06}"));
         for &(name, value) in labels {

@@ -1,4 +1,4 @@
-//! From alerts to a webhook, which is in this process.
+//! Workloads from a push to a webhook, which runs in this process.
 
 use std::collections::HashMap;
 use std::fmt::Write as _;
@@ -12,10 +12,10 @@ use super::mix::{self, CLUSTER, Mix};
 use super::support::Sink;
 use super::{Figure, Program, Size, configuration};
 
-/// How long a measurement waits for what may never come.
-const PATIENCE: Duration = Duration::from_secs(200);
+/// How long a workload waits for its notifications.
+const NOTIFICATION_TIMEOUT: Duration = Duration::from_secs(200);
 
-/// From POST to webhook with a thousand new groups a second, each in a request of its own.
+/// The latency from POST to webhook at 1,000 new groups per second, one per request.
 pub(super) fn page(program: &Program, size: Size) -> Vec<Figure> {
     const CONNECTIONS: usize = 8;
     let count = size.of(10_000);
@@ -59,7 +59,7 @@ pub(super) fn page(program: &Program, size: Size) -> Vec<Figure> {
     vec![
         Figure::new("p50, ms", percentile(0.5)),
         Figure::new("p99, ms", percentile(0.99)),
-        Figure::new("CPU-ms each", cpu * 1e3 / count as f64),
+        Figure::new("CPU ms per notification", cpu * 1e3 / count as f64),
         Figure::new("missing", (count - latencies.len()) as f64),
     ]
 }
@@ -76,14 +76,14 @@ pub(super) fn groups(program: &Program, size: Size) -> Vec<Figure> {
     });
     let bytes = server.resident_kib().saturating_sub(idle_kib) * 1024;
     vec![
-        Figure::new("CPU-ms each", cpu * 1e3 / count as f64).at_most(0.8),
-        Figure::new("resident bytes each", bytes as f64 / count as f64),
+        Figure::new("CPU ms per group", cpu * 1e3 / count as f64).at_most(0.8),
+        Figure::new("resident bytes per group", bytes as f64 / count as f64),
         Figure::new("missing", (count - notified) as f64),
     ]
 }
 
-/// 10,000 silences of two matchers, one shared by all 50,000 alerts, a tenth of them with a regular expression. tocsin
-/// compares them as the alerts come, and not at the flush.
+/// 50,000 alerts and 10,000 silences. Each silence has two matchers, one of which matches every
+/// alert, and a tenth of them use a regex. tocsin matches silences on arrival, not at the flush.
 pub(super) fn silences(program: &Program, size: Size) -> Vec<Figure> {
     let (count, alerts) = (size.of(10_000), size.of(50_000));
     let wait = size.seconds(if program.is_tocsin() { 3 } else { 10 });
@@ -112,12 +112,13 @@ pub(super) fn silences(program: &Program, size: Size) -> Vec<Figure> {
         webhook.wait(100);
     });
     vec![
-        Figure::new("the first flush, CPU-s", flush),
-        Figure::new("with receiving the alerts, CPU-s", server.cpu_seconds() - empty),
+        Figure::new("first flush, CPU s", flush),
+        Figure::new("including intake, CPU s", server.cpu_seconds() - empty),
     ]
 }
 
-/// The longest push while five alerts are matched against the most expensive regular expressions that silences may have.
+/// The longest push while five alerts are matched against the most expensive regular expressions
+/// that silences may have.
 pub(super) fn slow_silences(program: &Program, size: Size) -> Vec<Figure> {
     if !program.is_tocsin() {
         return Vec::new();
@@ -151,14 +152,14 @@ pub(super) fn slow_silences(program: &Program, size: Size) -> Vec<Figure> {
         let value: String = (0..size.of(*length)).map(|_| random.char('a'..='c')).collect();
         push(mix.labelled(number, &[("value", &value)]));
     }
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + NOTIFICATION_TIMEOUT;
     while webhook.received().len() < worst.len() {
         assert!(Instant::now() < deadline, "the alerts were not notified:\n{}", server.log());
         push(mix.alert(worst.len()));
         thread::sleep(Duration::from_millis(5));
     }
     // 50ms for a step of the engine, and as much for the journal's sync.
-    vec![Figure::new("the longest push, ms", longest.as_secs_f64() * 1e3).limited_to(100.0)]
+    vec![Figure::new("slowest push, ms", longest.as_secs_f64() * 1e3).limited_to(100.0)]
 }
 
 fn silence(matchers: &str) -> String {
@@ -168,7 +169,7 @@ fn silence(matchers: &str) -> String {
     )
 }
 
-/// A group of sources and targets, of which half are inhibited, that flushes again and again.
+/// Repeated flushes of one group of sources and targets. Half of the targets are inhibited.
 pub(super) fn inhibition(program: &Program, size: Size) -> Vec<Figure> {
     const FLUSHES: u64 = 3;
     let (rules, sources, targets) = (100, size.of(1_000), size.of(10_000));
@@ -180,7 +181,7 @@ pub(super) fn inhibition(program: &Program, size: Size) -> Vec<Figure> {
             more,
             "  - {{source_matchers: ['unit=\"source-{rule}\"'], target_matchers: ['unit=\"target-{rule}\"'], equal: [zone]}}"
         )
-        .expect("a text takes it");
+        .expect("writing to a string succeeds");
     }
     let route =
         format!("group_by: [cluster], group_wait: {interval}s, group_interval: {interval}s");
@@ -203,10 +204,10 @@ pub(super) fn inhibition(program: &Program, size: Size) -> Vec<Figure> {
     let before = server.cpu_seconds();
     thread::sleep(Duration::from_secs(interval * FLUSHES));
     let cpu = (server.cpu_seconds() - before) / FLUSHES as f64;
-    vec![Figure::new("a flush, CPU-ms", cpu * 1e3)]
+    vec![Figure::new("CPU ms per flush", cpu * 1e3)]
 }
 
-/// When the webhook first got each alert, by its number.
+/// The time of the first notification of each alert, by the alert's number.
 #[derive(Clone, Default)]
 struct Webhook(Arc<Mutex<HashMap<usize, Instant>>>);
 
@@ -224,12 +225,12 @@ impl Webhook {
     }
 
     fn received(&self) -> MutexGuard<'_, HashMap<usize, Instant>> {
-        self.0.lock().expect("nobody panics with it")
+        self.0.lock().expect("an unpoisoned lock")
     }
 
-    /// Waits for so many alerts, but only so long. How many there are.
+    /// Waits for `count` alerts or the timeout. Returns how many have arrived.
     fn wait(&self, count: usize) -> usize {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + NOTIFICATION_TIMEOUT;
         loop {
             let received = self.received().len();
             if received >= count || Instant::now() >= deadline {

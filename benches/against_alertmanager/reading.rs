@@ -1,67 +1,70 @@
-//! Lists of 50,000 alerts in 200 groups.
+//! Workloads that list 50,000 alerts in 200 groups.
 
 use super::mix::Mix;
 use super::support::Server;
 use super::{Figure, Program, Size};
 
-/// By API v2.
+/// Lists through API v2.
 pub(super) fn list(program: &Program, size: Size) -> Vec<Figure> {
     let server = filled(program, size, "");
-    // Each takes Alertmanager seconds.
+    // One request takes Alertmanager several seconds.
     let times = if program.is_tocsin() { 5 } else { 1 };
     let cost =
         |path| server.cost(|| (0..times).for_each(|_| server.get(path))) * 1e3 / f64::from(times);
     vec![
-        Figure::new("as alerts, CPU-ms", cost("/api/v2/alerts")).at_most(0.5),
-        Figure::new("as groups, CPU-ms", cost("/api/v2/alerts/groups")).at_most(0.5),
+        Figure::new("alerts, CPU ms", cost("/api/v2/alerts")).at_most(0.5),
+        Figure::new("groups, CPU ms", cost("/api/v2/alerts/groups")).at_most(0.5),
     ]
 }
 
-/// The same as Grafana, karma and amtool ask for it: each time after one alert more, then after nothing.
+/// Lists with gzip, as Grafana, karma and amtool do: after a new alert, and without a change.
 pub(super) fn gzip(program: &Program, size: Size) -> Vec<Figure> {
     if !program.is_tocsin() {
         return Vec::new();
     }
     let server = filled(program, size, "");
-    let cost =
-        |path| changed_and_not(&server, 5, || server.get_with(path, "Accept-Encoding: gzip\r\n"));
+    let cost = |path| {
+        cost_changed_and_unchanged(&server, 5, || {
+            server.get_with(path, "Accept-Encoding: gzip\r\n")
+        })
+    };
     let ([alerts, alerts_again], [groups, groups_again]) =
         (cost("/api/v2/alerts"), cost("/api/v2/alerts/groups"));
     vec![
-        Figure::new("as alerts, CPU-ms", alerts),
-        Figure::new("again, CPU-ms", alerts_again),
-        Figure::new("as groups, CPU-ms", groups),
-        Figure::new("again, CPU-ms", groups_again),
+        Figure::new("alerts, CPU ms", alerts),
+        Figure::new("alerts, unchanged, CPU ms", alerts_again),
+        Figure::new("groups, CPU ms", groups),
+        Figure::new("groups, unchanged, CPU ms", groups_again),
     ]
 }
 
-/// That of the web page: each time after one alert more, then after nothing.
+/// The web UI's list: after a new alert, and without a change.
 pub(super) fn refresh(program: &Program, size: Size) -> Vec<Figure> {
     if !program.is_tocsin() {
         return Vec::new();
     }
     let rule = "inhibit_rules: [{source_matchers: [zone=all], target_matchers: [prometheus=monitoring/k8s]}]\n";
     let server = filled(program, size, rule);
-    let ask = || server.get("/api/v1/groups");
-    let first = server.cost(ask);
-    let [changed, unchanged] = changed_and_not(&server, 20, ask);
+    let request = || server.get("/api/v1/groups");
+    let first = server.cost(request);
+    let [changed, unchanged] = cost_changed_and_unchanged(&server, 20, request);
     vec![
-        Figure::new("the first list, CPU-ms", first * 1e3),
-        Figure::new("after a change, CPU-ms", changed),
-        Figure::new("after none, CPU-ms", unchanged),
+        Figure::new("first list, CPU ms", first * 1e3),
+        Figure::new("after a change, CPU ms", changed),
+        Figure::new("unchanged, CPU ms", unchanged),
     ]
 }
 
-/// The CPU-ms of a question after an alert has come, and after nothing.
-fn changed_and_not(server: &Server, times: usize, ask: impl Fn()) -> [f64; 2] {
+/// The CPU time of a request in ms: after a new alert, and without a change.
+fn cost_changed_and_unchanged(server: &Server, times: usize, request: impl Fn()) -> [f64; 2] {
     let mix = Mix::firing();
     let changed = server.cost(|| {
         for number in 0..times {
             server.connect().post_alerts(1, |_| in_group(&mix, 900_000 + number));
-            ask();
+            request();
         }
     });
-    let unchanged = server.cost(|| (0..times).for_each(|_| ask()));
+    let unchanged = server.cost(|| (0..times).for_each(|_| request()));
     [changed, unchanged].map(|seconds| seconds * 1e3 / times as f64)
 }
 

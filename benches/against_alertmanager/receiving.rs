@@ -1,4 +1,5 @@
-//! Starting, and taking alerts like a real Prometheus's: 256 in a request, on one connection.
+//! Startup and intake workloads. Alerts arrive as from Prometheus: 256 per request, on one
+//! connection.
 
 use std::path::Path;
 use std::process::Command;
@@ -8,22 +9,22 @@ use super::support::{DISK, Server, Sink};
 use super::upstream::MockAlertmanager;
 use super::{Figure, ONE_ROUTE, Program, Size, configuration};
 
-/// A start with an empty directory.
+/// Startup with an empty data directory.
 pub(super) fn rest(program: &Program, _size: Size) -> Vec<Figure> {
     let server = program.start_quiet(ONE_ROUTE, "");
     vec![
-        Figure::new("resident, MB", server.resident_kib() as f64 * 1024.0 / 1e6),
-        Figure::new("ready after, ms", server.ready_after.as_secs_f64() * 1e3),
+        Figure::new("resident memory, MB", server.resident_kib() as f64 * 1024.0 / 1e6),
+        Figure::new("startup, ms", server.ready_after.as_secs_f64() * 1e3),
     ]
 }
 
-/// 100,000 alerts, then each three times more.
+/// 100,000 alerts, each resent three times.
 pub(super) fn intake(program: &Program, size: Size) -> Vec<Figure> {
     receive(&program.start_quiet(ONE_ROUTE, ""), size.of(100_000), 3)
 }
 
-/// A million, each twice more, which brings a snapshot. Then the longest start: after `kill -9`, when the next snapshot is
-/// all but due.
+/// A million alerts, each resent twice, which triggers a snapshot. Then the slowest startup: after
+/// `kill -9`, just before the next snapshot is due.
 pub(super) fn million(program: &Program, size: Size) -> Vec<Figure> {
     let mut server = program.start_quiet(ONE_ROUTE, "");
     let mut figures = receive(&server, size.of(1_000_000), 2);
@@ -31,12 +32,12 @@ pub(super) fn million(program: &Program, size: Size) -> Vec<Figure> {
         let mix = Mix::firing();
         server.connect().post_alerts(size.of(990_000), |number| mix.alert(number));
         server.restart();
-        figures.push(Figure::new("ready after a kill, s", server.ready_after.as_secs_f64()));
+        figures.push(Figure::new("startup after a kill, s", server.ready_after.as_secs_f64()));
     }
     figures
 }
 
-/// As [`intake`], on their way to three Alertmanagers.
+/// Like [`intake`], forwarding to three Alertmanagers.
 pub(super) fn forwarding(program: &Program, size: Size) -> Vec<Figure> {
     if !program.is_tocsin() {
         return Vec::new();
@@ -48,7 +49,7 @@ pub(super) fn forwarding(program: &Program, size: Size) -> Vec<Figure> {
     receive(&server, size.of(100_000), 3)
 }
 
-/// As [`intake`], in fallback mode with a healthy Alertmanager.
+/// Like [`intake`], in fallback mode with a healthy Alertmanager.
 pub(super) fn fallback(program: &Program, size: Size) -> Vec<Figure> {
     let Program::Tocsin(binary, flags) = program else { return Vec::new() };
     let local =
@@ -59,7 +60,7 @@ pub(super) fn fallback(program: &Program, size: Size) -> Vec<Figure> {
     receive(&server, size.of(100_000), 3)
 }
 
-/// The same alerts under few routes and under 5,000, of which they take five.
+/// Intake with 5 routes and with 5,000. The alerts match five of them.
 pub(super) fn routes(program: &Program, size: Size) -> Vec<Figure> {
     let alerts = size.of(50_000);
     let cost = |routes: usize| {
@@ -74,13 +75,13 @@ pub(super) fn routes(program: &Program, size: Size) -> Vec<Figure> {
         server.cost(push) * 1e6 / alerts as f64
     };
     vec![
-        Figure::new("under 5 routes, CPU-s per million", cost(5)),
-        Figure::new("under many, CPU-s per million", cost(size.of(5_000))),
+        Figure::new("5 routes, CPU s per million", cost(5)),
+        Figure::new("many routes, CPU s per million", cost(size.of(5_000))),
     ]
 }
 
-/// A repeat moves the end of an alert, and nothing else.
-fn receive(server: &Server, alerts: usize, repeats: usize) -> Vec<Figure> {
+/// Pushes new alerts and resends them. A resend changes only `endsAt`.
+fn receive(server: &Server, alerts: usize, resends: usize) -> Vec<Figure> {
     let idle_kib = server.resident_kib();
     let first = Mix::firing();
     let push = |minute: usize| {
@@ -89,11 +90,11 @@ fn receive(server: &Server, alerts: usize, repeats: usize) -> Vec<Figure> {
     };
     let new = server.cost(|| push(0));
     let bytes = server.resident_kib().saturating_sub(idle_kib) * 1024;
-    let repeated = server.cost(|| (1..=repeats).for_each(push));
+    let resent = server.cost(|| (1..=resends).for_each(push));
     vec![
-        Figure::new("new alerts, CPU-s per million", new * 1e6 / alerts as f64).at_most(0.4),
-        Figure::new("repeats, CPU-s per million", repeated * 1e6 / (alerts * repeats) as f64)
+        Figure::new("new alerts, CPU s per million", new * 1e6 / alerts as f64).at_most(0.4),
+        Figure::new("resends, CPU s per million", resent * 1e6 / (alerts * resends) as f64)
             .at_most(0.3),
-        Figure::new("resident bytes an alert", bytes as f64 / alerts as f64).at_most(0.7),
+        Figure::new("resident bytes per alert", bytes as f64 / alerts as f64).at_most(0.7),
     ]
 }

@@ -1,5 +1,5 @@
-//! What the comparisons with the real Alertmanager share: a server's process and its figures, a connection to it,
-//! and a sink.
+//! Shared by the benchmarks: a server process with its resource usage, a connection to it, and a
+//! sink.
 
 use std::io::{Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
@@ -11,15 +11,15 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::time::Instant;
 
-/// How many alerts a request brings.
+/// Alerts per request.
 pub(crate) const BATCH: usize = 256;
 
-/// A directory on the disk of the build.
+/// A directory on the same disk as the build.
 pub(crate) const DISK: &str = env!("CARGO_TARGET_TMPDIR");
 /// The longest wait for a startup or a response. Valgrind on a loaded machine is slow.
 const TIMEOUT: Duration = Duration::from_mins(5);
 
-/// A server's process with a directory of its own; ended when dropped.
+/// A server process with its own directory. It is killed when dropped.
 pub(crate) struct Server {
     pub(crate) child: Child,
     program: Command,
@@ -30,7 +30,7 @@ pub(crate) struct Server {
 
 impl Drop for Server {
     fn drop(&mut self) {
-        // A process that is gone already needs no killing.
+        // Errors mean that the process has already exited.
         drop(self.child.kill());
         drop(self.child.wait());
         drop(std::fs::remove_dir_all(&self.directory));
@@ -43,12 +43,12 @@ impl Server {
         Self::start(command(program), configuration, &["--log.level=error"])
     }
 
-    /// A program that takes Alertmanager's flags, outside of any cluster.
+    /// Starts a program that accepts Alertmanager's flags, with clustering disabled.
     pub(crate) fn start(program: Command, configuration: &str, flags: &[&str]) -> Self {
         Self::start_in(Path::new(DISK), program, &[configuration], flags)
     }
 
-    /// The same with any number of config files, in a directory under `parent`.
+    /// Like [`Self::start`], with any number of config files, in a directory under `parent`.
     pub(crate) fn start_in(
         parent: &Path,
         mut program: Command,
@@ -84,16 +84,17 @@ impl Server {
         server
     }
 
-    /// Kills the process, and starts it again with what it has on disk.
+    /// Kills the process and restarts it on the same data.
     pub(crate) fn restart(&mut self) {
-        self.child.kill().and_then(|()| self.child.wait()).expect("its end");
+        self.child.kill().and_then(|()| self.child.wait()).expect("the process exits");
         let began = Instant::now();
         self.child = self.program.spawn().expect("the server");
         self.wait_until_ready(began);
     }
 
     fn wait_until_ready(&mut self, began: Instant) {
-        while !self.ask("/-/ready").is_ok_and(|answer| answer.starts_with(b"HTTP/1.1 200")) {
+        while !self.raw_get("/-/ready").is_ok_and(|response| response.starts_with(b"HTTP/1.1 200"))
+        {
             let exit = self.child.try_wait().expect("the server's status");
             assert!(exit.is_none(), "the server exited with {exit:?}:\n{}", self.log());
             assert!(began.elapsed() < TIMEOUT, "the server did not become ready:\n{}", self.log());
@@ -110,42 +111,42 @@ impl Server {
 
     /// The value of a series on `/metrics`.
     pub(crate) fn metric(&self, series: &str) -> f64 {
-        let response = self.ask("/metrics").expect("the metrics");
+        let response = self.raw_get("/metrics").expect("the metrics");
         String::from_utf8_lossy(&response)
             .lines()
             .find_map(|line| line.strip_prefix(series)?.strip_prefix(' ')?.parse().ok())
             .unwrap_or_else(|| panic!("/metrics has no {series}"))
     }
 
-    /// The answer to a GET request, with its head.
-    pub(crate) fn ask(&self, path: &str) -> std::io::Result<Vec<u8>> {
-        self.ask_with(path, "")
+    /// Sends a GET request. Returns the raw response, including its headers.
+    pub(crate) fn raw_get(&self, path: &str) -> std::io::Result<Vec<u8>> {
+        self.raw_get_with(path, "")
     }
 
-    fn ask_with(&self, path: &str, headers: &str) -> std::io::Result<Vec<u8>> {
+    fn raw_get_with(&self, path: &str, headers: &str) -> std::io::Result<Vec<u8>> {
         let mut stream = TcpStream::connect(("127.0.0.1", self.port))?;
         stream.set_read_timeout(Some(TIMEOUT))?;
         stream.write_all(
             format!("GET {path} HTTP/1.1\r\nHost: bench\r\n{headers}Connection: close\r\n\r\n")
                 .as_bytes(),
         )?;
-        let mut answer = Vec::new();
-        stream.read_to_end(&mut answer)?;
-        Ok(answer)
+        let mut response = Vec::new();
+        stream.read_to_end(&mut response)?;
+        Ok(response)
     }
 
-    /// Asks for something that must be there.
+    /// Sends a GET request and asserts a 200.
     pub(crate) fn get(&self, path: &str) {
         self.get_with(path, "");
     }
 
-    /// The same with more headers, each with its line break.
+    /// Like [`Self::get`], with more headers. Each must end in CRLF.
     pub(crate) fn get_with(&self, path: &str, headers: &str) {
-        let answer = self.ask_with(path, headers).expect("an answer");
-        assert!(answer.starts_with(b"HTTP/1.1 200"), "{:?}", String::from_utf8_lossy(&answer));
+        let response = self.raw_get_with(path, headers).expect("a response");
+        assert!(response.starts_with(b"HTTP/1.1 200"), "{:?}", String::from_utf8_lossy(&response));
     }
 
-    /// The CPU-seconds that the process spends on something, and on what follows from it.
+    /// The CPU seconds that the process spends on `work` and until it is idle again.
     pub(crate) fn cost(&self, work: impl FnOnce()) -> f64 {
         let before = self.cpu_seconds();
         work();
@@ -153,19 +154,19 @@ impl Server {
         self.cpu_seconds() - before
     }
 
-    /// A connection of its own.
+    /// Opens a new connection.
     pub(crate) fn connect(&self) -> Connection {
         let stream = TcpStream::connect(("127.0.0.1", self.port)).expect("a connection");
-        stream.set_nodelay(true).expect("no delay");
+        stream.set_nodelay(true).expect("TCP_NODELAY");
         stream.set_read_timeout(Some(TIMEOUT)).expect("a timeout");
         Connection { stream, pending: Vec::new() }
     }
 
-    /// Waits until the process has had nothing to do for a while.
+    /// Waits until the process is idle.
     pub(crate) fn settle(&self) {
         let mut last = self.cpu_seconds();
-        for _look in 0..1000 {
-            // The history gathers for half a second.
+        for _attempt in 0..1000 {
+            // The history batches its writes for 500ms.
             thread::sleep(Duration::from_millis(600));
             let now = self.cpu_seconds();
             if now - last < 0.011 && !self.is_runnable() {
@@ -175,7 +176,8 @@ impl Server {
         }
     }
 
-    /// Returns true if a thread waits for a core or the disk. On a loaded machine, a busy process may get no CPU time.
+    /// Returns true if a thread waits for a core or the disk. On a loaded machine, a busy process
+    /// may get no CPU time.
     fn is_runnable(&self) -> bool {
         let threads =
             std::fs::read_dir(format!("/proc/{}/task", self.child.id())).expect("its threads");
@@ -184,32 +186,31 @@ impl Server {
             .any(|stat| stat.rsplit(") ").next().is_some_and(|state| state.starts_with(['R', 'D'])))
     }
 
-    /// What the process has used so far.
+    /// The CPU time of the process so far.
     pub(crate) fn cpu_seconds(&self) -> f64 {
         let stat = std::fs::read_to_string(format!("/proc/{}/stat", self.child.id()))
-            .expect("its statistics");
+            .expect("the process's stat file");
         let fields: Vec<&str> =
             stat.rsplit(')').next().unwrap_or_default().split_whitespace().collect();
         let ticks: u64 = fields[11..13].iter().filter_map(|field| field.parse::<u64>().ok()).sum();
         ticks as f64 / 100.0
     }
 
-    /// What the process holds in memory.
     pub(crate) fn resident_kib(&self) -> u64 {
         let status = std::fs::read_to_string(format!("/proc/{}/status", self.child.id()))
-            .expect("its status");
+            .expect("the process's status file");
         let line = status.lines().find(|line| line.starts_with("VmRSS:")).unwrap_or_default();
         line.split_whitespace().nth(1).and_then(|kib| kib.parse().ok()).unwrap_or_default()
     }
 }
 
-/// The program that `TOCSIN_BINARY` names, or the one that was built with the bench.
+/// The binary that was built with the benchmark, unless `TOCSIN_BINARY` names another.
 pub(crate) fn program() -> String {
     std::env::var("TOCSIN_BINARY").unwrap_or_else(|_| env!("CARGO_BIN_EXE_tocsin").to_owned())
 }
 
-/// Runs a program. Debian's builds read their templates from `/usr/share/prometheus`; where the package is only
-/// unpacked, its own folder is put there, in a mount namespace that ends with the process.
+/// Debian's builds read their templates from `/usr/share/prometheus`. If the package is only
+/// unpacked, its copy is bind-mounted there, in a private mount namespace.
 fn command(program: &Path) -> Command {
     let share = program
         .ancestors()
@@ -224,7 +225,7 @@ fn command(program: &Path) -> Command {
     command
 }
 
-/// The newest Alertmanager of `$TOCSIN_PEERS`.
+/// The newest Alertmanager in `$TOCSIN_PEERS`.
 pub(crate) fn real_alertmanager() -> Option<PathBuf> {
     let peers = std::env::var_os("TOCSIN_PEERS")?;
     let mut found: Vec<PathBuf> = std::fs::read_dir(peers)
@@ -236,14 +237,14 @@ pub(crate) fn real_alertmanager() -> Option<PathBuf> {
     found.pop()
 }
 
-/// A connection that brings one request after the other.
+/// A keep-alive connection.
 pub(crate) struct Connection {
     stream: TcpStream,
     pending: Vec<u8>,
 }
 
 impl Connection {
-    /// Posts JSON and waits for the answer, which must be 200.
+    /// Posts JSON and asserts a 200.
     pub(crate) fn post(&mut self, path: &str, body: &str) {
         let request = format!(
             "POST {path} HTTP/1.1\r\nHost: bench\r\nContent-Type: application/json\r\nContent-Length: {}\r\n\r\n{body}",
@@ -253,21 +254,21 @@ impl Connection {
         let mut piece = [0; 4096];
         loop {
             if let Some(end) = message_end(&self.pending) {
-                let answer: Vec<u8> = self.pending.drain(..end).collect();
+                let response: Vec<u8> = self.pending.drain(..end).collect();
                 assert!(
-                    answer.starts_with(b"HTTP/1.1 200"),
+                    response.starts_with(b"HTTP/1.1 200"),
                     "{:?}",
-                    String::from_utf8_lossy(&answer)
+                    String::from_utf8_lossy(&response)
                 );
                 return;
             }
-            let length = self.stream.read(&mut piece).expect("an answer");
-            assert!(length > 0, "the connection ended");
+            let length = self.stream.read(&mut piece).expect("a response");
+            assert!(length > 0, "the connection was closed");
             self.pending.extend_from_slice(&piece[..length]);
         }
     }
 
-    /// Posts alerts, 256 in a request.
+    /// Posts `count` alerts, [`BATCH`] per request.
     pub(crate) fn post_alerts(&mut self, count: usize, alert: impl Fn(usize) -> String) {
         for first in (0..count).step_by(BATCH) {
             let alerts: Vec<String> = (first..count.min(first + BATCH)).map(&alert).collect();
@@ -276,7 +277,7 @@ impl Connection {
     }
 }
 
-/// Where the first message of `bytes` ends, once all of it is there.
+/// The length of the first HTTP message in `bytes`, if it is complete.
 fn message_end(bytes: &[u8]) -> Option<usize> {
     let head = bytes.windows(4).position(|window| window == b"\r\n\r\n")? + 4;
     let text = String::from_utf8_lossy(&bytes[..head]).to_ascii_lowercase();
@@ -285,9 +286,8 @@ fn message_end(bytes: &[u8]) -> Option<usize> {
     Some(head + length.unwrap_or(0)).filter(|end| *end <= bytes.len())
 }
 
-/// A server that hands every request's bytes to a function and answers 200, as cheaply as can be.
+/// A minimal HTTP server that passes each raw request to a function and responds with 200.
 pub(crate) struct Sink {
-    /// Where it listens, on loopback.
     pub(crate) port: u16,
 }
 
@@ -305,13 +305,13 @@ impl Sink {
     ) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
         listener.set_nonblocking(true).expect("a listener");
-        let port = listener.local_addr().expect("its address").port();
+        let port = listener.local_addr().expect("a local address").port();
         thread::spawn(move || {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build();
             runtime.expect("a runtime").block_on(async move {
                 let listener = tokio::net::TcpListener::from_std(listener).expect("a listener");
                 while let Ok((stream, _peer)) = listener.accept().await {
-                    tokio::spawn(answer_all(stream, on_request.clone()));
+                    tokio::spawn(serve_connection(stream, on_request.clone()));
                 }
             });
         });
@@ -319,8 +319,7 @@ impl Sink {
     }
 }
 
-/// Answers every request of a connection until it ends.
-async fn answer_all(
+async fn serve_connection(
     mut stream: tokio::net::TcpStream,
     on_request: impl Fn(&[u8]) -> &'static str,
 ) -> std::io::Result<()> {

@@ -1,5 +1,5 @@
-//! An `alertmanager.yml`: whatever the text, reading ends, in an error with places or in a configuration that can be
-//! printed as YAML. The first byte chooses how matchers are read.
+//! Parsing any `alertmanager.yml` ends in an error with positions, or in a config that prints as
+//! valid YAML. The first byte selects the matcher mode.
 
 #![no_main]
 

@@ -1,5 +1,5 @@
-//! Bodies of `POST /api/v2/alerts`: reading fails in the documented ways only, and what was read comes back when it
-//! is written and read again.
+//! Bodies of `POST /api/v2/alerts`: decoding fails only with 400 or 422, and valid alerts survive a
+//! round trip.
 
 #![no_main]
 
@@ -25,7 +25,7 @@ fuzz_target!(|body: &[u8]| {
         .collect();
     let mut json = Vec::new();
     push_alerts(&alerts, &mut json);
-    let again = decode_alerts(&json).expect("what we write can be read");
+    let again = decode_alerts(&json).expect("encoded alerts decode");
     assert_eq!(again.len(), alerts.len());
     for (before, after) in alerts.iter().zip(&again) {
         assert_eq!(before.labels, after.labels);

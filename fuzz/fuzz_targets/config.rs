@@ -1,5 +1,5 @@
-//! Configuration files (Prometheus's, web, TLS of the cluster, amtool's): whatever the text, reading ends, in an error
-//! with places or in a configuration, and neither shows a secret.
+//! Parsing any `prometheus.yml`, web config, cluster TLS config or amtool config ends in a config
+//! or in an error with positions.
 
 #![no_main]
 
@@ -15,8 +15,8 @@ fuzz_target!(|text: &str| {
     let variable = |name: &str| (name.len() > 2).then(|| name.to_owned());
     match PrometheusConfig::parse(path, text, &variable) {
         Ok(config) => {
-            // Read again, the same text gives the same entries under the same hashes.
-            let again = PrometheusConfig::parse(path, text, &variable).expect("read before");
+            // Parsing the same text again gives the same hashes.
+            let again = PrometheusConfig::parse(path, text, &variable).expect("it parsed before");
             let entries = config.alerting.alertmanagers.iter().zip(&again.alerting.alertmanagers);
             entries.for_each(|(one, other)| assert_eq!(one.hash(), other.hash()));
         }

@@ -1,5 +1,5 @@
-//! Texts from outside that are read as more than texts: an annotation in a payload, the filters of a request. Whatever they
-//! say, they cost little memory and little time; run it with a small `-rss_limit_mb` and `-timeout`.
+//! Untrusted strings that get parsed: annotations in a payload, and the filters of a request. They
+//! must take little memory and time, so run this with a small `-rss_limit_mb` and `-timeout`.
 
 #![no_main]
 

@@ -1,4 +1,4 @@
-//! Datagrams of a peer: never a panic, and what was read is written so that it reads the same.
+//! Gossip packets: decoding never panics, and decoded messages survive a round trip.
 
 #![no_main]
 
@@ -15,11 +15,11 @@ fuzz_target!(|data: &[u8]| {
         let encoded: Vec<Vec<u8>> = opened.messages.iter().map(Message::encode).collect();
         let again: Vec<Message> = seal(&encoded, true, label)
             .iter()
-            .flat_map(|packet| open(packet, label).expect("our own packet").messages)
+            .flat_map(|packet| open(packet, label).expect("a sealed packet opens").messages)
             .collect();
         assert_eq!(again, opened.messages);
     }
-    // What a node makes of it, together with its timers.
+    // A node must handle the packet and the timers that it starts.
     let addr: SocketAddr = ([127, 0, 0, 1], 9094).into();
     let rng = fastrand::Rng::with_seed(1);
     let mut membership = Membership::new(Config::default(), "ours", addr, rng, Duration::ZERO);

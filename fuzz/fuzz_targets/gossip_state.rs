@@ -1,5 +1,5 @@
-//! The state of a peer: runs of entries, silences and log entries. Never a panic, a bad entry costs only itself, and
-//! what was taken is shared byte for byte.
+//! Gossiped silences and notification log entries: decoding never panics, an invalid entry does not
+//! affect the others, and merged entries are passed on byte for byte.
 
 #![no_main]
 
@@ -15,15 +15,15 @@ fuzz_target!(|data: &[u8]| {
     let data = Bytes::copy_from_slice(data);
     for key in StateKey::ALL {
         let mut replica = Replica::new(key, Duration::from_secs(3600), 1 << 20);
-        let mut taken = 0;
+        let mut merged = 0;
         for entry in decode_entries(key, data.clone()).flatten() {
             let (id, bytes) = (entry.id.clone(), entry.bytes.clone());
             if replica.merge(Timestamp::UNIX_EPOCH, entry) == Merged::Changed {
                 assert_eq!(replica.get(&id).map(|entry| &entry.bytes), Some(&bytes));
-                taken += 1;
+                merged += 1;
             }
         }
-        assert!(replica.len() <= taken);
+        assert!(replica.len() <= merged);
         let runs = replica.encode(100, 50);
         let shared: usize = runs
             .into_iter()

@@ -1,5 +1,5 @@
-//! Streams of a peer: never a panic, the same message however the bytes arrive, and written so that it reads the
-//! same.
+//! Gossip streams: decoding never panics, does not depend on how the bytes are chunked, and
+//! survives a round trip.
 
 #![no_main]
 

@@ -1,7 +1,8 @@
-//! Recovery from arbitrary files: it never fails, gives positions in order, and finds the same again.
+//! Journal recovery from arbitrary files never fails, yields positions in order, and is repeatable.
 //!
-//! The input is a list of steps that build a snapshot and two segments: raw bytes, and frames whose checksums
-//! are right (made here from the format's description), so that the decoder is reached behind them.
+//! The input is a list of steps that build a snapshot and two segments. Steps add raw bytes, or
+//! frames with valid checksums so that the fuzzer gets past the checksum test. The frames are built
+//! from the format's description, not with the journal's code.
 
 #![no_main]
 
@@ -26,16 +27,17 @@ fuzz_target!(|input: &[u8]| {
         }
     }
     let first = recover(&disk);
-    // A cut end is gone, and nothing else has changed.
-    assert_eq!(recover(&disk), first, "the second start finds what the first found");
+    // The first recovery may truncate a torn tail, and must change nothing else.
+    assert_eq!(recover(&disk), first, "the second recovery finds the same as the first");
 });
 
-/// The snapshot and the records that recovery gives: none if a file calls itself newer.
+/// The recovered snapshot and records. There are none if a file has a newer format version.
 fn recover(disk: &SimulatedDisk) -> (Option<Vec<u8>>, Vec<(u64, Vec<u8>)>) {
-    let mut recovery = Journal::recover(disk.clone(), Options::default()).expect("a start");
+    let mut recovery =
+        Journal::recover(disk.clone(), Options::default()).expect("recovery succeeds");
     let snapshot = recovery.snapshot().map(|mut reader| {
         let mut bytes = Vec::new();
-        reader.read_to_end(&mut bytes).expect("it was found good");
+        reader.read_to_end(&mut bytes).expect("a verified snapshot is readable");
         bytes
     });
     let mut records = Vec::new();
@@ -46,7 +48,7 @@ fn recover(disk: &SimulatedDisk) -> (Option<Vec<u8>>, Vec<(u64, Vec<u8>)>) {
     (snapshot, records)
 }
 
-/// Builds one file from the next steps; `None` if it does not exist.
+/// Builds one file from the next steps. Returns `None` if the file is to be missing.
 fn build(steps: &mut &[u8], magic: &[u8; 8], file: u64) -> Option<Vec<u8>> {
     let mut bytes = match next(steps) % 4 {
         0 => return None,

@@ -1,5 +1,4 @@
-//! Matchers and the regular expressions in them: reading never panics, and what was read prints as something that
-//! reads the same.
+//! Matchers and their regexes: parsing never panics, and parsed matchers survive a round trip.
 
 #![no_main]
 
@@ -11,7 +10,7 @@ fuzz_target!(|input: &str| {
         let Ok(parsed) = mode.parse_list(input) else { continue };
         let labels = LabelSet::from_iter([("a", input)]);
         let _matched = parsed.value.matches(&labels);
-        // A matcher without a name prints as something that nobody reads.
+        // A matcher with an empty name prints in a form that does not parse.
         if parsed.value.iter().any(|matcher| matcher.name().is_empty()) {
             continue;
         }

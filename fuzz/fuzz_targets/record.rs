@@ -1,6 +1,8 @@
-//! Any bytes are a record or a snapshot, or are refused; an engine that took them can go on, and its counters balance.
+//! Arbitrary records and snapshots are either rejected, or leave an engine that keeps working and
+//! whose counters balance.
 //!
-//! The input is the record's length (two bytes, little-endian), the record, and the snapshot that it is replayed onto.
+//! The input is the record's length (two bytes, little-endian), the record, and the snapshot that
+//! it is replayed onto.
 
 #![no_main]
 
@@ -14,7 +16,7 @@ fuzz_target!(|data: &[u8]| {
     let (record, snapshot) =
         data.split_at(usize::from(u16::from_le_bytes(*length)).min(data.len()));
     let mut engine = Engine::restore(StoreLimits::default(), snapshot)
-        .unwrap_or_else(|_refused| Engine::new(StoreLimits::default()));
+        .unwrap_or_else(|_error| Engine::new(StoreLimits::default()));
     if engine.replay(record).is_ok() {
         engine.poll(engine.ran_until() + Duration::from_hours(1));
     }

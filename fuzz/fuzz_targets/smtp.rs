@@ -1,4 +1,4 @@
-//! A mail server that says whatever it likes: the dialogue ends, and no secret is in what it ends with.
+//! Arbitrary responses from an SMTP server: the session ends, and its error contains no secret.
 
 #![no_main]
 
@@ -9,7 +9,7 @@ use tocsin::config::{Secret, TlsConfig};
 use tocsin::net::{Credentials, Envelope, SmtpServer, deliver_over};
 
 fuzz_target!(|input: (u8, &[u8])| {
-    let (flags, said) = input;
+    let (flags, responses) = input;
     let server = SmtpServer {
         host: "localhost".to_owned(),
         port: "25".to_owned(),
@@ -28,12 +28,12 @@ fuzz_target!(|input: (u8, &[u8])| {
     let envelope = Envelope { from: "us@example.org", to: &to, message: b"x\r\n" };
     let runtime =
         tokio::runtime::Builder::new_current_thread().enable_time().build().expect("a runtime");
-    let connection = tokio::io::join(Cursor::new(said.to_vec()), tokio::io::sink());
-    let ended = runtime.block_on(deliver_over(connection, &server, Some(&credentials), envelope));
-    if let Err(error) = ended {
+    let connection = tokio::io::join(Cursor::new(responses.to_vec()), tokio::io::sink());
+    let result = runtime.block_on(deliver_over(connection, &server, Some(&credentials), envelope));
+    if let Err(error) = result {
         let text = error.to_string();
-        let heard = String::from_utf8_lossy(said);
-        assert!(!text.contains("hunter2hunter2") || heard.contains("hunter2hunter2"));
-        assert!(!text.contains("tanstaaf") || heard.contains("tanstaaf"));
+        let server_text = String::from_utf8_lossy(responses);
+        assert!(!text.contains("hunter2hunter2") || server_text.contains("hunter2hunter2"));
+        assert!(!text.contains("tanstaaf") || server_text.contains("tanstaaf"));
     }
 });

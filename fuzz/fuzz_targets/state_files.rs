@@ -1,6 +1,6 @@
-//! Alertmanager's own files `silences` and `nflog`, and what peers tell in the same form: a bad entry costs only itself,
-//! what was read reads the same when it is written, and an engine that took it recovers from its journal and its
-//! snapshot.
+//! Alertmanager's `silences` and `nflog` files, whose entries are also gossiped. An invalid entry
+//! does not affect the others, entries survive a round trip, and an engine that merged them
+//! recovers from its journal and its snapshot.
 
 #![no_main]
 
@@ -17,25 +17,25 @@ fuzz_target!(|data: &[u8]| {
     let now = Timestamp::from_unix(1_766_000_000, 0);
     let mut engine = Engine::new(StoreLimits::default());
     let mut replayed = Engine::new(StoreLimits::default());
-    // The whole may be an entry as well.
+    // The whole input may also be a single entry.
     for bytes in entries(data.clone()).flatten().chain([data]) {
         for event in events(&bytes) {
             if let Some(record) = engine.handle(now, Event::Delivery(event)).record {
-                replayed.replay(&record).expect("our own record");
+                replayed.replay(&record).expect("the engine's own record replays");
             }
         }
     }
-    // What changes nothing leaves no record, but its time has come all the same.
+    // An event that changes nothing writes no record, but still advances the engine's clock.
     engine.poll(now);
     replayed.poll(now);
     let snapshot = engine.snapshot().into_bytes();
     assert_eq!(replayed.snapshot().into_bytes(), snapshot);
-    let restored =
-        Engine::restore(StoreLimits::default(), &snapshot[..]).expect("our own snapshot");
+    let restored = Engine::restore(StoreLimits::default(), &snapshot[..])
+        .expect("the engine's own snapshot loads");
     assert_eq!(restored.snapshot().into_bytes(), snapshot);
 });
 
-/// What an entry says, if it is one.
+/// The events for an entry: none if it is invalid.
 fn events(bytes: &Bytes) -> Vec<DeliveryEvent> {
     let mut events = Vec::new();
     if let Ok((silence, expires_at)) = decode_silence(bytes) {
@@ -48,8 +48,8 @@ fn events(bytes: &Bytes) -> Vec<DeliveryEvent> {
     if let Ok((key, entry)) = decode_log_entry(bytes, NotifiedBy::Peer) {
         let encoded = encode_log_entry(&key, &entry);
         let (again_key, again) =
-            decode_log_entry(&encoded, NotifiedBy::Peer).expect("our own entry");
-        // In bytes: a number that is none differs from itself.
+            decode_log_entry(&encoded, NotifiedBy::Peer).expect("an encoded entry decodes");
+        // Compare the bytes, because NaN is not equal to itself.
         assert_eq!(encode_log_entry(&again_key, &again), encoded);
         events.push(DeliveryEvent::PeerEntry { key, entry });
     }

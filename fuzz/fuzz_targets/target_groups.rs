@@ -1,5 +1,5 @@
-//! Lists of target groups as discovery reads them from files and servers: reading never panics, no label is without a
-//! name, and every target has an address.
+//! Target groups from file and HTTP discovery: parsing never panics, every label has a name, and
+//! every target has an address.
 
 #![no_main]
 
@@ -17,7 +17,7 @@ fuzz_target!(|data: &[u8]| {
     {
         check(&groups);
     }
-    // The other decoder of bytes from outside that needs no state: the names of a client's certificate.
+    // Also covers the parser for the subject alternative names of client certificates.
     for name in tocsin::net::alternative_names(data) {
         assert!(name.len() <= data.len().max(39));
     }

@@ -1,7 +1,8 @@
-//! Templates from arbitrary text, as text and as HTML, run on a notification: never a panic, always within the
-//! limits of nesting, output and work, and the same result each time.
+//! Arbitrary text and HTML templates, rendered for a notification: they never panic, stay within
+//! the limits on depth, output and steps, and are deterministic.
 //!
-//! The input is the string of the configuration; what follows a first NUL is a template file that it may call.
+//! The input is a template string from the config. Anything after the first NUL is a template file
+//! that it may call.
 
 #![no_main]
 
@@ -43,14 +44,14 @@ fn run(template: Result<Template, Error>, environment: &Environment) {
     };
     let first = template.render(&DATA, environment);
     match &first {
-        // Each byte that is not UTF-8 has become three.
+        // Each invalid UTF-8 byte is replaced by a character of three bytes.
         Ok(out) => assert!(out.len() <= 3 * LIMITS.output),
         Err(error) => show(error),
     }
-    assert_eq!(first, template.render(&DATA, environment), "the same again");
+    assert_eq!(first, template.render(&DATA, environment), "rendering is deterministic");
 }
 
-/// Errors are for people: they have a text, and it is not much longer than what it quotes.
+/// Every error must have a message.
 fn show(error: &Error) {
     assert!(!error.to_string().is_empty());
 }

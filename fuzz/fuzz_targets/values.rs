@@ -1,5 +1,5 @@
-//! Small texts that people and programs write: durations, times, addresses, quoted texts. Reading never panics, and what
-//! was read prints as something that reads the same.
+//! Durations, times, addresses and quoted strings: parsing never panics, and parsed values survive
+//! a round trip.
 
 #![no_main]
 
@@ -24,7 +24,8 @@ fuzz_target!(|text: &str| {
     if let Some(duration) = parse_go_duration(text) {
         assert!(duration <= Duration::from_nanos(i64::MAX as u64));
     }
-    // An offset leads out of the years that have four digits; Go prints such times too, and does not read them.
+    // A UTC offset can push a time outside the four-digit years. Go also prints such times and
+    // cannot parse them.
     if let Some(time) =
         Timestamp::parse(text).ok().filter(|time| YEARS.contains(&time.unix_seconds()))
     {
@@ -37,7 +38,7 @@ fuzz_target!(|text: &str| {
     if let Some(time) = Time::parse_rfc3339(text) {
         assert_eq!(time.with_zone(Zone::Utc).unix(), time.unix());
     }
-    // Two slashes before a path are part of a URL.
+    // Two slashes before a path would be read as URL syntax.
     let no_slashes = text.replace("//", "/");
     if let Some(address) =
         no_slashes.parse::<ListenAddress>().ok().filter(|_| !no_slashes.contains("//"))

@@ -1,4 +1,5 @@
-//! Every type in the signatures of `tocsin::client` can be imported from there, and every argument can be constructed.
+//! Every type in the signatures of `tocsin::client` can be imported from there, and every argument
+//! can be constructed.
 
 use std::error::Error;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};

@@ -1,4 +1,5 @@
-//! Uses the library as a dependent crate does, without the `internals` feature that tocsin's own tests enable.
+//! Uses the library as a dependent crate does, without the `internals` feature that tocsin's own
+//! tests enable.
 //!
 //! `examples/` holds an unmodified copy of each release's `examples/rule_engine.rs`.
 //!
@@ -10,8 +11,8 @@
 
 mod client;
 
-/// Fails to compile if tocsin exports its internals, which would let everything else here compile by accident: a name that
-/// two glob imports provide is ambiguous.
+/// Fails to compile if tocsin exports its internals, which would let everything else here compile
+/// by accident: a name that two glob imports provide is ambiguous.
 #[expect(unused_imports)]
 mod internals_are_private {
     mod decoys {
