@@ -739,8 +739,8 @@ async fn pending_alerts_are_counted_after_the_last_alertmanager_is_removed() {
     };
     let tocsin = TocsinBuilder::new(&yaml(&format!("'{target}'"))).start().await;
     let count = async |name: &str| tocsin.json("/api/v1/queues").await["data"][name].clone();
-    eventually("it is discovered", || async {
-        count("the Alertmanager is discovered").await.get(0).map(drop)
+    eventually("the Alertmanager is discovered", || async {
+        count("alertmanagers").await.get(0).map(drop)
     })
     .await;
     tocsin.push(&firing("Waiting")).await.expect("a response");

@@ -262,7 +262,7 @@ async fn a_rule_engine_that_falls_silent_is_reported() {
             alerts.find(is_report).map(drop)
         }
     };
-    eventually("an alert of our own", || reported("RuleEngineSilent fires")).await;
+    eventually("RuleEngineSilent fires", || reported("firing")).await;
     let ready = tocsin.get("/-/ready?verbose").await.expect("a response");
     assert!(ready.contains("http://prometheus-0:9090 is silent since"), "{ready}");
     let rule_engine = &["rule_engine=\"http://prometheus-0:9090\""];
@@ -275,6 +275,6 @@ async fn a_rule_engine_that_falls_silent_is_reported() {
     };
     silent_alerts(Some(2.0)).await;
     push(&tocsin, &[of_prometheus(fires("shop", "Down", 3600.0))]).await;
-    eventually("its end", || reported("RuleEngineSilent resolves")).await;
+    eventually("RuleEngineSilent resolves", || reported("resolved")).await;
     silent_alerts(None).await;
 }

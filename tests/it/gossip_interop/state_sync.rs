@@ -67,7 +67,7 @@ async fn our_silences_reach_an_alertmanager(binary: Binary) {
     let mut ended = silence(id, "third");
     ended.ends_at = ended.updated_at;
     ours.silences.broadcast(mesh_silence(ended)).expect("a silence");
-    let found = eventually("the end", comment("the expiry")).await;
+    let found = eventually("the expiry", comment("third")).await;
     assert_eq!(found["status"]["state"], "expired");
     let propagated = theirs.metric("alertmanager_silences_gossip_messages_propagated_total").await;
     assert_eq!(propagated, 3.0);
