@@ -1,4 +1,4 @@
-//! Which alerts a query asks for: the parameters that `/api/v2/alerts` and `/api/v2/alerts/groups` share.
+//! The filter parameters that `/api/v2/alerts` and `/api/v2/alerts/groups` share.
 
 use std::collections::HashSet;
 use std::time::Duration;
@@ -13,19 +13,18 @@ use crate::config::AlertmanagerFile;
 use crate::engine::{AlertStatus, AlertView, DeliveryView};
 use crate::model::{Allowance, Fingerprint, LabelSet, MatcherMode, Matchers, Timestamp};
 
-/// How long the labels of all alerts may be matched for one request.
+/// How long one request may spend matching labels.
 pub(super) const PATIENCE: Duration = Duration::from_secs(5);
 
-/// The parameters, read.
 #[derive(Debug)]
 pub(super) struct AlertFilter {
     active: bool,
     silenced: bool,
     inhibited: bool,
     labels: Matchers,
-    /// The names of the receivers that `receiver` wants; `None` without the parameter.
+    /// The receivers that match `receiver`, or `None` if the parameter is absent.
     named: Option<HashSet<String>>,
-    /// The names of the receivers whose labels `receiver_matchers` want; `None` without the parameter.
+    /// The receivers whose labels match `receiver_matchers`, or `None` if the parameter is absent.
     labelled: Option<HashSet<String>>,
     began: Instant,
 }
@@ -35,7 +34,7 @@ fn refuse(message: &str) -> Box<Answer> {
 }
 
 impl AlertFilter {
-    /// Reads the parameters; the answer to one that is wrong.
+    /// Parses the parameters. The error is the 400 response to send.
     pub(super) fn read(
         query: &Query,
         mode: MatcherMode,
@@ -73,7 +72,7 @@ impl AlertFilter {
         })
     }
 
-    /// Those alerts whose labels and status are asked for.
+    /// Returns the alerts whose labels and status pass the filter.
     pub(super) fn select(
         &self,
         alerts: impl Iterator<Item = AlertView>,
@@ -96,12 +95,12 @@ impl AlertFilter {
         Ok(all.map(|(fingerprint, view)| ShownAlert { fingerprint, view }).collect())
     }
 
-    /// Whether alerts that go to this receiver are asked for.
     pub(super) fn wants_receiver(&self, name: &str) -> bool {
         self.wants_receivers(&[name])
     }
 
-    /// Whether alerts that go to one of these receivers are asked for; each parameter may be met by another.
+    /// Returns true if an alert with these receivers passes the filter. `receiver` and
+    /// `receiver_matchers` may each be satisfied by a different receiver.
     pub(super) fn wants_receivers(&self, names: &[impl AsRef<str>]) -> bool {
         [&self.named, &self.labelled]
             .into_iter()
@@ -109,7 +108,6 @@ impl AlertFilter {
             .all(|wanted| names.iter().any(|name| wanted.contains(name.as_ref())))
     }
 
-    /// Whether alerts of this status are asked for.
     fn wants_status(&self, status: impl FnOnce() -> AlertStatus) -> bool {
         if self.active && self.silenced && self.inhibited {
             return true;

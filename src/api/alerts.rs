@@ -13,14 +13,15 @@ use crate::model::{
     Fingerprint, MatcherMode, Timestamp, push_alert_end, push_json, push_labels, read_ahead,
 };
 
-/// The alerts that are not resolved and pass the filters, sorted by fingerprint. Receivers and status are those of the
-/// moment of the request. Without an `alertmanager.yml` none is silenced, inhibited or has a receiver.
+/// Lists the unresolved alerts that pass the filters, sorted by fingerprint. Receivers and status
+/// are computed at request time. Without an `alertmanager.yml`, no alert is silenced, inhibited or
+/// has a receiver.
 pub(super) async fn list(daemon: &Handle, query: Option<&str>, mode: MatcherMode) -> Answer {
     let file = daemon.alertmanager_config();
     list_from(daemon.alerts().await, daemon.delivery().await, file, query, mode, clock::now()).await
 }
 
-/// The same list from a given engine state and time.
+/// Builds the same response from a given engine state and time.
 pub async fn list_from(
     alerts: Vec<AlertView>,
     delivery: Option<DeliveryView>,
@@ -51,14 +52,16 @@ pub async fn list_from(
     })
 }
 
-/// An alert of a list. Its status is worked out when it is written: that of all at once could fill the memory.
+/// An alert in a list. Its status is computed only when it is written, because the statuses of all
+/// alerts together could exhaust memory.
 pub(super) struct ShownAlert {
     pub(super) fingerprint: Fingerprint,
     pub(super) view: AlertView,
 }
 
 impl ShownAlert {
-    /// The next one of a list. They lie all over the memory: to read some ahead saves a fifth of the time.
+    /// Returns the next alert of a list. Alerts are scattered in memory, so prefetching saves a
+    /// fifth of the time.
     pub(super) fn next(rest: &mut std::vec::IntoIter<Self>) -> Option<Self> {
         const AHEAD: usize = 32;
         if rest.len().is_multiple_of(AHEAD) {
@@ -67,8 +70,8 @@ impl ShownAlert {
         rest.next()
     }
 
-    /// Appends it with the members of API v2 in their order; by hand, which takes half the time. One that a time interval
-    /// mutes is suppressed whatever else holds.
+    /// Appends the alert as JSON, in API v2's field order. Writing by hand takes half the time of
+    /// serde. An alert that a time interval mutes is always `suppressed`.
     pub(super) fn push(
         &self,
         status: &AlertStatus,

@@ -1,4 +1,5 @@
-//! Answers: their bodies and the shapes of errors that clients of Prometheus and Alertmanager know.
+//! Response constructors, including the error formats that Prometheus and Alertmanager clients
+//! expect.
 
 use std::convert::Infallible;
 use std::pin::Pin;
@@ -15,12 +16,11 @@ use hyper::body::{Frame, SizeHint};
 
 use crate::model::RequestError;
 
-/// The body of an answer: whole, or streamed piece by piece.
+/// A response body, either buffered or streamed.
 pub type Body = UnsyncBoxBody<Bytes, Infallible>;
-/// An answer on its way out.
 pub type Answer = Response<Body>;
 
-/// An answer with a body that is there as a whole.
+/// A response with a buffered body.
 #[must_use]
 pub fn whole(
     status: StatusCode,
@@ -35,7 +35,6 @@ pub fn whole(
     answer
 }
 
-/// A status and nothing else.
 #[must_use]
 pub fn empty(status: StatusCode) -> Answer {
     whole(status, None, Bytes::new())
@@ -46,13 +45,13 @@ pub fn text(status: StatusCode, text: impl Into<Bytes>) -> Answer {
     whole(status, Some("text/plain; charset=utf-8"), text)
 }
 
-/// JSON that is encoded already.
+/// A response whose body is already encoded as JSON.
 #[must_use]
 pub fn json(status: StatusCode, body: impl Into<Bytes>) -> Answer {
     whole(status, Some("application/json"), body)
 }
 
-/// A handler's error in API v2: the message as one JSON string and a line feed.
+/// An API v2 handler error: the message as a JSON string, followed by a newline.
 #[must_use]
 pub fn json_string(status: StatusCode, message: &str) -> Answer {
     json(status, format!("{}\n", serde_json::Value::from(message)))
@@ -64,13 +63,13 @@ pub fn undecodable(error: &RequestError) -> Answer {
     json(StatusCode::from_u16(error.status).unwrap_or(StatusCode::BAD_REQUEST), error.to_json())
 }
 
-/// The error of go-openapi's framework in API v2: `{"code":N,"message":"…"}`.
+/// An API v2 error in the format of the go-openapi framework: `{"code":N,"message":"…"}`.
 #[must_use]
 pub fn framework_error(status: StatusCode, code: u16, message: &str) -> Answer {
     json(status, format!("{{\"code\":{code},\"message\":{}}}", serde_json::Value::from(message)))
 }
 
-/// What go-openapi answers to a request without a body whose `Accept` header leaves JSON out.
+/// Returns go-openapi's 406 response if the `Accept` header excludes JSON.
 #[must_use]
 pub fn refuse_accept(headers: &HeaderMap) -> Option<Answer> {
     let accept =
@@ -90,7 +89,7 @@ pub fn refuse_accept(headers: &HeaderMap) -> Option<Answer> {
     })
 }
 
-/// go-openapi's check of what the body is.
+/// Returns go-openapi's 415 response if the request body is not JSON.
 #[must_use]
 pub fn refuse_content_type(headers: &HeaderMap) -> Option<Answer> {
     let given = headers.get(CONTENT_TYPE).and_then(|value| value.to_str().ok());
@@ -103,27 +102,25 @@ pub fn refuse_content_type(headers: &HeaderMap) -> Option<Answer> {
     })
 }
 
-/// What go-openapi answers to a method that a known path does not have.
+/// go-openapi's response to an unsupported method on a known path.
 #[must_use]
 pub fn method_not_allowed(method: &http::Method, allowed: &'static str) -> Answer {
     let message = format!("method {method} is not allowed, but [{allowed}] are");
     with_header(framework_error(StatusCode::METHOD_NOT_ALLOWED, 405, &message), ALLOW, allowed)
 }
 
-/// The answer with one more header.
 #[must_use]
 pub fn with_header(mut answer: Answer, name: HeaderName, value: &'static str) -> Answer {
     answer.headers_mut().insert(name, HeaderValue::from_static(value));
     answer
 }
 
-/// The answer, not to be cached.
 #[must_use]
 pub fn no_store(answer: Answer) -> Answer {
     with_header(answer, CACHE_CONTROL, "no-store")
 }
 
-/// The answer, holding something until its body has left or is dropped.
+/// Keeps `guard` alive until the response body has been sent or dropped.
 pub(super) fn holding<T: Send + Unpin + 'static>(answer: Answer, held: T) -> Answer {
     answer.map(|body| Holding { body, _held: held }.boxed_unsync())
 }

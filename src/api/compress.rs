@@ -1,4 +1,4 @@
-//! Answers in gzip, where the client takes it: a list of alerts becomes a twentieth of its size.
+//! gzip compression of responses. A list of alerts shrinks to a twentieth of its size.
 
 use std::convert::Infallible;
 use std::io::Write as _;
@@ -16,12 +16,12 @@ use hyper::body::{Body, Frame};
 
 use super::answer::{self, Answer};
 
-/// Below this many bytes the answer would not become shorter by much.
+/// Smaller responses gain little from compression.
 const SMALLEST: u64 = 1 << 10;
-/// How many bytes are compressed, and sent, at a time.
+/// How many bytes are compressed and sent at a time.
 const PIECE: usize = 32 << 10;
 
-/// Whether the client takes gzip.
+/// Returns true if the client accepts gzip.
 pub(super) fn is_accepted(headers: &HeaderMap) -> bool {
     let codings = headers.get_all(ACCEPT_ENCODING).iter().filter_map(|value| value.to_str().ok());
     codings.flat_map(|codings| codings.split(',')).any(|coding| {
@@ -32,13 +32,13 @@ pub(super) fn is_accepted(headers: &HeaderMap) -> bool {
     })
 }
 
-/// The answer in gzip, unless it is small, or in gzip already.
+/// Compresses the response, unless it is small or already compressed.
 pub(super) fn gzip(answer: Answer) -> Answer {
     let (headers, size) = (answer.headers(), answer.body().size_hint().upper());
     if size.is_some_and(|size| size < SMALLEST) || headers.contains_key(CONTENT_ENCODING) {
         return answer;
     }
-    // What a browser keeps for good is worth more time.
+    // Browsers cache immutable files, so the best compression is worth its CPU time.
     let is_kept =
         headers.get(CACHE_CONTROL).is_some_and(|how| how.as_bytes().ends_with(b"immutable"));
     let level = if is_kept { Compression::best() } else { Compression::fast() };
@@ -47,7 +47,7 @@ pub(super) fn gzip(answer: Answer) -> Answer {
         .map(|body| Compressed { body, encoder: Some(encoder), rest: Bytes::new() }.boxed_unsync())
 }
 
-/// The answer with the headers of one in gzip.
+/// Sets the headers of a gzip response.
 pub(super) fn marked(mut answer: Answer) -> Answer {
     let headers = answer.headers_mut();
     headers.remove(CONTENT_LENGTH);
@@ -58,9 +58,9 @@ pub(super) fn marked(mut answer: Answer) -> Answer {
 
 struct Compressed {
     body: answer::Body,
-    /// `None` when all has been said.
+    /// `None` once the last chunk has been sent.
     encoder: Option<GzEncoder<Vec<u8>>>,
-    /// What has come of the body and is not compressed yet.
+    /// Input that has not been compressed yet.
     rest: Bytes,
 }
 
@@ -80,7 +80,7 @@ impl Body for Compressed {
                         this.rest = frame.map(|frame| frame.into_data().unwrap_or_default())?
                     }
                     None => {
-                        // A `Vec` takes everything.
+                        // Writing to a `Vec` cannot fail.
                         let end = this.encoder.take().and_then(|encoder| encoder.finish().ok());
                         return Poll::Ready(end.map(|end| Ok(Frame::data(end.into()))));
                     }

@@ -1,10 +1,13 @@
-//! What pages of other sites may do here. A browser sends their requests along with whoever has the page open, so
-//! without a word from the operator they may do nothing.
+//! CORS and protection against cross-site request forgery.
 //!
-//! A request that changes something is judged by what only browsers send. `Sec-Fetch-Site` decides where it is there.
-//! Over plain HTTP there is just an `Origin`, which has to be the host that was asked; and since a page can give its own
-//! name our address (DNS rebinding), that host has to be one that can only be ours. Programs send neither, and are never
-//! asked for their `Host`.
+//! A browser sends another site's requests with the user's network access and credentials, so other
+//! origins are denied unless `--web.cors.origin` allows them.
+//!
+//! A request that changes state is checked by the headers that only browsers send. `Sec-Fetch-Site`
+//! decides if it is present. Over plain HTTP there is only `Origin`, which must equal `Host`. A
+//! site can point its own name at tocsin's address (DNS rebinding), so that host must also be a
+//! name that no other site can control. Other clients send neither header, and their `Host` is not
+//! checked.
 
 use http::header::{
     ACCESS_CONTROL_ALLOW_CREDENTIALS, ACCESS_CONTROL_ALLOW_HEADERS, ACCESS_CONTROL_ALLOW_METHODS,
@@ -17,20 +20,20 @@ use super::answer::{self, Answer};
 use crate::daemon::PageMode;
 use crate::model::Regex;
 
-/// Which pages may use the API, and by which names browsers know us.
+/// Which origins may use the API from a browser.
 #[derive(Debug, Default)]
 pub struct Origins {
     /// `--web.cors.origin`
     allowed: Option<Regex>,
-    /// The name of this machine and that of the external URL.
+    /// The hostname, and the host of the external URL.
     own_names: Vec<String>,
-    /// Our own page changes nothing (`--web.page=read-only`).
+    /// `--web.page=read-only`
     is_page_read_only: bool,
 }
 
 impl Origins {
-    /// Allows the pages whose origin matches `allowed` as a whole, beside our own, which are found under `own_names`,
-    /// an address or a name without a dot.
+    /// Allows the origins that match `allowed` in full, and tocsin's own web UI. The UI may be
+    /// reached by one of `own_names`, an IP address, or a name without a dot.
     #[must_use]
     pub fn new(allowed: Option<Regex>, own_names: Vec<String>, page: PageMode) -> Self {
         Self { allowed, own_names, is_page_read_only: page == PageMode::ReadOnly }
@@ -42,7 +45,7 @@ impl Origins {
         origin.is_some_and(|origin| allowed.is_some_and(|allowed| allowed.is_match(origin)))
     }
 
-    /// Why the request is refused: it changes something, and a page of another site has sent it.
+    /// Returns the reason to reject a state-changing browser request, or `None` if it is allowed.
     pub(super) fn refuse<B>(&self, request: &Request<B>) -> Option<String> {
         let headers = request.headers();
         let text =
@@ -88,7 +91,7 @@ impl Origins {
         self.is_page_read_only.then(|| why.to_owned())
     }
 
-    /// Whether nobody else can make this host, from the `Host` header, lead to us.
+    /// Returns true if `host`, from the `Host` header, cannot be the result of DNS rebinding.
     fn is_ours(&self, host: &str) -> bool {
         let name = match host.rsplit_once(':') {
             Some((name, port)) if port.bytes().all(|digit| digit.is_ascii_digit()) => name,
@@ -100,7 +103,7 @@ impl Origins {
             || self.own_names.iter().any(|own| own.eq_ignore_ascii_case(name))
     }
 
-    /// The answer to a browser that asks what a page may do.
+    /// The response to a CORS preflight request.
     pub(super) fn preflight(&self, headers: &HeaderMap) -> Answer {
         let mut answer = answer::empty(StatusCode::NO_CONTENT);
         let origin = headers.get(ORIGIN);
@@ -116,8 +119,8 @@ impl Origins {
         self.allow(answer, origin)
     }
 
-    /// Adds to an answer to a page of `origin` that the page may read it. Where every page may, none may bring along the
-    /// password that the browser knows.
+    /// Adds the headers that let `origin` read the response. If every origin is allowed, none may
+    /// send the browser's credentials.
     pub(super) fn allow(&self, mut answer: Answer, origin: Option<&HeaderValue>) -> Answer {
         let headers = answer.headers_mut();
         headers.append(VARY, HeaderValue::from_static("Origin"));
@@ -131,13 +134,12 @@ impl Origins {
     }
 }
 
-/// Whether a request asks what a page may do.
 pub(super) fn is_preflight(method: &Method, headers: &HeaderMap) -> bool {
     *method == Method::OPTIONS && headers.contains_key(ACCESS_CONTROL_REQUEST_METHOD)
 }
 
-/// Whether the page's own server has passed the request on, as karma does: it says so, and a browser that meant us would
-/// have had to ask first.
+/// Returns true if the site's own server proxied the request, as karma does. The proxy sets
+/// `X-Forwarded-For`, and a browser would have needed a preflight to send this request directly.
 fn came_by_proxy<B>(request: &Request<B>) -> bool {
     let headers = request.headers();
     let is_json = headers
@@ -166,16 +168,16 @@ mod tests {
     fn who_may_change_something() {
         let none = origins(None);
         for passes in [
-            // Programs.
+            // Clients other than browsers.
             &[("host", "alertmanager-main.monitoring.svc:9093")][..],
             &[("host", "whatever"), ("x-forwarded-for", "10.0.0.1")],
-            // Our own page: over TLS or on localhost, and over plain HTTP.
+            // tocsin's own UI: over TLS or on localhost, then over plain HTTP.
             &[("host", "x"), ("origin", "https://y"), ("sec-fetch-site", "same-origin")],
             &[("host", "mon01:9093"), ("origin", "http://mon01:9093")],
             &[("host", "10.1.2.3:9093"), ("origin", "http://10.1.2.3:9093")],
             &[("host", "[::1]:9093"), ("origin", "http://[::1]:9093")],
             &[("host", "Tocsin.example.org"), ("origin", "http://tocsin.example.org")],
-            // karma's page, through karma.
+            // karma's UI, proxied by karma.
             &[
                 ("host", "tocsin:9093"),
                 ("origin", "http://karma.example.org:8080"),
@@ -195,9 +197,9 @@ mod tests {
                 ("sec-fetch-site", "same-site"),
             ],
             &[("host", "localhost:9093"), ("sec-fetch-site", "cross-site")],
-            // The page's own name leads to us.
+            // DNS rebinding.
             &[("host", "evil.example:9093"), ("origin", "http://evil.example:9093")],
-            // A proxy before us, and a form.
+            // A form submitted through a reverse proxy.
             &[
                 ("host", "mon01:9093"),
                 ("origin", "http://evil.example"),

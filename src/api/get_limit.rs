@@ -1,4 +1,4 @@
-//! How many GET requests are answered at once (`--web.get-concurrency`), all pages together.
+//! The limit on concurrent GET requests (`--web.get-concurrency`), shared by all endpoints.
 
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::answer::{self, Answer};
 
-/// The bound. What comes beyond is refused; nothing waits.
+/// Requests over the limit are rejected, not queued.
 #[derive(Debug, Clone)]
 pub struct GetLimit {
     room: Arc<Semaphore>,
@@ -17,7 +17,7 @@ pub struct GetLimit {
 }
 
 impl GetLimit {
-    /// A bound of `most`; 0 means as many as there are processors, but at least 8.
+    /// A `limit` of 0 means the number of CPUs, but at least 8.
     #[must_use]
     pub fn new(most: usize) -> Self {
         let processors = std::thread::available_parallelism().map_or(1, usize::from);
@@ -25,7 +25,7 @@ impl GetLimit {
         Self { room: Arc::new(Semaphore::new(most)), most }
     }
 
-    /// A place for one request, which it keeps until its answer has left; `None` if there is none.
+    /// Returns a permit to hold until the response has been sent, or `None` at the limit.
     pub(super) fn enter(&self, in_flight: &IntGauge) -> Option<Place> {
         let permit = Arc::clone(&self.room).try_acquire_owned().ok()?;
         in_flight.inc();
@@ -36,7 +36,7 @@ impl GetLimit {
         self.room.available_permits() == 0
     }
 
-    /// What is answered without a place.
+    /// The response to a request over the limit.
     pub(super) fn refusal(&self) -> Answer {
         let text = format!(
             "Limit of concurrent GET requests reached ({}), try again later.\n\n",
@@ -47,7 +47,7 @@ impl GetLimit {
     }
 }
 
-/// The place of a request.
+/// Counts one request as in flight until it is dropped.
 #[derive(Debug)]
 pub(super) struct Place {
     _permit: OwnedSemaphorePermit,
@@ -60,7 +60,7 @@ impl Drop for Place {
     }
 }
 
-/// What is answered when a request took longer than it may.
+/// The response to a request that exceeded `--web.timeout`.
 pub(super) fn timed_out(after: std::time::Duration) -> Answer {
     let text = format!("Exceeded configured timeout of {}.", crate::model::format_duration(after));
     let mut answer = answer::whole(StatusCode::SERVICE_UNAVAILABLE, None, text);

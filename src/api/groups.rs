@@ -16,17 +16,17 @@ use crate::model::{
     Fingerprint, HashedMap, MatcherMode, Timestamp, push_json, push_labels, read_ahead,
 };
 
-/// A group with those of its alerts that are asked for, and not written yet.
+/// A group, with the selected alerts that have not been written yet.
 struct Shown {
     group: GroupView,
     alerts: std::vec::IntoIter<ShownAlert>,
 }
 
-/// Of every alert, by its fingerprint, the receivers of the groups that show it, sorted; one that is in two groups of a
-/// receiver has it twice. Alerts that are in one group only are left out.
+/// The sorted receivers of each alert that is in several listed groups, by fingerprint. A receiver
+/// appears once for each of its groups.
 type Receivers = HashedMap<Vec<Arc<str>>>;
 
-/// The groups that have alerts which pass the filters, sorted by labels and receiver.
+/// Lists the groups with alerts that pass the filters, sorted by labels and receiver.
 pub(super) async fn list(daemon: &Arc<Handle>, query: Option<&str>, mode: MatcherMode) -> Answer {
     let (groups, daemon) = (daemon.groups().await, Arc::clone(daemon));
     let Some(view) = daemon.delivery().await else { return super::operations::local_delivery() };
@@ -43,7 +43,7 @@ pub(super) async fn list(daemon: &Arc<Handle>, query: Option<&str>, mode: Matche
     .await
 }
 
-/// The same list from a given engine state and time.
+/// Builds the same response from a given engine state and time.
 pub async fn list_from(
     groups: Vec<GroupView>,
     view: DeliveryView,
@@ -72,7 +72,7 @@ pub async fn list_from(
     answer.await.unwrap_or_else(|refusal| *refusal)
 }
 
-/// The group with its alerts that are not resolved and are asked for; `None` if there are none.
+/// Selects the group's unresolved alerts that pass the filter. Returns `None` if there are none.
 fn show(
     mut group: GroupView,
     filter: &AlertFilter,
@@ -102,7 +102,7 @@ fn receivers(shown: &[Shown]) -> Receivers {
     receivers
 }
 
-/// An alert at a time: a group may have a million.
+/// Streams the groups one alert at a time, because a group may hold a million.
 fn written(
     shown: Vec<Shown>,
     receivers: Receivers,

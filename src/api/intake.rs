@@ -1,8 +1,9 @@
-//! `POST /api/v2/alerts`: from bytes to alerts that are on disk.
+//! `POST /api/v2/alerts`.
 //!
-//! Decode, validate as Alertmanager does, add external labels and apply the global relabelling as Prometheus
-//! does, hand over, and answer when the daemon says that it is durable. The valid alerts of a mixed request are
-//! kept, and the answer 400 names each bad one.
+//! Decodes and validates alerts as Alertmanager does, applies external labels and global
+//! relabelling as Prometheus does, and responds once the daemon reports them durable. If some
+//! alerts are invalid, the valid ones are still accepted, and the 400 response names each invalid
+//! one.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -29,31 +30,30 @@ use crate::net::Peer;
 /// How many dropped label sets are remembered.
 const DROPS_KEPT: usize = 1000;
 
-/// A label set that the global relabelling dropped.
+/// A label set that the global `alert_relabel_configs` dropped.
 #[derive(Debug, Clone, Serialize)]
 pub struct RelabelDrop {
     #[serde(skip)]
     fingerprint: Fingerprint,
-    /// The labels, external ones included.
+    /// The labels, including external labels.
     pub labels: String,
-    /// The rule that dropped it, counted from 0.
+    /// The index of the rule that dropped it.
     pub rule: usize,
-    /// The same with its file and line.
+    /// The rule's name, file and line.
     pub by: String,
-    /// When it last came.
+    /// When it was last received.
     pub at: String,
-    /// How often it came.
+    /// How many times it was received.
     pub count: u64,
 }
 
 impl RelabelDrop {
-    /// Whether such an alert was dropped.
     pub(super) fn is_for(&self, matchers: &Matchers) -> bool {
         matchers.passes_written(&self.labels)
     }
 }
 
-/// What the global relabelling dropped lately: the last label sets, each with the rule. Older ones are forgotten.
+/// The label sets that global relabelling dropped most recently.
 #[derive(Debug, Default)]
 pub struct RelabelDrops(Mutex<VecDeque<RelabelDrop>>);
 
@@ -75,7 +75,7 @@ impl RelabelDrops {
         drops.push_back(RelabelDrop { fingerprint, labels, rule, by, at, count: 1 });
     }
 
-    /// The drops, the longest known first.
+    /// Returns the drops in the order of their first occurrence.
     #[must_use]
     pub fn list(&self) -> Vec<RelabelDrop> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).iter().cloned().collect()
@@ -89,24 +89,23 @@ pub struct Intake {
 }
 
 impl Intake {
-    /// Intake for this daemon, by its newest rules.
+    /// Creates an intake that follows the daemon's rules across reloads.
     #[must_use]
     pub fn new(daemon: &Handle) -> Self {
         let (id, rules) = (Arc::clone(daemon.id()), daemon.intake_rules().clone());
         Self { id, rules, drops: RelabelDrops::default() }
     }
 
-    /// What relabelling dropped lately.
     pub(super) fn drops(&self) -> &RelabelDrops {
         &self.drops
     }
 
-    /// How matchers and label names are read.
+    /// The syntax of matchers and label names.
     pub(super) fn mode(&self) -> MatcherMode {
         self.rules.borrow().names
     }
 
-    /// The id of this tocsin.
+    /// The ID of this tocsin instance.
     #[must_use]
     pub fn id(&self) -> &str {
         &self.id
@@ -134,7 +133,7 @@ impl Intake {
             Ok(body) => body,
             Err(error) => return answer::json_string(error.status(), &error.to_string()),
         };
-        // go-openapi asks what the answer may be only where there is no body.
+        // go-openapi checks `Accept` only if the request has no body.
         if let Some(refusal) = not_acceptable.filter(|_| body.as_ref().is_empty()) {
             return refusal;
         }
@@ -165,14 +164,14 @@ impl Intake {
     }
 }
 
-/// `Prometheus/3.5.3 at 127.0.0.1`
+/// Describes the client, as in `Prometheus/3.5.3 at 127.0.0.1`.
 fn sender<B>(request: &Request<B>) -> String {
     let agent = request
         .headers()
         .get(USER_AGENT)
         .and_then(|agent| agent.to_str().ok())
         .unwrap_or("a client");
-    // However long its name is, the address is shown.
+    // Truncate the user agent, so that the address is always visible.
     match request.extensions().get() {
         Some(Peer::Tcp(address)) => format!("{agent:.100} at {}", address.ip().to_canonical()),
         Some(peer) => format!("{agent:.100} at {peer}"),
@@ -180,11 +179,11 @@ fn sender<B>(request: &Request<B>) -> String {
     }
 }
 
-/// What a request brought.
+/// The alerts of one request, after validation and relabelling.
 struct Batch {
     push: Push,
     alerts: Vec<Alert>,
-    /// The labels of those that a rule has dropped, each with its place.
+    /// The labels of each dropped alert, with the index of the rule that dropped it.
     dropped: Vec<(LabelSet, usize)>,
     invalid: Vec<String>,
 }

@@ -1,4 +1,4 @@
-//! Answers that are kept for whoever asks the same while nothing has changed.
+//! Caches responses for identical requests while the engine's state is unchanged.
 
 use std::collections::HashMap;
 use std::convert::Infallible;
@@ -17,11 +17,12 @@ use super::{compress, pieces};
 use crate::daemon::Handle;
 use crate::engine::Edition;
 
-/// Beyond so many answers, or bytes of them and their questions, all are forgotten. A list that is longer is not kept.
+/// The cache is cleared when it exceeds either limit. Keys count towards the size, and a larger
+/// response is not cached.
 const MOST: usize = 64;
 const MOST_BYTES: usize = 8 << 20;
 
-/// Answers by their questions.
+/// Response bodies by cache key.
 #[derive(Debug, Default)]
 pub(super) struct Answers(Mutex<HashMap<String, Bytes>>);
 
@@ -45,13 +46,15 @@ impl Answers {
     }
 }
 
-/// The lists of API v2 of the last edition that was asked for. They are kept in gzip only, which browsers and all clients in Go
-/// take: a plain list would take as much memory as its alerts do.
+/// Caches API v2 lists for the latest requested state version.
+///
+/// Only gzip responses are cached. Browsers and Go clients accept gzip, and an uncompressed list
+/// would take as much memory as its alerts.
 #[derive(Debug, Default)]
 pub(super) struct Lists(Mutex<Option<(Edition, Arc<Answers>)>>);
 
 impl Lists {
-    /// The list at `uri` as it was sent before, or else `list`.
+    /// Returns the cached list for `uri`, or awaits `list` and caches it.
     pub(super) async fn answer(
         &self,
         daemon: &Handle,
@@ -59,7 +62,8 @@ impl Lists {
         takes_gzip: bool,
         list: impl Future<Output = Answer>,
     ) -> Answer {
-        // Asked before the list is made: one that is newer than its edition is not found again.
+        // Read the version first. If the state changes while the list is built, the list is stored
+        // under an outdated version and never served.
         let edition = if takes_gzip { daemon.edition().await } else { None };
         let Some(edition) = edition else { return list.await };
         let (answers, question) = (self.of(edition), uri.to_string());
@@ -81,7 +85,8 @@ impl Lists {
     }
 }
 
-/// In pieces, so that a client which does not read counts among those that are being answered.
+/// Streams a cached body in chunks, so that a client that does not read it keeps counting towards
+/// the GET limit.
 fn sent_again(mut kept: Bytes) -> Answer {
     pieces::json(move |piece| {
         piece.extend_from_slice(&kept.split_to(kept.len().min(4096)));
@@ -89,7 +94,7 @@ fn sent_again(mut kept: Bytes) -> Answer {
     })
 }
 
-/// A body that is kept once all of it has been sent, unless it is too long.
+/// Copies a body into the cache once all of it has been sent, unless it is too large.
 struct Keeping {
     body: answer::Body,
     keeper: Option<Keeper>,

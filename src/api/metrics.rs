@@ -1,4 +1,4 @@
-//! The instruments of the server itself, and the metrics page.
+//! The HTTP server's own metrics, and `GET /metrics`.
 
 use std::time::Duration;
 
@@ -12,31 +12,30 @@ use super::Route;
 use super::answer::{self, Answer};
 use crate::metrics::register;
 
-/// What the server counts of its requests and of the alerts in them.
+/// Metrics about HTTP requests and the alerts that they carry.
 #[derive(Debug, Clone)]
 pub struct ApiMetrics {
     requests: IntCounterVec,
     durations: HistogramVec,
     alertmanager: AlertmanagerMetrics,
-    /// Open connections.
     pub(super) connections: IntGauge,
-    /// Connections closed to make room for others.
+    /// Connections closed to admit new ones.
     pub(super) displaced: IntCounter,
-    /// GET requests that are being answered.
+    /// GET requests in flight.
     pub(super) in_flight: IntGauge,
-    /// GET requests refused because of too many others.
+    /// GET requests rejected by the concurrency limit.
     pub(super) over_limit: IntCounter,
-    /// Alerts that came by push, by `status` (firing, resolved); invalid ones included.
+    /// Received alerts by `status` (firing, resolved), including invalid ones.
     received: IntCounterVec,
     /// Alerts that failed validation.
     invalid: IntCounter,
     /// Alerts dropped by `alert_relabel_configs`, by the index of the `rule`.
     pub(super) relabel_dropped: IntCounterVec,
-    /// Requests that had come through this tocsin before.
+    /// Pushes that had already passed through this instance.
     pub(super) looped: IntCounter,
 }
 
-/// Some of it again under the names that Alertmanager has for it.
+/// Duplicates some of the metrics under Alertmanager's names.
 #[derive(Debug, Clone)]
 struct AlertmanagerMetrics {
     durations: HistogramVec,
@@ -83,7 +82,7 @@ impl AlertmanagerMetrics {
 }
 
 impl ApiMetrics {
-    /// Registers the instruments; fails when one of the names is taken.
+    /// Registers the metrics. Fails if a name is already registered.
     pub fn new(registry: &Registry) -> Result<Self, prometheus::Error> {
         let counters = |name: &str, help: &str, labels: &[&str]| {
             register(registry, IntCounterVec::new(Opts::new(name, help), labels)?)
@@ -162,7 +161,6 @@ impl ApiMetrics {
         })
     }
 
-    /// Counts alerts that came by push.
     pub(super) fn receive(&self, firing: u64, resolved: u64, invalid: u64) {
         for received in [&self.received, &self.alertmanager.received] {
             received.with_label_values(&["firing"]).inc_by(firing);
@@ -172,7 +170,7 @@ impl ApiMetrics {
         self.alertmanager.invalid.inc_by(invalid);
     }
 
-    /// Counts a request that was answered; with the size of the answer in bytes, where it is known and counted.
+    /// Records a handled request. `size` is the response size in bytes, if it is to be recorded.
     pub(super) fn observe(
         &self,
         route: Option<Route>,
@@ -203,7 +201,7 @@ impl ApiMetrics {
     }
 }
 
-/// `GET /metrics`: everything registered, in the text format.
+/// Renders all registered metrics in the text exposition format.
 pub(super) fn page(registry: &Registry) -> Answer {
     let mut body = Vec::with_capacity(16 << 10);
     match TextEncoder::new().encode(&registry.gather(), &mut body) {

@@ -1,8 +1,8 @@
-//! The HTTP server: intake of alerts, Alertmanager's API v2, the part of Prometheus's API that concerns a forwarder,
-//! and the pages for operators. One file a resource.
+//! The HTTP server: intake of alerts, Alertmanager's API v2, the part of Prometheus's API that
+//! concerns a forwarder, and the pages for operators. One file a resource.
 //!
-//! Handlers hold no state of their own. What they need they ask of the daemon's [`Handle`](crate::daemon::Handle).
-//! Every error has the shape that clients of the original know.
+//! Handlers hold no state of their own. What they need they ask of the daemon's
+//! [`Handle`](crate::daemon::Handle). Every error has the shape that clients of the original know.
 
 mod alert_filter;
 pub mod alerts;

@@ -1,15 +1,15 @@
-//! `GET /api/v2/swagger.json`: the document that describes API v2, with the names that Alertmanager's has. From it
-//! clients are generated.
+//! `GET /api/v2/swagger.json`: the OpenAPI document for API v2. It uses Alertmanager's names,
+//! because clients are generated from it.
 
 use http::StatusCode;
 
 use super::answer::{self, Answer};
 
 const DOCUMENT: &str = include_str!("openapi.json");
-/// The one place that the route prefix changes.
+/// The only part of the document that depends on the route prefix.
 const BASE_PATH: &str = r#""basePath": "/api/v2/""#;
 
-/// The document, with `prefix` before its base path.
+/// Returns the document with `prefix` added to its base path.
 pub(super) fn document(prefix: &str) -> Answer {
     let base_path = format!(r#""basePath": "{}/api/v2/""#, prefix.trim_end_matches('/'));
     answer::json(StatusCode::OK, DOCUMENT.replacen(BASE_PATH, &base_path, 1))
@@ -22,7 +22,6 @@ mod tests {
     use super::*;
     use crate::api::{Route, route};
 
-    /// Every operation of the document is answered, and every reference leads somewhere.
     #[test]
     fn the_document_describes_what_is_there() {
         let document: Value = serde_json::from_str(DOCUMENT).unwrap();

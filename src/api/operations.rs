@@ -1,4 +1,4 @@
-//! The pages for operators: health, readiness, reload, Alertmanagers, queues.
+//! Operational endpoints: health, readiness, reload, Alertmanagers and queues.
 
 use std::collections::HashSet;
 
@@ -12,7 +12,7 @@ use super::query::{Query, matching};
 use crate::daemon::Handle;
 use crate::model::MatcherMode;
 
-/// `GET /`: what this is and what to point at it.
+/// `GET /` for clients other than browsers: a short usage hint.
 pub(super) fn root() -> Answer {
     answer::text(
         StatusCode::OK,
@@ -21,12 +21,12 @@ pub(super) fn root() -> Answer {
     )
 }
 
-/// `GET /-/healthy`: Alertmanager's answer.
+/// `GET /-/healthy`, with the same body as Alertmanager's.
 pub fn healthy() -> Answer {
     answer::text(StatusCode::OK, "OK")
 }
 
-/// `GET /-/ready`; with `?verbose` every part and how it is.
+/// `GET /-/ready`. With `?verbose`, also lists the state of each component.
 pub(super) async fn ready(daemon: &Handle, query: Option<&str>) -> Answer {
     let readiness = daemon.readiness();
     let status = if readiness.ready { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
@@ -47,7 +47,7 @@ pub(super) async fn ready(daemon: &Handle, query: Option<&str>) -> Answer {
     answer::text(status, body)
 }
 
-/// `POST /-/reload`: waits for the reload; Prometheus's answers.
+/// `POST /-/reload`. Waits for the reload, and responds as Prometheus does.
 pub(super) async fn reload(daemon: &Handle) -> Answer {
     match daemon.reload().await {
         Ok(()) => answer::empty(StatusCode::OK),
@@ -58,7 +58,7 @@ pub(super) async fn reload(daemon: &Handle) -> Answer {
     }
 }
 
-/// `GET /api/v1/alertmanagers`, in Prometheus's form.
+/// `GET /api/v1/alertmanagers`, in Prometheus's format.
 pub(super) fn alertmanagers(daemon: &Handle) -> Answer {
     let (active, dropped) = daemon.alertmanagers();
     let list =
@@ -81,7 +81,8 @@ pub(super) async fn queues(daemon: &Handle, drops: &RelabelDrops) -> Answer {
     answer::json(StatusCode::OK, format!("{body}\n"))
 }
 
-/// `POST /api/v1/rejected/retry`: sends what is true now of the rejected alerts that match `filter`.
+/// `POST /api/v1/rejected/retry`: resends the latest state of the rejected alerts that match
+/// `filter`.
 pub(super) async fn retry_rejected(
     daemon: &Handle,
     query: Option<&str>,
@@ -107,7 +108,7 @@ pub(super) async fn retry_rejected(
     }
 }
 
-/// What Alertmanager answers where `/api/v1` was, and what to write instead.
+/// Alertmanager's response for its removed API v1, plus the setting that fixes it.
 pub(super) fn removed_v1() -> Answer {
     let error = "The Alertmanager v1 API was deprecated in version 0.16.0 and is removed as of version 0.27.0 \
                  - please use the equivalent route in the v2 API: /api/v2/alerts \
@@ -116,7 +117,7 @@ pub(super) fn removed_v1() -> Answer {
     answer::json(StatusCode::GONE, body)
 }
 
-/// The answer of everything that an `alertmanager.yml` would bring.
+/// The response of every endpoint that needs an `alertmanager.yml` when none is loaded.
 pub(super) fn local_delivery() -> Answer {
     answer::json_string(
         StatusCode::NOT_FOUND,

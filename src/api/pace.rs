@@ -1,4 +1,5 @@
-//! How slowly a client may send and read. Whoever is slower has lost its network, or means to hold us up.
+//! The minimum transfer rate for clients. A slower client has lost its network or is trying to tie
+//! up the server.
 
 use std::io;
 use std::pin::Pin;
@@ -9,29 +10,29 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::Instant;
 
-/// What every request and every answer may take.
+/// The time that every request and response gets, whatever its size.
 const GRACE: Duration = Duration::from_secs(10);
-/// How many bytes have to come or go in each second more.
+/// Each multiple of this size adds one second.
 const LEAST_RATE: usize = 16 << 10;
-/// How often a connection is looked at.
 const LOOK: Duration = Duration::from_secs(2);
 
-/// How long `bytes` may take on their way.
+/// Returns how long the transfer of `bytes` may take.
 pub(super) fn allowance(bytes: usize) -> Duration {
     GRACE + Duration::from_secs((bytes / LEAST_RATE) as u64)
 }
 
-/// The answers that are on their way over one connection.
+/// Tracks how fast the client of one connection reads its responses.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Outflow(Arc<Mutex<Flow>>);
 
 #[derive(Debug, Default)]
 struct Flow {
-    /// Answers whose bodies the protocol has not taken whole: with HTTP/2 they wait there for the client.
+    /// Responses whose bodies hyper has not fully consumed. With HTTP/2, they wait there for the
+    /// client's flow control.
     answers: usize,
-    /// Whether the connection takes no more bytes at present.
+    /// True while writes to the connection block.
     is_full: bool,
-    /// Since when there has been something on its way, and how many bytes have left in that time.
+    /// When data started waiting to be sent. `sent` counts the bytes written since then.
     since: Option<Instant>,
     sent: usize,
 }
@@ -51,14 +52,15 @@ impl Outflow {
         }
     }
 
-    /// One more answer is on its way, until what this gives is dropped.
+    /// Counts a response as in flight until the guard is dropped.
     pub(super) fn answer(&self) -> Leaving {
         self.change(|flow| flow.answers += 1);
         Leaving(self.clone())
     }
 
-    /// Returns when the client takes its answers too slowly, or nothing from one look to the next while `others_wait`: what the
-    /// system has taken for it counts for minutes.
+    /// Returns when the client reads too slowly, or when it has read nothing between two checks
+    /// while `others_wait`. The second condition is needed because the bytes in the kernel's send
+    /// buffer alone earn a client minutes.
     pub(super) async fn too_slow(&self, others_wait: impl Fn() -> bool) {
         let mut before = None;
         loop {
@@ -72,13 +74,13 @@ impl Outflow {
         }
     }
 
-    /// The connection, its bytes counted.
+    /// Wraps `stream` to count the bytes written to it.
     pub(super) fn over<S>(&self, stream: S) -> Counted<S> {
         Counted { stream, flow: self.clone() }
     }
 }
 
-/// An answer on its way.
+/// Counts one response as in flight until it is dropped.
 #[derive(Debug)]
 pub(super) struct Leaving(Outflow);
 
@@ -88,7 +90,7 @@ impl Drop for Leaving {
     }
 }
 
-/// A connection whose bytes are counted as they leave.
+/// A connection that reports its writes to a [`SendMonitor`].
 #[derive(Debug)]
 pub(super) struct Counted<S> {
     stream: S,

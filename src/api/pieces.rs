@@ -1,4 +1,4 @@
-//! Long answers, which are written as they are sent: none is in memory as a whole, and none holds up other requests.
+//! Streams large JSON responses. They are never fully in memory and do not block other requests.
 
 use std::collections::VecDeque;
 use std::convert::Infallible;
@@ -17,14 +17,15 @@ use tokio::time::Instant;
 use super::answer::{self, Answer};
 use crate::in_place::in_place;
 
-/// An answer leaves in pieces of about this size, in bytes.
+/// The approximate size of a chunk.
 const PIECE: usize = 240 << 10;
-/// How many are kept to be filled again: so many may be on their way.
+/// How many chunk buffers are kept for reuse. This many may be in flight at once.
 const KEPT: usize = 3;
-/// How long a piece may take before others have their turn: to say what silences an alert may take long.
+/// How long a chunk may be filled before yielding to other tasks. Finding the silences of an alert
+/// can be slow.
 const AT_ONCE: Duration = Duration::from_millis(10);
 
-/// JSON of which `write` appends a little each time, until it breaks off.
+/// Streams the JSON that `write` appends. `write` is called until it returns `Break`.
 pub(super) fn json(
     write: impl FnMut(&mut Vec<u8>) -> ControlFlow<()> + Send + Unpin + 'static,
 ) -> Answer {
@@ -32,7 +33,7 @@ pub(super) fn json(
     answer::with_header(Response::new(body.boxed_unsync()), CONTENT_TYPE, "application/json")
 }
 
-/// A list with what `write` appends for each item, if anything.
+/// Streams a JSON array. An item for which `write` appends nothing is skipped.
 pub(super) fn list<T>(
     mut items: impl Iterator<Item = T> + Send + Unpin + 'static,
     write: impl Fn(T, &mut Vec<u8>) + Send + Unpin + 'static,
@@ -58,7 +59,7 @@ pub(super) fn list<T>(
 struct Pieces<W> {
     write: W,
     has_ended: bool,
-    /// The last pieces. Memory that is new each time would be a tenth of what a list costs.
+    /// Sent chunks, for reuse. Fresh allocations would add a tenth to the cost of a list.
     sent: VecDeque<Bytes>,
 }
 

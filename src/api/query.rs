@@ -1,4 +1,4 @@
-//! Query parameters, as go-openapi reads them.
+//! Parses query parameters as go-openapi does, and runs expensive queries on worker threads.
 
 use std::thread;
 
@@ -8,24 +8,25 @@ use tokio::sync::{Semaphore, oneshot};
 use super::answer::{self, Answer};
 use crate::model::{Allowance, MatcherMode, Matchers, Regex, RegexError};
 
-/// How many requests may compile and match their expressions at the same time.
+/// Limits the requests that compile and match regexes concurrently.
 static MATCHING: Semaphore = Semaphore::const_new(2);
 
-/// How many that have no expressions may be answered beside them.
+/// Limits the concurrent requests without regexes.
 static PLAIN: Semaphore = Semaphore::const_new(2);
 
-/// How much less than others their threads get while there is too little processor time, as nice(1) counts: a tenth.
+/// The nice(1) value of worker threads. Under CPU contention they get about a tenth of a normal
+/// thread's share.
 const NICENESS: i32 = 10;
 
-/// Runs what a request's expressions are needed for on a thread where it holds up nobody.
+/// Runs `work`, which may evaluate a client's regexes, on a low-priority thread.
 pub(super) async fn matching<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, Box<Answer>> + Send + 'static,
 ) -> Result<T, Box<Answer>> {
     in_line(&MATCHING, work).await
 }
 
-/// As [`matching`], but without an expression in its `filter` a request does not wait for those that have one: who asks
-/// why nobody was paged needs the answer now.
+/// Like [`run_query`], but a request without a regex in `filter` does not queue behind those with
+/// one. An on-call engineer who asks why an alert did not page needs a prompt response.
 pub(super) async fn filtering<T: Send + 'static>(
     query: Query,
     work: impl FnOnce(Query) -> Result<T, Box<Answer>> + Send + 'static,
@@ -40,10 +41,10 @@ async fn in_line<T: Send + 'static>(
 ) -> Result<T, Box<Answer>> {
     let turn = line.acquire().await;
     let (answer, made) = oneshot::channel();
-    // Whoever hangs up ends the wait, but not the work.
+    // The thread holds the permit, because the work continues if the client disconnects.
     let in_turn = move || {
         let _turn = turn;
-        // Linux counts each thread for itself. Where it may not be changed, alerts wait a little longer.
+        // On Linux, priority is per thread. If this fails, the query only delays alerts slightly.
         let _ = rustix::process::setpriority_process(None, NICENESS);
         let _ = answer.send(work());
     };
@@ -55,7 +56,7 @@ async fn in_line<T: Send + 'static>(
     made.await.unwrap_or_else(|_| failed("the answer could not be made: the log says why"))
 }
 
-/// The parameters of a request's query.
+/// The decoded query parameters of a request.
 #[derive(Debug)]
 pub(super) struct Query(Vec<(String, String)>);
 
@@ -75,12 +76,13 @@ impl Query {
             .map(|(_, value)| value.as_str())
     }
 
-    /// The last value of a parameter.
+    /// Returns the last value of a parameter.
     pub(super) fn last<'a>(&'a self, name: &'a str) -> Option<&'a str> {
         self.values(name).next_back()
     }
 
-    /// The last value of a switch; an empty or absent one is `default`, and any other text is false.
+    /// Parses the last value as a boolean. An empty or absent value is `default`, and an unknown
+    /// one is false.
     pub(super) fn switch(&self, name: &str, default: bool) -> bool {
         const TRUE: [&str; 10] =
             ["true", "1", "yes", "ok", "y", "on", "selected", "checked", "t", "enabled"];
@@ -90,7 +92,7 @@ impl Query {
         }
     }
 
-    /// The matchers of a parameter that may be repeated; the first bad one is the error's text.
+    /// Parses a repeatable parameter as matchers. The error describes the first invalid one.
     pub(super) fn matchers(
         &self,
         name: &str,
@@ -102,7 +104,7 @@ impl Query {
         self.values(name).map(parse).collect()
     }
 
-    /// A regular expression that a whole name has to match; an empty one is none.
+    /// Parses a parameter as an anchored regex. An empty or absent value is `None`.
     pub(super) fn regex(
         &self,
         name: &str,

@@ -12,13 +12,14 @@ use crate::config::AlertmanagerFile;
 use crate::daemon::Handle;
 use crate::model::{Allowance, LabelSet, MatcherMode};
 
-/// The receivers whose labels pass `receiver_matchers`, in the order of the file, those that no route uses included.
+/// Lists the receivers whose labels pass `receiver_matchers`, in configuration order. Receivers
+/// that no route uses are included.
 pub(super) async fn list(daemon: &Handle, query: Option<&str>, mode: MatcherMode) -> Answer {
     let Some(file) = daemon.alertmanager_config() else { return operations::local_delivery() };
     list_from(file, query, mode).await
 }
 
-/// The same list from a given configuration.
+/// Builds the same response from a given configuration.
 pub async fn list_from(
     file: Arc<AlertmanagerFile>,
     query: Option<&str>,

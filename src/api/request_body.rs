@@ -1,7 +1,8 @@
-//! Reading request bodies within bounds: of one body, of all bodies together, and of time.
+//! Reads request bodies with limits on the size of each, their total size, and time.
 //!
-//! A body counts as it arrives, not as it is announced. When all together are too large, the one that has been arriving
-//! the longest is given up, so that slow senders hold up nobody; and a part of the room is for small bodies only.
+//! Memory is counted as bytes arrive, not from `Content-Length`. At the total limit, the oldest
+//! incomplete body is evicted, so that slow senders cannot block others. Part of the budget is
+//! reserved for small bodies.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -17,17 +18,17 @@ use tokio::time::Instant;
 use super::pace::allowance;
 use crate::net::Exchange;
 
-/// How many bytes of bodies may be in memory at once, over all connections.
+/// The memory for request bodies, across all connections.
 const ALL_BODIES: usize = 128 << 20;
-/// How many of them may belong to bodies that are not small.
+/// The part of [`MAX_TOTAL_BYTES`] that large bodies may fill.
 const LARGE_BODIES: usize = 96 << 20;
-/// The largest small body: several times what Prometheus sends at once.
+/// The size above which a body is large. It is several times the size of a Prometheus batch.
 const SMALL: usize = 1 << 20;
-/// How many bytes of large bodies are read in a second, over all connections. To read and to parse so many takes a part of a
-/// processor; what is left is for the others.
+/// The read rate of large bodies, across all connections. Reading and parsing at this rate uses
+/// only part of one CPU, which leaves the rest for other requests.
 const LARGE_PER_SECOND: u64 = 100 << 20;
 
-/// The bounds of request bodies.
+/// The limits on request bodies. Clones share one memory budget.
 #[derive(Debug, Clone)]
 pub struct BodyLimits {
     room: Arc<Room>,
@@ -35,28 +36,24 @@ pub struct BodyLimits {
     patience: Duration,
 }
 
-/// Why a body was not read.
+/// Why a request body could not be read.
 #[derive(Debug, thiserror::Error)]
 pub enum BodyError {
-    /// Larger than one body may be.
     #[error("the request body is larger than {limit} bytes")]
     TooLarge {
-        /// The bound, in bytes.
         limit: usize,
     },
-    /// All bodies together are as large as they may be.
+    /// The memory budget for all bodies is exhausted.
     #[error("too many bytes of request bodies in flight, try again later")]
     Busy,
-    /// It came too slowly.
     #[error("the request body has not come within {0:?}")]
     Slow(Duration),
-    /// The connection broke.
     #[error("the request body broke off: {0}")]
     Broken(String),
 }
 
 impl BodyError {
-    /// The status that answers it.
+    /// The HTTP status to respond with.
     #[must_use]
     pub const fn status(&self) -> StatusCode {
         match self {
@@ -68,7 +65,7 @@ impl BodyError {
     }
 }
 
-/// A body and its share of the memory for bodies, which it gives back when dropped.
+/// A complete body. Dropping it returns its memory to the budget.
 #[derive(Debug)]
 pub struct WholeBody {
     bytes: Bytes,
@@ -82,19 +79,18 @@ impl AsRef<[u8]> for WholeBody {
 }
 
 impl BodyLimits {
-    /// At most `one` bytes a body, which has to be there within `patience`.
+    /// Each body may have up to `max_bytes` and must arrive within `timeout`.
     #[must_use]
     pub fn new(one: usize, patience: Duration) -> Self {
         Self { room: Arc::default(), one, patience }
     }
 
-    /// The same bounds, but for a body of at most `one` bytes.
+    /// Returns the same limits, with the size of one body capped at `max_bytes`.
     #[must_use]
     pub fn at_most(&self, one: usize) -> Self {
         Self { one: self.one.min(one), ..self.clone() }
     }
 
-    /// Reads the whole body of `request`.
     pub async fn read<B>(&self, request: Request<B>) -> Result<WholeBody, BodyError>
     where
         B: Body<Data = Bytes> + Unpin,
@@ -122,7 +118,8 @@ impl BodyLimits {
                 return Err(BodyError::TooLarge { limit: self.one });
             }
             share.grow(data.len())?;
-            // What is announced is believed as far as a quarter of it has come: growing would copy it again and again.
+            // Preallocate to avoid repeated copying, but trust `Content-Length` only up to four
+            // times what has arrived.
             if bytes.is_empty() {
                 bytes.reserve(announced.min(4 * data.len()));
             }
@@ -139,16 +136,16 @@ impl BodyLimits {
     }
 }
 
-/// The memory for all bodies.
+/// The memory budget that all bodies share.
 #[derive(Debug, Default)]
 struct Room(Mutex<Bodies>);
 
 #[derive(Debug, Default)]
 struct Bodies {
     used: usize,
-    /// Those that have not come whole, the oldest first.
+    /// The incomplete bodies, oldest first.
     arriving: BTreeMap<u64, Arriving>,
-    /// When more of a large body may be read.
+    /// When the next chunk of a large body may be read.
     next_large: Option<Instant>,
     next: u64,
 }
@@ -174,12 +171,12 @@ impl Room {
 }
 
 impl Bodies {
-    /// Makes room for `more` bytes of the body `id`, which has `size` so far.
+    /// Evicts other bodies until `more` bytes fit for body `id`, which has `size` bytes so far.
     fn make_room(&mut self, id: u64, size: usize, more: usize) -> Result<(), BodyError> {
         let is_large = size + more > SMALL;
         let most = if is_large { LARGE_BODIES } else { ALL_BODIES };
         while self.used + more > most {
-            // A large body takes nothing from small ones.
+            // A large body never evicts a small one.
             let mut others = self
                 .arriving
                 .iter()
@@ -196,14 +193,14 @@ impl Bodies {
     }
 }
 
-/// The memory that one body has.
+/// One body's part of the memory budget.
 #[derive(Debug)]
 struct Share {
     room: Arc<Room>,
     id: u64,
-    /// Woken when the body is given up for others.
+    /// Notified when the body is evicted.
     given_up: Arc<Notify>,
-    /// Its size, once it is whole.
+    /// The size of the complete body, or 0 while it is arriving.
     whole: usize,
 }
 
@@ -219,7 +216,7 @@ impl Share {
         Ok(())
     }
 
-    /// When a large body of which `read` bytes were read may go on.
+    /// Accounts for `read` bytes of a large body, and returns when reading may continue.
     fn turn(&self, read: usize) -> Instant {
         let mut bodies = self.room.lock();
         let now = Instant::now();
@@ -229,7 +226,7 @@ impl Share {
         turn
     }
 
-    /// From now on nobody takes its memory away.
+    /// Marks the body as complete, after which it cannot be evicted.
     fn is_whole(&mut self) -> Result<(), BodyError> {
         let body = self.room.lock().arriving.remove(&self.id);
         self.whole = body.ok_or(BodyError::Busy)?.size;
@@ -327,7 +324,7 @@ mod tests {
         assert_eq!(error.status(), StatusCode::REQUEST_TIMEOUT);
     }
 
-    /// A body of so many pieces.
+    /// A body of `count` chunks of 100 kB.
     struct Pieces(usize);
 
     impl Body for Pieces {
@@ -344,7 +341,6 @@ mod tests {
         }
     }
 
-    /// A body of which no byte ever comes.
     struct Silent;
 
     impl Body for Silent {

@@ -1,13 +1,14 @@
-//! Which handler a method and a path lead to. The set is closed, so that metrics can carry the handler's name.
+//! Maps a method and path to a handler. The set of routes is closed, so it is safe as a metric
+//! label.
 
 use http::Method;
 
-/// Everything that the server answers, by its path below the route prefix.
+/// An endpoint, identified by its path below the route prefix.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Route {
     /// `GET /`
     Root,
-    /// `GET /ui/HASH/FILE`: what the page is made of
+    /// `GET /ui/HASH/FILE`: a static file of the web UI
     PageFile,
     /// `GET /-/healthy`
     Healthy,
@@ -17,7 +18,7 @@ pub enum Route {
     Reload,
     /// `GET /metrics`
     Metrics,
-    /// `GET /api/v1/alertmanagers`, as Prometheus has it
+    /// `GET /api/v1/alertmanagers`, as in Prometheus
     Alertmanagers,
     /// `GET /api/v1/queues`
     Queues,
@@ -31,7 +32,7 @@ pub enum Route {
     HistoryNotification,
     /// `GET /api/v1/explain`, or `/api/v1/explain/{fingerprint}`
     Explain,
-    /// `GET /api/v1/groups`: what fires, for the page
+    /// `GET /api/v1/groups`: firing alerts for the web UI
     PageGroups,
     /// `GET /api/v1/silenced`
     Silenced,
@@ -47,7 +48,7 @@ pub enum Route {
     GetAlerts,
     /// `POST /api/v2/alerts`
     PostAlerts,
-    /// What Alertmanager answered under `/api/v1` before 0.27
+    /// Alertmanager's API v1, which was removed in 0.27
     RemovedV1,
     /// `GET /api/v2/alerts/groups`
     Groups,
@@ -61,27 +62,27 @@ pub enum Route {
     GetSilence,
     /// `DELETE /api/v2/silence/{silenceID}`
     DeleteSilence,
-    /// `GET /api/v2/swagger.json`: the document that describes the API
+    /// `GET /api/v2/swagger.json`
     OpenApi,
 }
 
-/// Why a request leads nowhere.
+/// Why a request has no route.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum NoRoute {
     NotFound,
-    /// The path exists, but not with this method; the methods that it has, as the `Allow` header lists them.
+    /// The path exists, but not for this method. Holds the value of the `Allow` header.
     Method(&'static str),
 }
 
 impl Route {
-    /// Whether it is answered however many others are asked: who watches tocsin must not take it for dead, and the page
-    /// is blank if one of its files is missing. None of these answers takes much work.
+    /// Returns true if `--web.get-concurrency` does not apply. A rejected probe would make tocsin
+    /// look dead, and one missing file leaves the web UI blank. All these responses are cheap.
     #[must_use]
     pub(super) const fn is_always_answered(self) -> bool {
         matches!(self, Self::Root | Self::PageFile | Self::Healthy | Self::Ready | Self::Metrics)
     }
 
-    /// The path, as the metrics' label `handler` shows it.
+    /// The value of the `handler` metric label.
     #[must_use]
     pub const fn handler(self) -> &'static str {
         match self {
@@ -115,10 +116,10 @@ impl Route {
     }
 }
 
-/// The route of `method` and `path`, a path below the route prefix that begins with `/`.
+/// Finds the route. `path` is relative to the route prefix and starts with `/`.
 pub fn route(method: &Method, path: &str) -> Result<Route, NoRoute> {
     if let Some(rest) = path.strip_prefix("/api/v2/") {
-        // go-openapi takes a path with a slash at its end for the same.
+        // go-openapi ignores a trailing slash.
         return api_v2(method, rest.strip_suffix('/').unwrap_or(rest));
     }
     let read = |route| {
@@ -159,7 +160,7 @@ pub fn route(method: &Method, path: &str) -> Result<Route, NoRoute> {
     }
 }
 
-/// The route of what comes after `/api/v2/`.
+/// Finds the route for the part of a path after `/api/v2/`.
 fn api_v2(method: &Method, path: &str) -> Result<Route, NoRoute> {
     let get = |route| if *method == Method::GET { Ok(route) } else { Err(NoRoute::Method("GET")) };
     match path {
@@ -188,7 +189,8 @@ fn api_v2(method: &Method, path: &str) -> Result<Route, NoRoute> {
     }
 }
 
-/// The path below `prefix` (`/`, or `/some/path` without a slash at the end); `None` if it is not below.
+/// Strips `prefix` from `path`, or returns `None` if `path` is outside it. `prefix` is `/` or has
+/// no trailing slash.
 #[must_use]
 pub fn below_prefix<'a>(prefix: &str, path: &'a str) -> Option<&'a str> {
     if prefix == "/" {

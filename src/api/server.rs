@@ -1,4 +1,4 @@
-//! Serving connections: from a request to its handler and back.
+//! Serves connections and dispatches requests to their handlers.
 
 use std::convert::Infallible;
 use std::error::Error;
@@ -34,36 +34,31 @@ use crate::daemon::Handle;
 use crate::forward::{TOCSIN_ID, TOCSIN_PATH, tocsin_path};
 use crate::net::{Activity, Connection, Listener};
 
-/// How long a client may take for the head of its first request, and how often an HTTP/2 client is asked whether it
-/// lives.
+/// How long a client may take to send the headers of its first request. Also the HTTP/2 ping
+/// interval.
 const HEADER_PATIENCE: Duration = Duration::from_secs(30);
 
-/// How long a connection is kept for the next request. Prometheus keeps its side for 5 minutes: whoever closes first may
-/// cut off a request that the other is just sending, so it should be the client.
+/// How long an idle connection stays open. Prometheus closes its side after 5m, and the client
+/// should close first: a server that does may cut off a request that is just being sent.
 const IDLE_PATIENCE: Duration = Duration::from_secs(6 * 60);
-/// How many requests a connection may have under way: each may have an answer that waits to be taken.
+/// Limits the concurrent HTTP/2 requests per connection, because each may hold an unread response.
 const STREAMS: u32 = 16;
 
-/// What the server is made of.
+/// The server's settings and dependencies.
 pub struct ApiConfig {
     pub daemon: Arc<Handle>,
-    /// The rules by which pushed alerts are accepted.
     pub intake: Intake,
-    /// The bounds of request bodies.
     pub limits: BodyLimits,
-    /// Which pages may use the API from a browser.
     pub origins: Origins,
-    /// The web page.
+    /// The web UI's static files.
     pub page: PageFiles,
-    /// How many GET requests are answered at once.
     pub get_limit: GetLimit,
-    /// How long a request may take; zero for any time (`--web.timeout`).
+    /// `--web.timeout`; zero means no timeout.
     pub timeout: Duration,
     /// The prefix of all paths: `/`, or `/some/path`.
     pub route_prefix: String,
-    /// Where the metrics page finds all instruments.
+    /// The registry that `/metrics` exposes.
     pub registry: Registry,
-    /// The server's own instruments.
     pub metrics: ApiMetrics,
 }
 
@@ -75,7 +70,6 @@ pub struct Api {
 }
 
 impl Api {
-    /// A server made of `config`.
     #[must_use]
     pub fn new(config: ApiConfig) -> Self {
         let id =
@@ -135,7 +129,7 @@ impl Api {
         if takes_gzip { compress::gzip(answer) } else { answer }
     }
 
-    /// The answer of a handler, within the bounds of what may be asked at once and of the time that it may take.
+    /// Runs the handler, subject to the GET concurrency limit and the request timeout.
     async fn answer<B>(&self, route: Route, request: Request<B>) -> Answer
     where
         B: Body<Data = Bytes> + Unpin + Send,
@@ -277,19 +271,19 @@ fn takes_gzip<B>(request: &Request<B>) -> bool {
     request.method() == Method::GET && compress::is_accepted(request.headers())
 }
 
-/// Whether a browser asks, which wants to show a page.
+/// Returns true for a browser's navigation request.
 fn takes_html(headers: &HeaderMap) -> bool {
     let accepted = headers.get_all(ACCEPT).iter().filter_map(|value| value.to_str().ok());
     accepted.into_iter().any(|types| types.contains("text/html"))
 }
 
-/// The last segment of a path.
+/// Returns the last segment of `path`.
 fn silence_id(path: &str) -> &str {
     path.trim_end_matches('/').rsplit('/').next().unwrap_or_default()
 }
 
-/// Serves the connections of one listener until `stop`; then lets the requests in flight finish, and returns.
-/// The caller sets the deadline for that.
+/// Serves the listener's connections until `stop` is cancelled, then waits for the requests in
+/// flight. The caller sets the deadline for that wait.
 pub async fn serve(mut listener: Listener, api: Arc<Api>, web: Arc<Web>, stop: CancellationToken) {
     let mut connections = JoinSet::new();
     loop {
@@ -299,7 +293,7 @@ pub async fn serve(mut listener: Listener, api: Arc<Api>, web: Arc<Web>, stop: C
                 let (api, web, stop) = (Arc::clone(&api), Arc::clone(&web), stop.clone());
                 connections.spawn(serve_connection(connection, api, web, stop));
             }
-            // Tasks that have ended are forgotten as they end.
+            // Reap finished tasks.
             Some(_ended) = connections.join_next() => {}
         }
     }
@@ -307,7 +301,7 @@ pub async fn serve(mut listener: Listener, api: Arc<Api>, web: Arc<Web>, stop: C
     while connections.join_next().await.is_some() {}
 }
 
-/// Serves one connection until either side ends it, or until it has kept us waiting for too long.
+/// Serves one connection until either side closes it or the client is too slow.
 async fn serve_connection(
     connection: Connection,
     api: Arc<Api>,
@@ -323,7 +317,7 @@ async fn serve_connection(
         }
     };
     metrics.connections.inc();
-    // The requests first: one that has just come counts.
+    // Poll requests first, so that one that has just arrived is seen before any timeout.
     let ended = tokio::select! {
         biased;
         ended = serve_requests(connection, &activity, &outflow, api, web, stop) => ended,
@@ -336,12 +330,12 @@ async fn serve_connection(
     };
     metrics.connections.dec();
     if let Err(error) = ended {
-        // Broken and idle connections are the client's business; the requests on them were answered or not begun.
+        // Only a debug message: each request on the connection was either handled or never started.
         tracing::debug!(component = "web", remote = %peer, err = %error, "Connection ended");
     }
 }
 
-/// TLS first if the web configuration asks for it, then requests.
+/// Performs the TLS handshake, if TLS is configured, and then serves requests.
 async fn serve_requests(
     connection: Connection,
     activity: &Activity,

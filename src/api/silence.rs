@@ -10,7 +10,7 @@ use crate::daemon::{Handle, SilenceRefusal, clock};
 use crate::engine::SilenceError;
 use crate::model::{GettableSilence, push_json, quote};
 
-/// The silence, whatever its state, as long as it is kept.
+/// Returns a silence in any state, until retention removes it.
 pub(super) async fn get(daemon: &Handle, id: &str) -> Answer {
     if let Some(refusal) = refuse_id(id) {
         return refusal;
@@ -28,7 +28,7 @@ pub(super) async fn get(daemon: &Handle, id: &str) -> Answer {
     answer::json(StatusCode::OK, json)
 }
 
-/// Ends the silence now; answers when that is durable. One that has ended already stays as it is.
+/// Expires a silence, and responds once that is durable. An expired silence is left unchanged.
 pub(super) async fn delete(daemon: &Handle, id: &str) -> Answer {
     if let Some(refusal) = refuse_id(id) {
         return refusal;
@@ -48,7 +48,7 @@ pub(super) async fn delete(daemon: &Handle, id: &str) -> Answer {
     }
 }
 
-/// go-openapi's check of the path.
+/// Returns go-openapi's 422 response if `id` is not a UUID.
 fn refuse_id(id: &str) -> Option<Answer> {
     uuid::Uuid::parse_str(id).is_err().then(|| {
         let message = format!("silenceID in path must be of type uuid: {}", quote(id));

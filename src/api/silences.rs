@@ -1,4 +1,4 @@
-//! `GET /api/v2/silences` and `POST /api/v2/silences`.
+//! `/api/v2/silences` and `/api/v2/silence/{id}`.
 
 use bytes::Bytes;
 use http::{Request, StatusCode};
@@ -19,14 +19,15 @@ use crate::model::{
     decode_silence, push_json,
 };
 
-/// The silences that have all the matchers of `filter` literally and are in a state that is asked for: active ones by
-/// their end, pending ones by their start, expired ones by their end from the latest on.
+/// Lists the silences that contain every matcher of `filter` literally and are in a requested
+/// state. Active ones come first, by end time; then pending ones, by start time; then expired ones,
+/// most recent first.
 pub(super) async fn list(daemon: &Handle, query: Option<&str>, mode: MatcherMode) -> Answer {
     let Some(view) = daemon.delivery().await else { return operations::local_delivery() };
     list_from(view, query, mode, clock::now()).await
 }
 
-/// The same list from a given engine state and time.
+/// Builds the same response from a given engine state and time.
 pub async fn list_from(
     view: DeliveryView,
     query: Option<&str>,
@@ -66,11 +67,11 @@ pub async fn list_from(
     })
 }
 
-/// A silence is refused for its own size long before.
+/// Far above the size limit of a silence, which gives the more specific error.
 const LARGEST: usize = 8 << 20;
 
-/// Makes a silence or, with an id, changes one; answers when that is durable. A change that would rewrite what the
-/// silence has held ends it and makes a new one.
+/// Creates a silence, or updates the one with the given ID, and responds once that is durable. An
+/// update that would change what the silence muted in the past expires it and creates a new one.
 pub(super) async fn post<B>(daemon: &Handle, limits: &BodyLimits, request: Request<B>) -> Answer
 where
     B: Body<Data = Bytes> + Unpin + Send,
@@ -84,7 +85,7 @@ where
         Ok(body) => body,
         Err(error) => return answer::json_string(error.status(), &error.to_string()),
     };
-    // go-openapi asks what the answer may be only where there is no body.
+    // go-openapi checks `Accept` only if the request has no body.
     if let Some(refusal) = not_acceptable.filter(|_| body.as_ref().is_empty()) {
         return refusal;
     }
@@ -118,7 +119,8 @@ pub fn answer_set(result: Result<SmolStr, SilenceRefusal>) -> Answer {
     }
 }
 
-/// The answer where a silence is one that API v2 cannot show.
+/// Returns an error response if the silence has several matcher sets, which API v2 cannot
+/// represent.
 pub(super) fn refuse_sets(silence: &Silence) -> Option<Answer> {
     (silence.matcher_sets.len() > 1).then(|| {
         let message = format!(

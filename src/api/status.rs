@@ -7,7 +7,7 @@ use super::answer::{self, Answer};
 use crate::daemon::{ALERTMANAGER_VERSION, Handle};
 use crate::gossip::ClusterView;
 
-/// Cluster, configuration, start and version.
+/// Returns the cluster status, configuration, start time and version.
 pub(super) fn show(daemon: &Handle) -> Answer {
     let body = json!({
         "cluster": cluster(daemon.cluster()),

@@ -1,7 +1,8 @@
-//! What the web configuration file asks of every connection and request: TLS, rate limit, login, headers.
+//! Applies `--web.config.file` to connections and requests: TLS, rate limit, basic auth and
+//! headers.
 //!
-//! The file is looked at for every connection and request, so whoever is taken out of it is refused at once. While it cannot
-//! be used the last good one stays in force, with an error in the log.
+//! The file is checked for changes on every connection and request, so a removed user is rejected
+//! immediately. If the file is invalid, tocsin logs an error and keeps the last valid settings.
 
 use std::io;
 use std::os::unix::fs::MetadataExt as _;
@@ -19,33 +20,33 @@ use super::Api;
 use super::answer::{self, Answer};
 use crate::net::{Connection, Peer, WebError, WebSettings};
 
-/// A file that opens what was closed may be half written: it has to stay as it is for so long.
+/// How long a file must stay unchanged before it may relax security. It could be half written.
 const SETTLED: Duration = Duration::from_secs(1);
 
 /// The web configuration (`--web.config.file`).
 #[derive(Debug)]
 pub struct Web {
     file: Option<PathBuf>,
-    /// Held to look up or swap a value only.
+    /// Locked only to read or swap the value.
     current: Mutex<Current>,
 }
 
 #[derive(Debug)]
 struct Current {
     settings: Arc<WebSettings>,
-    /// The file when it was last read.
+    /// The version of the file that was last read.
     version: Option<Version>,
 }
 
-/// What tells one version of a file from another: device, inode, size, and the times of the last changes.
+/// Detects changes to a file: device, inode, size, mtime and ctime.
 type Version = (u64, u64, u64, (i64, i64), (i64, i64));
 
 impl Web {
-    /// Reads the file; without one everybody may ask, without TLS.
+    /// Reads the file. Without a file, there is no authentication and no TLS.
     ///
     /// # Errors
     ///
-    /// The file or something that it names cannot be used.
+    /// Fails if the file, or a file that it refers to, is unreadable or invalid.
     pub fn load(file: Option<&Path>) -> Result<Self, WebError> {
         let version =
             file.and_then(|file| std::fs::metadata(file).ok()).map(|metadata| version(&metadata));
@@ -56,13 +57,12 @@ impl Web {
         })
     }
 
-    /// Whether connections are under TLS.
     #[must_use]
     pub fn is_tls(&self) -> bool {
         self.current.lock().unwrap_or_else(PoisonError::into_inner).settings.tls.is_some()
     }
 
-    /// What the file says now.
+    /// Returns the current settings, reloading the file if it has changed.
     async fn settings(&self) -> Arc<WebSettings> {
         let current = || self.current.lock().unwrap_or_else(PoisonError::into_inner);
         let Some(file) = &self.file else { return Arc::clone(&current().settings) };
@@ -103,7 +103,7 @@ impl Web {
         Arc::clone(&current.settings)
     }
 
-    /// Makes a connection what the file asks for.
+    /// Performs the TLS handshake if TLS is configured.
     pub(super) async fn handshake(&self, connection: Connection) -> io::Result<Connection> {
         match &self.settings().await.tls {
             Some(tls) => tls.handshake(connection).await.map_err(io::Error::other),
@@ -111,7 +111,8 @@ impl Web {
         }
     }
 
-    /// Answers a request of `peer` if it may be answered, in exporter-toolkit's order: rate limit, headers, login.
+    /// Passes a request to `handler` if it is allowed. As in exporter-toolkit, the rate limit comes
+    /// first, and the configured headers are also set when authentication fails.
     pub(super) async fn guard<B>(&self, api: &Api, request: Request<B>, peer: Peer) -> Answer
     where
         B: Body<Data = Bytes> + Unpin + Send,

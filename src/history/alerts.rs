@@ -1,4 +1,4 @@
-//! Which alerts have fired.
+//! Finds the alerts that have fired.
 
 use std::time::Duration;
 
@@ -12,13 +12,13 @@ use super::search::{HistoryError, Search};
 use super::texts::{Parts, TextsReader};
 use crate::model::{Fingerprint, HashedMap, LabelSet, Matchers, Timestamp, summary};
 
-/// How long a search may take.
 const PATIENCE: Duration = Duration::from_secs(5);
-/// How many alerts that are not searched for are remembered. To read the labels of more once again is faster.
+/// How many non-matching alerts a scan remembers. Beyond that, rereading their labels is faster.
 const REMEMBERED: usize = 50_000;
 
 impl History {
-    /// The alerts with such labels that fired before `until`: since when last, and all their labels. Reads the disk.
+    /// Returns the matching alerts that fired before `until`, each with its latest start time.
+    /// Blocks on I/O.
     pub fn alerts(
         &self,
         labels: &Matchers,
@@ -37,7 +37,7 @@ impl History {
         Ok(found)
     }
 
-    /// Visits all alerts that fired at `since` or later. Reads the disk.
+    /// Visits every alert that was firing at or after `since`. Blocks on I/O.
     pub fn visit_since(
         &self,
         since: Timestamp,
@@ -50,18 +50,19 @@ impl History {
     }
 }
 
-/// The alerts that a search is about, by the hashes of their labels.
+/// Returns the label hashes of the alerts that match a search.
 pub(super) fn searched(
     connection: &Connection,
     search: &Search,
 ) -> Result<HashedMap<()>, HistoryError> {
     let mut found = HashedMap::default();
     let text = search.text.to_lowercase();
-    // Of an alert that fired later there was no notification before.
+    // An alert that fired after `until` cannot be in a notification from before it.
     let until = search.until.filter(|_| search.hours_from.is_none()).map_or(i64::MAX, millis);
     visit(connection, (i64::MIN, until), &search.labels, |last, labels, texts| {
         let has_text = |value: &str| value.to_lowercase().contains(&text);
-        // Few have the text anywhere: where it is matters only of these.
+        // Few alerts contain the text at all, so check the packed form before the individual
+        // values.
         let is_found = text.is_empty()
             || (has_text(labels.as_packed()) && labels.iter().any(|(_, value)| has_text(value)))
             || match last.texts {
@@ -82,8 +83,8 @@ pub(super) fn searched(
     Ok(found)
 }
 
-/// Visits all alerts with such labels that fired between two times, each with the last that was known of it at the second:
-/// the newest first. Those that nobody has resolved still fire.
+/// Visits each matching alert that fired between `from` and `until`, newest first, with its last
+/// change as of `until`. An alert with no recorded resolve counts as still firing.
 pub(super) fn visit(
     connection: &Connection,
     (from, until): (i64, i64),
@@ -94,7 +95,7 @@ pub(super) fn visit(
     let mut texts = TextsReader::only(connection, Parts::of(labels));
     let mut seen: HashedMap<()> = HashedMap::default();
     blocks::visit_back(connection, |change| {
-        // One that was resolved late enough counts, as if it still fired.
+        // Skip a resolve at or after `from`, so that the scan reaches the firing that it ended.
         if change.at > until
             || (change.texts.is_none() && change.at >= from)
             || seen.contains_key(&change.alert)

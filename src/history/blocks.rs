@@ -1,9 +1,9 @@
-//! When alerts fired, and what they say. A row for each would cost as much as to receive the alert, so that a row is a
-//! block of many.
+//! The `changes` table: when alerts fired and resolved.
 //!
-//! `changes` lists alerts that began to fire or are resolved, [`CHANGE`] bytes each. The row of `texts` with the same id has
-//! what those that began to fire say, in the same order. Nothing is looked up or changed later: whoever reads puts the
-//! changes together.
+//! A row per change would cost as much as receiving the alert, so each row is a block of changes,
+//! [`CHANGE_BYTES`] bytes each. The `texts` row with the same ID holds the content of the alerts
+//! that started firing, in the same order. The writer only appends; readers combine the changes
+//! into firings.
 
 use rusqlite::{Connection, params};
 
@@ -13,22 +13,21 @@ use super::schema::{PAGE, from_nanos, millis, nanos, timestamp};
 use super::texts::{Place, TextsWriter};
 use crate::model::{Alert, HashedMap, Timestamp};
 
-/// How many bytes a change has.
 const CHANGE: usize = 25;
-/// How large a block gets, in bytes of changes and of texts: the changes fit into a page of the file, and whoever wants one
-/// text reads all.
+/// The size at which a block is written immediately, as (changes, content). The changes fit in one
+/// SQLite page, and reading one alert's content means reading all of it.
 const MOST: (usize, usize) = (PAGE - CHANGE, 60 << 10);
-/// A block of at least so many bytes is not added to any more: all of it is written each time.
+/// The size at which a written block is closed, because every write rewrites the whole block.
 const ENOUGH: (usize, usize) = (4 << 10, 16 << 10);
 
-/// What an alert does.
+/// The discriminants are stored on disk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {
     Firing,
-    /// It may be known already: the history says it once more.
+    /// Repeats a firing that may already be recorded.
     StillFiring,
     Resolved,
-    /// Resolved because nobody repeated it.
+    /// Resolved because the rule engine stopped resending it.
     TimedOut,
 }
 
@@ -38,32 +37,34 @@ impl Kind {
     }
 }
 
-/// An alert begins to fire, or is resolved.
+/// An alert starts firing or resolves.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Change {
-    /// The hash of its labels.
+    /// The hash of the alert's labels.
     pub(super) alert: u64,
-    /// Since when it fires, or is resolved.
+    /// The alert's `startsAt`, or its `endsAt` if it resolved.
     pub(super) since: Timestamp,
-    /// When we heard that: in nanoseconds, so that `tocsin replay` knows what came first.
+    /// When tocsin received the change. Stored in nanoseconds, so that `tocsin replay` can order
+    /// changes.
     pub(super) heard_at: Timestamp,
     pub(super) kind: Kind,
 }
 
-/// The block that is being filled.
+/// The block that the writer is filling.
 #[derive(Default)]
 pub(super) struct Block {
-    /// Its row, once it has one, and how much of `changes` is there.
+    /// The block's row ID, once it has been written. `written` counts the bytes of `changes` in
+    /// that row.
     id: Option<i64>,
     written: usize,
-    /// The last time in it.
+    /// The latest receive time in the block.
     until: i64,
     changes: Vec<u8>,
     texts: TextsWriter,
 }
 
 impl Block {
-    /// Adds a change, with what the alert says if it begins to fire.
+    /// Adds a change, and the alert's content if it starts firing.
     pub(super) fn push(
         &mut self,
         connection: &Connection,
@@ -84,7 +85,7 @@ impl Block {
         if self.is_beyond(MOST) { self.write(connection) } else { Ok(()) }
     }
 
-    /// Writes the block as it stands.
+    /// Writes the block if it has changed.
     pub(super) fn write(&mut self, connection: &Connection) -> rusqlite::Result<()> {
         if self.changes.len() == self.written {
             return Ok(());
@@ -113,13 +114,12 @@ impl Block {
     }
 }
 
-/// A change as a block has it, the times in milliseconds.
+/// A decoded change. Times are in milliseconds.
 #[derive(Debug, Clone, Copy)]
 struct Packed {
     alert: u64,
     since: i64,
     heard_at: i64,
-    /// The same in nanoseconds.
     exactly: i64,
     is_firing: bool,
     kind: u8,
@@ -142,22 +142,23 @@ impl Packed {
         }
     }
 
-    /// When it was so, as people see it.
+    /// The time that users see: when a firing alert was received, or when a resolved one ended.
     fn at(&self) -> i64 {
         if self.is_firing { self.heard_at } else { self.since }
     }
 }
 
-/// A time for which an alert fired.
+/// One firing of an alert, with the location of its content.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Span {
-    /// The hash of its labels.
+    /// The hash of the alert's labels.
     pub(super) alert: u64,
     pub(super) times: Firing,
     pub(super) texts: Place,
 }
 
-/// The firings as they were known at `until`: of the alert whose labels have this hash, or of all.
+/// Returns the firings as known at `until`, for the alert with the given label hash or for all
+/// alerts.
 pub(super) fn firings(
     connection: &Connection,
     of: Option<u64>,
@@ -200,7 +201,7 @@ pub(super) fn firings(
                     (known.times.resolved_at, known.times.timed_out) = (None, false);
                     continue;
                 }
-                // Nobody has heard how it ended.
+                // No resolve was recorded, so the previous firing ends where this one starts.
                 known.times.resolved_at.get_or_insert(span.times.accepted_at);
             }
             last.insert(change.alert, firings.len());
@@ -210,20 +211,20 @@ pub(super) fn firings(
     Ok(firings)
 }
 
-/// What happened to an alert, the times in milliseconds.
+/// A change as [`visit_back`] reports it. Times are in milliseconds.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Changed {
-    /// The hash of its labels.
+    /// The hash of the alert's labels.
     pub(super) alert: u64,
-    /// Since when it fires, or is resolved.
+    /// The alert's `startsAt`, or its `endsAt` if it resolved.
     pub(super) since: i64,
-    /// When it was accepted, or is resolved.
+    /// When the alert was accepted, or when it resolved.
     pub(super) at: i64,
-    /// What it says, if it began to fire.
+    /// The location of the alert's content. `None` for a resolve.
     pub(super) texts: Option<Place>,
 }
 
-/// Visits all changes, from the newest to the oldest.
+/// Visits all changes, newest first.
 pub(super) fn visit_back<E: From<rusqlite::Error>>(
     connection: &Connection,
     mut visit: impl FnMut(&Changed) -> Result<(), E>,
@@ -340,7 +341,7 @@ mod tests {
             (&first, 101, Kind::Firing),
             (&first, 200, Kind::TimedOut),
             (&second, 301, Kind::Firing),
-            // After a start of ours.
+            // After a restart.
             (&second, 400, Kind::StillFiring),
         ] {
             push(&mut block, &file, 1, alert, at, kind);

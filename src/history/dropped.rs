@@ -1,26 +1,25 @@
-//! Alerts that never came in: a relabelling rule or a limit dropped them.
+//! Finds alerts that a relabelling rule or a limit dropped at intake.
 
 use super::keeper::History;
 use super::schema::{millis, timestamp};
 use super::search::HistoryError;
 use crate::model::{Matchers, Timestamp};
 
-/// How many dropped alerts are looked at.
 const DROPS: u32 = 10_000;
 
-/// An alert that never came in.
+/// An alert that was dropped at intake.
 #[derive(Debug, Clone)]
 pub struct Dropped {
     pub labels: String,
-    /// The rule or the limit.
+    /// The rule or limit that dropped it.
     pub by: String,
-    /// The last time.
+    /// When it was last dropped.
     pub at: Timestamp,
     pub times: u64,
 }
 
 impl History {
-    /// The last alert with such labels that was not accepted, at `since` or later. Reads the disk.
+    /// Returns the most recent matching alert that was dropped at or after `since`. Blocks on I/O.
     pub fn dropped(
         &self,
         wanted: &Matchers,

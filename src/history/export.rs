@@ -1,4 +1,5 @@
-//! A copy of the history for people, with tables as `docs/history.md` describes them: what tocsin writes is made for writing.
+//! Exports the history to plain SQL tables that users can query. The live file packs its rows for
+//! fast writes, so SQL cannot read them.
 
 use std::fs::OpenOptions;
 use std::os::unix::fs::OpenOptionsExt as _;
@@ -59,7 +60,7 @@ CREATE TABLE notified_alerts (
   outcome TEXT NOT NULL);
 ";
 
-/// For the questions of `docs/history.md`, and for others like them.
+/// Indexes for the documented example queries and similar ones.
 const INDEXES: &str = "
 CREATE INDEX firings_by_alert ON firings (alert, starts_at);
 CREATE INDEX firings_by_name ON firings (name, starts_at, resolved_at);
@@ -76,7 +77,7 @@ PRAGMA analysis_limit = 1000;
 ANALYZE main;
 ";
 
-/// Writes a copy of the history in a file; there must be none yet. What is not finished is removed.
+/// Exports `history` to `copy`, which must not exist. Removes the copy on failure.
 pub(super) fn export(history: &Path, copy: &Path) -> Result<(), HistoryError> {
     OpenOptions::new().write(true).create_new(true).mode(0o600).open(copy)?;
     let written = write(history, copy);
@@ -93,7 +94,7 @@ fn write(history: &Path, copy: &Path) -> Result<(), HistoryError> {
             | OpenFlags::SQLITE_OPEN_NO_MUTEX
             | OpenFlags::SQLITE_OPEN_URI,
     )?;
-    // If the machine fails now, the copy is made again.
+    // Durability does not matter: after a crash, the user exports again.
     connection.pragma_update(None, "journal_mode", "OFF")?;
     connection.pragma_update(None, "synchronous", "OFF")?;
     file::in_memory(&connection)?;
@@ -108,7 +109,7 @@ fn write(history: &Path, copy: &Path) -> Result<(), HistoryError> {
     Ok(())
 }
 
-/// The file as SQLite opens it for reading only.
+/// Returns the SQLite URI that opens `path` read-only.
 fn read_only(path: &Path) -> Result<String, HistoryError> {
     let path = path.canonicalize()?;
     let mut url = url::Url::parse("file:///").map_err(std::io::Error::other)?;
@@ -154,7 +155,7 @@ fn copy_firings(transaction: &Transaction<'_>) -> rusqlite::Result<()> {
     Ok(())
 }
 
-/// A row for each alert in each notification.
+/// Writes one row per alert and notification.
 fn copy_notified_alerts(transaction: &Transaction<'_>) -> rusqlite::Result<()> {
     let mut put = transaction.prepare("INSERT INTO notified_alerts VALUES (?, ?, ?, ?, ?)")?;
     let mut written = Ok(0);
@@ -175,7 +176,7 @@ fn copy_notified_alerts(transaction: &Transaction<'_>) -> rusqlite::Result<()> {
     written.map(drop)
 }
 
-/// A row for each alert.
+/// Writes one row per alert and forwarding outcome.
 fn copy_forwarded(transaction: &Transaction<'_>) -> rusqlite::Result<()> {
     let refusals = forwarded::refusals(transaction)?;
     let mut put = transaction.prepare("INSERT INTO forwarded VALUES (?, ?, ?, ?, ?, ?)")?;
@@ -204,7 +205,7 @@ fn copy_forwarded(transaction: &Transaction<'_>) -> rusqlite::Result<()> {
     written.map(drop)
 }
 
-/// Labels as JSON. They are texts, so that it cannot fail.
+/// Serializes labels as JSON. A map of strings always serializes.
 fn json(labels: &LabelSet) -> String {
     serde_json::to_string(labels).unwrap_or_default()
 }

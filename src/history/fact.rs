@@ -1,4 +1,4 @@
-//! What is recorded: a report of the engine with what it does not know.
+//! The history's input: an engine report plus the context that the engine does not have.
 
 use std::sync::Arc;
 
@@ -6,16 +6,16 @@ use super::rules::Rules;
 use crate::engine::Report;
 use crate::model::{Alert, HashedMap, LabelSet, Receipt, Timestamp, hash_labels, statepb};
 
-/// Something that happened.
+/// An event to record.
 #[derive(Debug, Clone)]
 pub struct Fact {
     pub at: Timestamp,
     pub report: Report,
-    /// What the service said, if the report is about its answer.
+    /// The service's response, if the report is about a notification attempt.
     pub receipt: Option<Box<Receipt>>,
-    /// The request that brought the alert, if the report is about its change.
+    /// The request that carried the alert, if the report is about a change.
     pub push: Option<Arc<Push>>,
-    /// The file by which it was decided.
+    /// The configuration under which the engine decided.
     pub rules: Rules,
 }
 
@@ -25,7 +25,8 @@ impl Fact {
         Self { at, report, receipt: None, push: None, rules: rules.clone() }
     }
 
-    /// About how much memory it holds. The alerts in a list are the store's, unless it `is_late`: they may have left by then.
+    /// Estimates the memory that the event keeps alive. Listed alerts are shared with the store and
+    /// count only if the writer `is_late`, because the store may have released them by then.
     pub(super) fn bytes(&self, is_late: bool) -> usize {
         let listed =
             |alert: &Arc<Alert>| size_of_val(alert) + if is_late { alert.text_bytes() } else { 0 };
@@ -56,12 +57,12 @@ impl Fact {
     }
 }
 
-/// What is known of a request beside its alerts.
+/// The origin of a pushed batch of alerts.
 #[derive(Debug, Default)]
 pub struct Push {
     /// The client's address and `User-Agent`.
     pub(super) sender: Arc<str>,
-    /// The labels as they came, by the hash of what relabelling has made of them.
+    /// The original labels, by the hash of the relabelled ones.
     before: HashedMap<LabelSet>,
 }
 
@@ -71,14 +72,15 @@ impl Push {
         Self { sender: sender.into(), ..Self::default() }
     }
 
-    /// Notes the labels of an alert before external labels and relabelling, and after.
+    /// Records an alert's labels before and after external labels and relabelling.
     pub fn relabelled(&mut self, before: LabelSet, after: &LabelSet) {
         if before != *after {
             self.before.insert(hash_labels(after), before);
         }
     }
 
-    /// The same of these alerts alone. Most of a request is repeats, and a fact may wait for long.
+    /// Returns a copy restricted to `alerts`. Most alerts in a request are resends, and an event
+    /// may be queued for a long time.
     #[must_use]
     pub fn of<'a>(&self, alerts: impl Iterator<Item = &'a Alert>) -> Self {
         let hashes =
@@ -88,7 +90,7 @@ impl Push {
         Self { sender: Arc::clone(&self.sender), before }
     }
 
-    /// The packed labels with which an alert came; empty if it still has them.
+    /// Returns the alert's original labels, packed, or an empty string if they were not changed.
     pub(super) fn before(&self, alert: &Alert) -> &str {
         if self.before.is_empty() {
             return "";

@@ -1,4 +1,4 @@
-//! The database file: which one is used, how it is opened and closed, and what happens to one that cannot be read.
+//! Chooses, opens and checkpoints the database file, and sets a damaged one aside.
 
 use std::fs::OpenOptions;
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
@@ -33,7 +33,7 @@ pub enum FileError {
 }
 
 impl FileError {
-    /// Whether the file can never be used as it is.
+    /// Returns true if the file is corrupt, so that retrying cannot help.
     pub(super) fn is_damage(&self) -> bool {
         let Self::Sqlite(error) = self else { return false };
         matches!(
@@ -45,8 +45,8 @@ impl FileError {
 
 /// The file that this release uses in `directory`.
 ///
-/// A `history.db` from a newer release stays in place, so that upgrading again needs no manual step. Until then, history
-/// goes to a file named after the current schema version.
+/// A `history.db` from a newer release stays in place, so that upgrading again needs no manual
+/// step. Until then, history goes to a file named after the current schema version.
 pub(super) fn path(directory: &Path) -> PathBuf {
     let usual = directory.join(FILE);
     match check_version(&usual) {
@@ -59,7 +59,8 @@ fn substitute(directory: &Path) -> PathBuf {
     directory.join(format!("history.v{VERSION}.db"))
 }
 
-/// The history files in `directory` that are kept but not read: damaged ones, and one from a newer release. Blocks on I/O.
+/// The history files in `directory` that are kept but not read: damaged ones, and one from a newer
+/// release. Blocks on I/O.
 #[must_use]
 pub fn unreadable_files(directory: &Path) -> Vec<PathBuf> {
     let usual = directory.join(FILE);
@@ -71,7 +72,8 @@ pub fn unreadable_files(directory: &Path) -> Vec<PathBuf> {
     files
 }
 
-/// Until when the history in `directory` knows everything; `None` if there is none.
+/// Returns the time up to which the history in `directory` is complete, or `None` if there is no
+/// history.
 #[must_use]
 pub fn recorded_until(directory: &Path) -> Option<Timestamp> {
     schema::until(&open_for_reading(&path(directory)).ok()?).ok()?
@@ -93,36 +95,37 @@ fn require_supported(connection: &Connection, path: &Path) -> Result<(), FileErr
 
 /// Opens the file for writing, creating or migrating its tables.
 pub(super) fn open(path: &Path) -> Result<Connection, FileError> {
-    // Other errors are left to the writable connection, which creates a missing file and rolls back an interrupted write.
+    // Other errors are left to the writable connection, which creates a missing file and rolls back
+    // an interrupted write.
     if let Err(error) = check_version(path)
         && (error.is_damage() || matches!(error, FileError::Unsupported { .. }))
     {
         return Err(error);
     }
-    // For its owner alone, and so what SQLite puts beside it. If this fails, SQLite says why.
+    // Create the file with mode 0600, which SQLite copies to its `-wal` and `-shm` files. If this
+    // fails, SQLite reports the error.
     drop(OpenOptions::new().append(true).create(true).mode(0o600).open(path));
     let mut connection = Connection::open(path)?;
     connection.busy_timeout(BUSY_TIMEOUT)?;
     require_supported(&connection, path)?;
-    // Before the first table: these hold for the life of the file.
+    // These settings are permanent, and must be set before the first table is created.
     connection.pragma_update(None, "page_size", 8192)?;
     connection.pragma_update(None, "auto_vacuum", "INCREMENTAL")?;
     connection.pragma_update(None, "journal_mode", "WAL")?;
     in_memory(&connection)?;
-    // After a kill the last commits may be missing, never more.
+    // A crash can lose the last commits, but cannot corrupt the file.
     connection.pragma_update(None, "synchronous", "NORMAL")?;
-    // In KiB: what the writer may keep of the file in memory.
+    // A negative cache size is in KiB.
     connection.pragma_update(None, "cache_size", -256)?;
     connection.pragma_update(None, "journal_size_limit", 4 << 20)?;
     schema::migrate(&mut connection)?;
     Ok(connection)
 }
 
-/// Opens the file for reading only.
 pub(super) fn open_for_reading(path: &Path) -> rusqlite::Result<Connection> {
     let connection = connect_read_only(path)?;
     if schema::version(&connection)?.is_none() {
-        // The disk was full when the file was made: nothing is known yet.
+        // The disk was full when the file was created. Treat it as an empty history.
         let mut empty = Connection::open_in_memory()?;
         schema::migrate(&mut empty)?;
         return Ok(empty);
@@ -138,25 +141,26 @@ fn connect_read_only(path: &Path) -> rusqlite::Result<Connection> {
     Ok(connection)
 }
 
-/// Where we run there may be no other place to write than the storage directory.
+/// Keeps temporary tables in memory, because the storage directory may be the only writable one.
 pub(super) fn in_memory(connection: &Connection) -> rusqlite::Result<()> {
     connection.pragma_update(None, "temp_store", "MEMORY")
 }
 
-/// Moves the write-ahead log into the file. Returns false if a reader kept part of it from being moved.
+/// Moves the write-ahead log into the file. Returns false if a reader kept part of it from being
+/// moved.
 pub(super) fn checkpoint(connection: &Connection) -> rusqlite::Result<bool> {
     connection.query_row("PRAGMA wal_checkpoint(TRUNCATE)", [], |row| {
         row.get(0).map(|is_busy: bool| !is_busy)
     })
 }
 
-/// By which the file and SQLite's log differ from others at the same place; `None` if one is gone, or the file emptied.
+/// Returns the inodes of the file and its write-ahead log, to detect replacement. Returns `None` if
+/// either is missing or the file was truncated.
 pub(super) fn identity(path: &Path) -> Option<[u64; 2]> {
     let file = std::fs::metadata(path).ok().filter(|file| file.len() > 0)?;
     Some([file.ino(), std::fs::metadata(beside(path, "-wal")).ok()?.ino()])
 }
 
-/// The name of something that belongs to the file.
 pub(super) fn beside(path: &Path, suffix: &str) -> PathBuf {
     let mut name = path.as_os_str().to_owned();
     name.push(suffix);

@@ -1,4 +1,4 @@
-//! What became of alerts at Alertmanagers.
+//! The `forwarded` table: the outcome of each change at each Alertmanager.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -13,8 +13,9 @@ use super::schema::{millis, timestamp};
 use super::tables::Tables;
 use crate::model::{Alert, Change, Destination, Outcome, Suppression, Timestamp, hash_labels};
 
-/// The table of the lists. In an item `who` is the row of the Alertmanager, `what` the outcome's [`index`](Outcome::index) and
-/// `id` the row in `refusals` with what the Alertmanager said, or with the rule that dropped the alert.
+/// A table of [`lists`](super::lists). In each item, `target` is a row of `alertmanagers`,
+/// `outcome` is an [`Outcome::index`], and `id` is the row of `refusals` that holds the
+/// Alertmanager's error or the rule that dropped the alert.
 pub(super) const TABLE: &str = "forwarded";
 
 impl Tables<'_> {
@@ -27,7 +28,7 @@ impl Tables<'_> {
         let mut items: Vec<(_, Vec<(u64, bool)>)> = Vec::new();
         for (alert, change, outcome) in outcomes {
             let refusal = match outcome {
-                // Why it was rejected follows by itself.
+                // A rejection has its own report, which includes the reason.
                 Outcome::Superseded | Outcome::Rejected => continue,
                 Outcome::Suppressed(Suppression::Relabel) => self.relabelling(fact, to, alert)?,
                 _ => 0,
@@ -44,7 +45,8 @@ impl Tables<'_> {
         })
     }
 
-    /// The row of the relabelling rule that has dropped an alert.
+    /// Returns the `refusals` row of the relabelling rule that dropped `alert`, or 0 if the rule is
+    /// unknown.
     fn relabelling(
         &mut self,
         fact: &Fact,
@@ -98,7 +100,7 @@ impl Tables<'_> {
         self.known.forwarded.push(self.transaction, item, alerts)
     }
 
-    /// The row of an Alertmanager. It is never removed.
+    /// Returns the row ID of an Alertmanager. Retention never removes these rows.
     fn alertmanager(&mut self, url: &str) -> rusqlite::Result<i64> {
         if let Some(id) = self.known.alertmanagers.get(url) {
             return Ok(*id);
@@ -110,7 +112,7 @@ impl Tables<'_> {
     }
 }
 
-/// The newest of what became of an alert at Alertmanagers between two times, at most so many.
+/// Returns up to `limit` forwarding outcomes of an alert between two times, newest first.
 pub(super) fn events(
     connection: &Connection,
     alert: u64,
@@ -144,7 +146,7 @@ pub(super) fn events(
     Ok(found.into_iter().filter_map(event).collect())
 }
 
-/// Why alerts did not get to Alertmanagers: what these said, or the relabelling rule.
+/// Why alerts did not reach an Alertmanager, by row ID: its error, or a relabelling rule.
 pub(super) type Refusals = HashMap<u32, (String, Rule)>;
 
 pub(super) fn refusals(connection: &Connection) -> rusqlite::Result<Refusals> {
@@ -156,7 +158,7 @@ pub(super) fn refusals(connection: &Connection) -> rusqlite::Result<Refusals> {
     refusals.collect()
 }
 
-/// The outcome of an item, and why.
+/// Returns an item's outcome and reason.
 pub(super) fn said(item: Item, refusals: &Refusals) -> Option<(&'static str, &str)> {
     let outcome = Outcome::ALL.get(usize::from(item.what))?;
     let refusal = refusals.get(&item.id).map(|(reason, _)| reason.as_str());

@@ -1,4 +1,4 @@
-//! Times of which the history lacks facts. That it has no notification of such a time does not mean that there was none.
+//! The `gaps` table: periods for which the history is incomplete.
 
 use std::fmt;
 
@@ -9,26 +9,27 @@ use super::schema::{self, timestamp};
 use super::search::HistoryError;
 use crate::model::Timestamp;
 
-/// The causes as the table has them.
+/// The values of the `cause` column.
 pub(super) const REMOVED: &str = "removed";
 pub(super) const DROPPED: &str = "dropped";
 pub(super) const AWAY: &str = "away";
 
-/// A time of which facts are missing.
+/// A period for which events are missing. A notification may have been sent in it without being
+/// recorded.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Gap {
-    /// Retention has removed who was notified before then.
+    /// Retention removed the notifications before this time.
     Removed(Timestamp),
-    /// Facts found no room while the file could not be written.
+    /// The queue overflowed while the file could not be written.
     Dropped(Timestamp, Timestamp),
-    /// We did not run, for all or the last part of this time.
+    /// tocsin was down for all of this period, or for the last part of it.
     Away(Timestamp, Timestamp),
-    /// What has happened since still waits to be written, and why.
+    /// Events after this time are still queued, for the given reason.
     Unwritten(Timestamp, String),
 }
 
 impl Gap {
-    /// Whether it has a moment in common with this time.
+    /// Returns true if the gap overlaps the given period.
     #[must_use]
     pub fn touches(&self, from: Timestamp, until: Timestamp) -> bool {
         match self {
@@ -77,7 +78,8 @@ impl fmt::Display for Gap {
 }
 
 impl History {
-    /// All gaps, the newest first. Ask before reading facts: more are written meanwhile. Reads the disk.
+    /// Returns all gaps, newest first. Call this before other queries, because the writer may close
+    /// a gap in between. Blocks on I/O.
     pub fn gaps(&self) -> Result<Vec<Gap>, HistoryError> {
         let (delay, connection) = (self.delay(), self.open()?);
         let until = schema::until(&connection)?.unwrap_or(Timestamp::ZERO);
@@ -86,7 +88,7 @@ impl History {
     }
 }
 
-/// Those that are written down, the newest first.
+/// Returns the stored gaps, newest first.
 pub(super) fn read(connection: &Connection) -> rusqlite::Result<Vec<Gap>> {
     let mut query = connection.prepare("SELECT since, at, cause FROM gaps ORDER BY at DESC")?;
     let gaps = query.query_map([], |row| {
@@ -100,7 +102,7 @@ pub(super) fn read(connection: &Connection) -> rusqlite::Result<Vec<Gap>> {
     gaps.collect()
 }
 
-/// Writes one down, with how many facts are missing if that is known.
+/// Stores a gap. `events` is the number of missing events, or 0 if that is unknown.
 pub(super) fn write(
     connection: &Connection,
     cause: &str,

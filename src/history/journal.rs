@@ -1,5 +1,5 @@
-//! What the journal still has, decided once more by an engine of its own. A history that was lost is made anew of that,
-//! and `tocsin replay` checks itself by it.
+//! Replays the journal through a separate engine. This rebuilds a lost history, and `tocsin replay`
+//! uses it for its self-check.
 
 use std::io::{self, BufReader};
 use std::ops::RangeInclusive;
@@ -10,12 +10,14 @@ use crate::engine::{Detail, Engine, StoreLimits};
 use crate::journal::{Disk, Stretch};
 use crate::model::Timestamp;
 
-/// How much more room alerts take in memory than in a snapshot.
+/// How much larger alerts are in memory than in a snapshot.
 const COMPRESSION: u64 = 16;
 
-/// Replays the journal in `storage` from `since` on, or earlier. After each record `decided` takes the engine's reports,
-/// and says whether it wants more. What cannot be read is left out, and times in which the alerts took more than
-/// `most_bytes`. Gives the times that were replayed.
+/// Replays the journal in `storage`, starting at or before `since`, and returns the replayed
+/// periods.
+///
+/// After each record, `on_record` takes the engine's reports and returns whether to continue.
+/// Unreadable parts are skipped, and so are periods in which the alerts took more than `max_bytes`.
 pub fn replay_journal(
     storage: &Path,
     since: Timestamp,
@@ -32,7 +34,7 @@ pub fn replay_journal(
         let Some(mut engine) = restore(stretch, most_bytes) else { continue };
         engine.report(Detail::Changes);
         let mut from = engine.ran_until();
-        // Its owner may delete a file meanwhile: the stretch then ends there.
+        // A running tocsin may delete a file in the meantime. Replay then skips the rest of it.
         drop(stretch.records(|record| {
             if engine.replay(record).is_err() {
                 return false;
@@ -43,7 +45,8 @@ pub fn replay_journal(
             wants_more = decided(&mut engine);
             wants_more && engine.alerts().bytes() <= most_bytes
         }));
-        // Version 1 records cannot be replayed: the engine that decided them is gone.
+        // Version 1 records cannot be replayed, because this engine decides differently from the
+        // one that wrote them.
         if !engine.ran_until().is_zero() {
             replayed.push(from..=engine.ran_until());
         }

@@ -1,4 +1,4 @@
-//! The way into the file: facts wait in memory until the writer's thread takes them, half a second later.
+//! The in-memory queue between the engine's task and the writer thread.
 
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
@@ -14,18 +14,19 @@ use super::writer::Writer;
 
 use crate::model::Timestamp;
 
-/// How many bytes of facts may wait. More come only while the file cannot be written.
+/// The queue fills up only while the file cannot be written. Further events are dropped.
 const MOST: usize = 64 << 20;
-/// After how long the writer is late.
+/// The writer counts as late once an event has waited this long.
 const LATE: Duration = Duration::from_secs(2);
-/// For how long facts are gathered before they are written together, and how many at most.
+/// Events are collected for this long, or until there are this many, and written in one
+/// transaction.
 const GATHERED: (Duration, usize) = (Duration::from_millis(500), 2_000);
-/// How long a reader waits for a file that somebody has deleted.
+/// How long a reader waits for the writer to recreate a deleted file.
 const REMADE: Duration = Duration::from_secs(2);
-/// How long the last facts may take when we stop.
+/// How long shutdown waits for the queued events to be written.
 const LAST: Duration = Duration::from_secs(3);
 
-/// Where the history is, and for how long it is kept.
+/// The location and retention of the history.
 #[derive(Debug, Clone)]
 pub struct Settings {
     /// `--storage.path`
@@ -34,22 +35,22 @@ pub struct Settings {
     pub time: Duration,
     /// `--history.retention.size`
     pub bytes: u64,
-    /// What alerts may take in memory while a lost history is made anew from the journal.
+    /// The memory limit for alerts while a lost history is rebuilt from the journal.
     pub memory: usize,
-    /// By which what is kept is too old.
+    /// The clock that retention uses.
     pub clock: fn() -> Timestamp,
 }
 
-/// How the writer is doing.
+/// The status of the writer.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Health {
-    /// How many facts were dropped because the file could not be written in time.
+    /// How many events were dropped because the queue was full.
     pub dropped: u64,
-    /// Why the last attempt to write failed; `None` while all is well.
+    /// Why the last write failed, or `None` if it succeeded.
     pub error: Option<String>,
 }
 
-/// The history, for whoever has something to record or to ask. A clone is cheap.
+/// The handle for recording and querying the history. Cloning is cheap.
 #[derive(Debug, Clone)]
 pub struct History {
     shared: Arc<Shared>,
@@ -64,26 +65,29 @@ pub(super) struct Shared {
 
 #[derive(Debug, Default)]
 struct State {
-    /// As they were recorded: nothing is copied.
+    /// The batches as they were recorded, to avoid copying.
     waiting: Vec<Vec<Fact>>,
-    /// How many there are in `waiting`, what they hold, and when the first came.
+    /// The number of waiting events. `bytes` is their size, and `since` is when the first was
+    /// queued.
     count: usize,
     bytes: usize,
     since: Option<Instant>,
-    /// When the first came of those that the writer has taken, until they are written.
+    /// When the oldest event that the writer is currently writing was queued.
     taken: Option<Instant>,
-    /// Those dropped since the writer was last here, beside all in `health`.
+    /// Events dropped since the writer last took a batch. `health` has the total.
     dropped: u64,
     health: Health,
     is_stopping: bool,
-    /// A reader misses the file: the writer is to look after it.
+    /// Set by a reader that found the file missing, to make the writer recreate it.
     is_missed: bool,
     has_stopped: bool,
 }
 
 impl History {
-    /// Starts the writer's thread, which opens the file. If that `is_behind`, the thread first takes from the journal what
-    /// happened between its last fact and the first that is recorded now. Only the schema version is read here.
+    /// Starts the writer thread, which opens the file. This call reads only the schema version.
+    ///
+    /// If the file `is_behind`, the writer first recovers from the journal the events between the
+    /// file's last event and the first new one.
     pub fn start(settings: &Settings, rules: Rules, is_behind: bool) -> std::io::Result<Self> {
         let path: Arc<Path> = file::path(&settings.directory).into();
         let shared = Arc::new(Shared::default());
@@ -93,7 +97,7 @@ impl History {
         Ok(Self { shared, path })
     }
 
-    /// Records facts. Takes no longer than to put them into a list.
+    /// Queues events for writing. Never waits for the disk.
     pub fn record(&self, facts: impl IntoIterator<Item = Fact>) {
         let mut facts: Vec<Fact> = facts.into_iter().collect();
         let mut state = self.shared.lock();
@@ -118,20 +122,20 @@ impl History {
         }
     }
 
-    /// How the writer is doing.
     #[must_use]
     pub fn health(&self) -> Health {
         self.shared.lock().health.clone()
     }
 
-    /// Why facts wait for longer than usual, if they do.
+    /// Returns why the writer is late, or `None` if it is not.
     pub(super) fn delay(&self) -> Option<String> {
         let state = self.shared.lock();
         let is_late = state.taken.or(state.since).is_some_and(|since| since.elapsed() > LATE);
         state.health.error.clone().or_else(|| is_late.then(|| "its writer is behind".to_owned()))
     }
 
-    /// Writes what waits, and ends the thread. A disk that hangs is not waited for.
+    /// Writes the queued events and stops the writer. Gives up after [`SHUTDOWN_TIMEOUT`] if the
+    /// disk hangs.
     pub fn stop(&self) {
         self.stop_within(LAST);
     }
@@ -158,7 +162,7 @@ impl History {
         }
     }
 
-    /// The file, for reading only.
+    /// Opens a read-only connection.
     pub(super) fn open(&self) -> rusqlite::Result<Connection> {
         if file::identity(&self.path).is_none() && self.health().error.is_none() {
             self.shared.miss();
@@ -172,8 +176,8 @@ impl Shared {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Waits for facts, at most for `patience`, and gives what has gathered, with how many were dropped. `None` once we
-    /// stop and nothing is left.
+    /// Waits up to `timeout` for events, and returns a batch with the number of dropped events.
+    /// Returns `None` at shutdown, once the queue is empty.
     pub(super) fn next(&self, patience: Duration) -> Option<(Vec<Vec<Fact>>, u64)> {
         let mut state = self.lock();
         if state.count == 0 && !state.is_stopping && !state.is_missed {
@@ -200,12 +204,12 @@ impl Shared {
         Some((std::mem::take(&mut state.waiting), std::mem::take(&mut state.dropped)))
     }
 
-    /// When the first fact happened that waits.
+    /// Returns the time of the oldest queued event.
     pub(super) fn first_waiting(&self) -> Option<Timestamp> {
         self.lock().waiting.iter().flatten().next().map(|fact| fact.at)
     }
 
-    /// Waits for so long, or until we stop. Whether we do.
+    /// Sleeps for `length` or until shutdown. Returns true at shutdown.
     pub(super) fn pause(&self, length: Duration) -> bool {
         let deadline = Instant::now() + length;
         let mut state = self.lock();
@@ -220,7 +224,7 @@ impl Shared {
         state.is_stopping
     }
 
-    /// Asks the writer to look after the file, and waits until it has.
+    /// Asks the writer to recreate the file, and waits for it.
     fn miss(&self) {
         let deadline = Instant::now() + REMADE;
         let mut state = self.lock();
@@ -233,7 +237,7 @@ impl Shared {
         }
     }
 
-    /// Notes how writing went. Whether that is otherwise than before.
+    /// Records the result of a write. Returns true if writing started to fail or recovered.
     pub(super) fn set_error(&self, error: Option<String>) -> bool {
         let mut state = self.lock();
         if error.is_none() {

@@ -1,9 +1,11 @@
-//! The labels of the alerts of a block. Of each there is only what it has otherwise than the last one of its name: whoever
-//! looks for a name passes all others over, and nothing has to be unpacked.
+//! Delta encoding of the labels in a block.
 //!
-//! An alert is three numbers of two bytes: how many alerts before it that one was (0: it is the first of its name), and how
-//! many bytes they have in common at the start and at the end of their packed labels. Then comes the length of what is
-//! between these, in four bytes, and that itself.
+//! Each alert stores only how it differs from the previous alert with the same name. A search by
+//! name can therefore skip all other alerts, and nothing needs decompressing.
+//!
+//! An entry starts with three `u16`s: the distance back to that alert (0 for the first of a name),
+//! and the lengths of the prefix and the suffix that their packed labels share. A `u32` length and
+//! the bytes between prefix and suffix follow.
 
 use std::ops::Range;
 
@@ -11,17 +13,16 @@ use xxhash_rust::xxh64::xxh64;
 
 use crate::model::{HashedMap, LabelSet};
 
-/// The label by which alerts are alike.
+/// The label that selects the alert to encode against.
 pub(super) const NAME: &str = "alertname";
-/// How many bytes an alert has beside its text.
 const HEAD: usize = 10;
 
 #[derive(Default)]
 pub(super) struct LabelsWriter {
     packed: Vec<u8>,
-    /// How many alerts there are: a block has some hundreds at most.
+    /// The number of alerts. A block holds at most a few hundred.
     count: u16,
-    /// The last alert of each name, by the name's hash.
+    /// The index and labels of the last alert of each name, by the name's hash.
     last: HashedMap<(u16, LabelSet)>,
 }
 
@@ -62,21 +63,21 @@ impl LabelsWriter {
     }
 }
 
-/// How many of the first are the same.
+/// Returns the length of the common prefix.
 fn common<T: PartialEq>(one: impl Iterator<Item = T>, other: impl Iterator<Item = T>) -> usize {
     one.zip(other).take_while(|(one, other)| one == other).count()
 }
 
-/// The labels of a block, for reading.
+/// The decoded labels of a block.
 #[derive(Default)]
 pub(super) struct Labels {
     texts: Vec<u8>,
-    /// Where those of each alert are; `None` if it is passed over.
+    /// Each alert's range in `packed`, or `None` if it was skipped.
     alerts: Vec<Option<Range<usize>>>,
 }
 
 impl Labels {
-    /// Reads a block, as far as it is not damaged. Of the alerts whose labels cannot contain the `name` nothing is read.
+    /// Decodes a block up to the first damage. Skips the alerts whose labels cannot contain `name`.
     pub(super) fn read(&mut self, mut packed: &[u8], name: &str) {
         self.clear();
         while let Some((head, rest)) = packed.split_first_chunk::<HEAD>() {
@@ -96,7 +97,7 @@ impl Labels {
         }
     }
 
-    /// Adds what begins and ends as another one.
+    /// Appends labels that share a prefix and a suffix with those at `base`.
     fn put(
         &mut self,
         like: &Range<usize>,
@@ -113,7 +114,7 @@ impl Labels {
         Some(begin..self.texts.len())
     }
 
-    /// The packed labels of all.
+    /// Returns the packed labels of all decoded alerts.
     pub(super) fn texts(&self) -> &[u8] {
         &self.texts
     }
@@ -123,7 +124,7 @@ impl Labels {
         self.alerts.clear();
     }
 
-    /// The packed labels of an alert, by its number in the block.
+    /// Returns the packed labels of the alert at `index` in the block.
     pub(super) fn get(&self, number: u32) -> Option<&str> {
         let alert = self.alerts.get(number as usize)?.clone()?;
         std::str::from_utf8(self.texts.get(alert)?).ok()

@@ -1,24 +1,26 @@
-//! What happened to alerts, many in a row of the file: a row for each, with the indexes that questions would need, costs
-//! more than what happened.
+//! Packed lists of outcomes, many per row. A row per outcome, with the indexes that queries would
+//! need, would cost more than the work that it records.
 //!
-//! An [`Item`] is some numbers of eight bytes: its alerts, those that fire first; if it is not one alert, how many they
-//! are; the number and who; the time and what. Nothing is changed later. Lists are read from the newest to the oldest.
+//! An [`Item`] is a sequence of `u64`s: the label hashes of its alerts, firing ones first; the
+//! alert counts, unless there is exactly one alert; the ID and target; the time and outcome. Items
+//! are never changed, and lists are read backwards, newest first.
 
 use rusqlite::{Connection, params};
 
 use super::schema::PAGE;
 
-/// Beside `what` the last number says whether there is one alert, which is then not counted, and whether that fires.
+/// The low byte of an item's last word: the outcome, a flag for exactly one alert (the counts are
+/// then omitted), and whether that alert is firing.
 const WHAT: u64 = 0x1f;
 const SINGLE: u64 = 0x20;
 const FIRING: u64 = 0x40;
 
-/// What happened, but for its alerts.
+/// One outcome, without its alerts.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Item {
     /// In milliseconds.
     pub(super) at: i64,
-    /// A row of another table, or 0.
+    /// A row ID in another table, or 0.
     pub(super) id: u32,
     pub(super) who: u32,
     /// Less than 32.
@@ -33,7 +35,7 @@ pub(super) struct Alerts<'a> {
 }
 
 impl Alerts<'_> {
-    /// The hashes of their labels, each with whether it fires.
+    /// Iterates over the label hashes, each with whether the alert is firing.
     pub(super) fn iter(&self) -> impl Iterator<Item = (u64, bool)> {
         let firing = (0..).map(|place| place < self.firing);
         self.keys.iter().map(|key| u64::from_le_bytes(*key)).zip(firing)
@@ -44,13 +46,14 @@ impl Alerts<'_> {
     }
 }
 
-/// The list of a table that is being filled.
+/// The list that the writer is filling for one table.
 pub(super) struct List {
     table: &'static str,
-    /// Its row, once it has one, and how much of it is there.
+    /// The list's row ID, once it has been written. `written` counts the bytes of `items` in that
+    /// row.
     id: Option<i64>,
     written: usize,
-    /// The last time in it.
+    /// The latest time in the list.
     until: i64,
     items: Vec<u8>,
 }
@@ -81,11 +84,11 @@ impl List {
         put(u64::from(item.id) << 32 | u64::from(item.who));
         put(item.at.cast_unsigned() << 8 | last);
         self.until = self.until.max(item.at);
-        // A page is read at once.
+        // Keep a list within one SQLite page, so that it takes one read.
         if self.items.len() >= PAGE - 24 { self.write(connection) } else { Ok(()) }
     }
 
-    /// Writes the list as it stands.
+    /// Writes the list if it has changed.
     pub(super) fn write(&mut self, connection: &Connection) -> rusqlite::Result<()> {
         if self.items.len() == self.written {
             return Ok(());
@@ -95,7 +98,7 @@ impl List {
         let id =
             connection.prepare_cached(&put)?.insert(params![self.id, self.until, self.items])?;
         (self.id, self.written) = (Some(id), self.items.len());
-        // All of it is written each time.
+        // Every write rewrites the whole list, so start a new one at half a page.
         if self.written >= PAGE / 2 {
             self.items.clear();
             *self = Self { items: std::mem::take(&mut self.items), ..Self::new(self.table) };
@@ -104,7 +107,7 @@ impl List {
     }
 }
 
-/// Visits what happened at `since` or later, from the newest to the oldest.
+/// Visits the items at or after `since`, newest first.
 pub(super) fn visit(
     connection: &Connection,
     table: &str,
@@ -126,7 +129,7 @@ pub(super) fn visit(
     Ok(())
 }
 
-/// The last item with its alerts, and what is before it.
+/// Splits off the last item. Returns the words before it, the item and its alerts.
 fn last(numbers: &[[u8; 8]]) -> Option<(&[[u8; 8]], Item, Alerts<'_>)> {
     let (rest, [who, last]) = numbers.split_last_chunk()?;
     let (who, last) = (u64::from_le_bytes(*who), u64::from_le_bytes(*last));

@@ -1,9 +1,9 @@
 //! What people ask: which alerts fired when, who was notified of them, and why (not).
 //!
-//! An SQLite file in `--storage.path`, written by a thread of its own from what the engine reports. The program never
-//! reads it to decide anything, and nothing waits for it: if the file is locked or the disk full, facts wait in memory,
-//! and beyond a bound they are dropped and counted. The journal is what the program recovers from. `docs/history.md`
-//! describes the tables.
+//! An SQLite file in `--storage.path`, written by a thread of its own from what the engine reports.
+//! The program never reads it to decide anything, and nothing waits for it: if the file is locked
+//! or the disk full, facts wait in memory, and beyond a bound they are dropped and counted. The
+//! journal is what the program recovers from. `docs/history.md` describes the tables.
 
 mod alerts;
 mod blocks;

@@ -1,4 +1,5 @@
-//! Why nobody was notified: a silence, an inhibition rule or a time interval, with the place where it stands.
+//! Records why a notification was suppressed: the silence, inhibition rule or time interval, with
+//! its file and line.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -13,10 +14,10 @@ use super::tables::{Row, Tables};
 use crate::engine::{GroupOrigin, MutedAlert, MutedBy, Report};
 use crate::model::{Alert, HashedMap, Silence, Suppression, hash_labels, short};
 
-/// Alerts, and whether they fire.
+/// Alerts, each with whether it is firing.
 type Members<'a> = Vec<(&'a Alert, bool)>;
 
-/// What keeps people from being notified: in words, and the rule.
+/// Returns the reason that the history records for a muted alert, and the rule responsible.
 #[must_use]
 pub fn held_back(
     rules: &Rules,
@@ -29,7 +30,8 @@ pub fn held_back(
 }
 
 impl Tables<'_> {
-    /// One row for each silence, rule or interval that has muted alerts of the group since the last flush.
+    /// Writes one row for each silence, rule or interval that has muted alerts of the group since
+    /// the last flush.
     pub(super) fn muted(
         &mut self,
         fact: &Fact,
@@ -58,7 +60,8 @@ impl Tables<'_> {
         Ok(())
     }
 
-    /// Whether the last that is known of the alert since it fires is just that: after a start the engine says it again.
+    /// Returns true if `row` repeats the last row of the alert's current firing. The engine reports
+    /// muted alerts again after a restart.
     fn is_known_as(&self, row: &Row<'_>, alert: &Alert) -> rusqlite::Result<bool> {
         let Some(last) = self.last.of(hash_labels(&alert.labels), row.receiver) else {
             return Ok(false);
@@ -71,12 +74,13 @@ impl Tables<'_> {
     }
 }
 
-/// Of each alert that is muted now its last notification to the same receiver, by the hashes of both.
+/// The last `notifications` row of each alert that is muted in the current batch, by the combined
+/// hash of alert and receiver.
 #[derive(Default)]
 pub(super) struct LastKnown(HashedMap<Option<u32>>);
 
 impl LastKnown {
-    /// As it was before these facts.
+    /// Looks up the rows that were written before `events`.
     pub(super) fn before(connection: &Connection, facts: &[Vec<Fact>]) -> rusqlite::Result<Self> {
         let (mut last, mut since) = (HashedMap::default(), i64::MAX);
         for fact in facts.iter().flatten() {
@@ -103,7 +107,7 @@ impl LastKnown {
         self.0.get(&(alert ^ u64::from(notified::receiver(receiver)))).copied().flatten()
     }
 
-    /// There is something newer of these alerts.
+    /// Forgets these alerts, because a newer row has been written for them.
     pub(super) fn forget(&mut self, alerts: &[(u64, bool)], receiver: &str) {
         if !self.0.is_empty() {
             let receiver = u64::from(notified::receiver(receiver));
@@ -147,7 +151,7 @@ fn row<'a>(rules: &Rules, group: &'a GroupOrigin, reason: Suppression, by: &Mute
     }
 }
 
-/// What a silence matches.
+/// Formats the matchers of a silence.
 pub(super) fn matchers(silence: &Silence) -> String {
     let sets = silence.matcher_sets.iter().map(|set| {
         let matchers: Vec<String> = set.iter().map(ToString::to_string).collect();

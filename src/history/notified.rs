@@ -1,5 +1,5 @@
-//! All notifications in short, for whoever searches: when, with what outcome, to whom, of which alerts. Of the rows only
-//! those that are shown are read.
+//! The `notified` table: a compact index of the time, outcome, receiver and alerts of every
+//! notification. A search scans it, and reads only the `notifications` rows that it returns.
 
 use rusqlite::Connection;
 use xxhash_rust::xxh64::xxh64;
@@ -7,38 +7,37 @@ use xxhash_rust::xxh64::xxh64;
 use super::lists::{self, Alerts, Item};
 use crate::model::HashedMap;
 
-/// The table of their lists. The `id` of an item is the row in `notifications`, `who` is the [`receiver`], `what` the place of
-/// the outcome in [`OUTCOMES`]. One without alerts gives another outcome to a notification before it.
+/// A table of [`lists`]. In each item, `id` is the row in `notifications`, `target` is the
+/// [`receiver_hash`], and `outcome` is an index into [`OUTCOMES`]. An item without alerts updates
+/// the outcome of an earlier notification.
 pub(super) const TABLE: &str = "notified";
 
-/// What becomes of notifications.
+/// The indexes are stored on disk.
 pub(super) const OUTCOMES: [&str; 8] =
     ["pending", "notified", "resolved", "withheld", "failed", "silenced", "inhibited", "muted"];
 
-/// A notification as the lists have it.
 pub(super) fn item(at: i64, id: i64, receiver: &str, outcome: &str) -> Item {
     let what = OUTCOMES.iter().position(|known| *known == outcome).unwrap_or_default() as u8;
     Item { at, id: u32::try_from(id).unwrap_or(u32::MAX), who: self::receiver(receiver), what }
 }
 
-/// By which a receiver is known in the lists.
 pub(super) fn receiver(name: &str) -> u32 {
     xxh64(name.as_bytes(), 0) as u32
 }
 
-/// Visits the notifications of `since` or later with their last outcomes, from the newest to the oldest.
+/// Visits the notifications at or after `since` with their final outcomes, newest first.
 pub(super) fn visit(
     connection: &Connection,
     since: i64,
     mut visit: impl FnMut(Item, Alerts<'_>),
 ) -> rusqlite::Result<()> {
-    // A list is kept until all in it is too old.
+    // Retention keeps a list until all its items have expired, so some may refer to deleted rows.
     let oldest = connection.query_row("SELECT min(id) FROM notifications", [], |row| row.get(0))?;
     let Some(oldest): Option<u32> = oldest else { return Ok(()) };
     let mut changed: HashedMap<u8> = HashedMap::default();
     lists::visit(connection, TABLE, since, |item, alerts| {
         if alerts.is_empty() {
-            // The last outcome comes first.
+            // The scan runs backwards, so the first outcome seen is the final one.
             changed.entry(item.id.into()).or_insert(item.what);
         } else if item.id >= oldest {
             let changed = if changed.is_empty() { None } else { changed.remove(&item.id.into()) };

@@ -1,4 +1,4 @@
-//! One alert's past: when it fired, who was notified of it, what became of it at each Alertmanager.
+//! The history of one alert: its firings, its notifications, and its outcome at each Alertmanager.
 
 use rusqlite::{Connection, OptionalExtension as _};
 
@@ -13,74 +13,76 @@ use super::tables::UNANSWERED;
 use super::texts::{Texts, TextsReader};
 use crate::model::{LabelSet, Timestamp, hash_labels};
 
-/// How many of each an answer has at most.
+/// Limits firings, notifications and forwarding outcomes separately.
 const MOST: usize = 200;
-/// For how many milliseconds back it is looked for notifications that are still tried.
+/// How far back to look for notifications that are still being retried.
 const TRIED: i64 = 3_600_000;
 
-/// What is known of an alert.
+/// What the history holds about one alert.
 #[derive(Debug, Clone, Default)]
 pub struct Past {
-    /// What it said when it last started firing.
+    /// The alert's content when it last started firing.
     pub alert: Option<Texts>,
-    /// The newest first.
+    /// Newest first.
     pub firings: Vec<Firing>,
-    /// What happened during the firing that was asked about, the newest first.
+    /// The events of the latest firing, newest first.
     pub events: Vec<Event>,
 }
 
-/// From when to when an alert fired.
+/// One period in which an alert fired.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Firing {
     pub starts_at: Timestamp,
     pub accepted_at: Timestamp,
     pub resolved_at: Option<Timestamp>,
-    /// Whether it was resolved because nobody repeated it.
+    /// True if it resolved because the rule engine stopped resending it.
     pub timed_out: bool,
-    /// Exactly when we heard that it fires, and that it is resolved: for `tocsin replay`.
+    /// When tocsin received the firing and the resolve, in full precision for `tocsin replay`. Zero
+    /// if unknown.
     pub heard: [Timestamp; 2],
 }
 
-/// A notification, a decision not to notify, or what an Alertmanager said.
+/// A notification, a decision not to notify, or a forwarding outcome.
 #[derive(Debug, Clone, Default)]
 pub struct Event {
     pub at: Timestamp,
-    /// `notified`, `resolved`, `withheld`, `failed`, `pending`, `silenced`, `inhibited`, `muted`; for an Alertmanager one of the
-    /// metrics' outcomes.
+    /// `notified`, `resolved`, `withheld`, `failed`, `pending`, `silenced`, `inhibited` or `muted`.
+    /// For an Alertmanager, an `outcome` label of `tocsin_changes_total`.
     pub outcome: String,
     /// The receiver, or the Alertmanager's URL.
     pub to: String,
-    /// Which integration of the receiver: `webhook[0]`.
+    /// The receiver's integration, such as `webhook[0]`.
     pub integration: String,
-    /// Whether it is about an Alertmanager.
+    /// True if `to` is an Alertmanager.
     pub is_forwarded: bool,
-    /// Whether this alert fired in it.
+    /// True if the alert was sent as firing.
     pub firing: bool,
     pub reason: String,
     pub attempts: u32,
-    /// Whether it may have arrived although it failed.
+    /// True if the notification failed but may have arrived.
     pub unconfirmed: bool,
-    /// Whether it was in place of the Alertmanagers.
+    /// True if tocsin notified as the fallback for the Alertmanagers.
     pub fallback: bool,
-    /// The id of a silence, or the fingerprint of an alert that inhibits.
+    /// The ID of the silence, or the fingerprint of the inhibiting alert.
     pub cause: String,
-    /// What the silence says, and until when it holds.
+    /// The silence's comment. `until` is its end.
     pub comment: String,
     pub until: Option<Timestamp>,
-    /// When its group was flushed: the same for all receivers that are notified together.
+    /// When the group was flushed. Receivers that are notified together share this time.
     pub flushed_at: Timestamp,
     pub rule: Rule,
 }
 
 impl Event {
-    /// Whether it failed only because we were stopped: the receiver is not to blame.
+    /// Returns true if the notification failed only because tocsin was stopped.
     #[must_use]
     pub fn is_cut_off(&self) -> bool {
         self.reason == UNANSWERED
     }
 
-    /// A notification whose last answer came later was on its way; or it was failing, if it took several attempts; or
-    /// it had not left yet, since its only attempt took no more than `duration`.
+    /// Returns the event as it stood at `until`. If the last response came later, a notification
+    /// with several attempts was failing. One with a single attempt was in flight, or had not been
+    /// sent yet if `duration` is too short to reach back to `until`.
     fn known_at(self, until: i64, duration: Option<i64>) -> Option<Self> {
         let has_left =
             duration.is_none_or(|duration| millis(self.at).saturating_sub(duration) <= until);
@@ -96,13 +98,14 @@ impl Event {
 }
 
 impl History {
-    /// The past of the alert with these labels, as of `at`: what has happened since is left out. Reads the disk.
+    /// Returns the history of the alert with these labels, as of `at`. Blocks on I/O.
     pub fn past(&self, labels: &LabelSet, at: Option<Timestamp>) -> Result<Past, HistoryError> {
         let connection = self.open()?;
         Ok(past(&connection, hash_labels(labels), at.map_or(i64::MAX, millis))?)
     }
 
-    /// The receivers to which a notification had failed at `at`, and was still tried. Reads the disk.
+    /// Returns the receivers whose notifications were failing and being retried at `at`. Blocks on
+    /// I/O.
     pub fn failing(&self, at: Timestamp) -> Result<Vec<String>, HistoryError> {
         let (connection, at, mut ids) = (self.open()?, millis(at), Vec::new());
         notified::visit(&connection, at.saturating_sub(TRIED), |item, _| {
@@ -123,7 +126,8 @@ fn past(connection: &Connection, alert: u64, until: i64) -> rusqlite::Result<Pas
     let firings = blocks::firings(connection, Some(alert), until)?;
     let Some(newest) = firings.last() else { return Ok(Past::default()) };
     let said = TextsReader::new(connection).get(newest.texts)?;
-    // A notification that an alert is resolved may come long after it.
+    // The resolved notification may come long after the alert ended, so only the start is bounded
+    // by the firing.
     let since = millis(newest.times.starts_at.min(newest.times.accepted_at));
     let mut events = notifications(connection, alert, since, until)?;
     events.extend(forwarded::events(connection, alert, (since, until), MOST)?);

@@ -1,4 +1,4 @@
-//! What other members of the cluster have notified.
+//! Records the notifications that cluster peers sent.
 
 use std::borrow::Cow;
 
@@ -19,7 +19,8 @@ impl Tables<'_> {
         let PeerNotification { at, peer, group, integration, alerts } = notification;
         let which = peer.as_ref().map(|peer| format!(": {peer}")).unwrap_or_default();
         let alerts = alerts.iter().map(|alert| (&**alert, !alert.is_resolved_at(fact.at)));
-        // The peer's rule engine may have been the first. What is older than an alert is not found with it.
+        // The peer's rule engine may have fired first. Queries ignore rows older than the alert, so
+        // such alerts get a separate row at their start time.
         let (mut late, known): (Vec<_>, Vec<_>) =
             alerts.partition(|(alert, _)| alert.starts_at > *at);
         let to = xxh64(integration.to_string().as_bytes(), 0);
@@ -27,7 +28,8 @@ impl Tables<'_> {
             self.known.by_peers.insert(hash_labels(&alert.labels) ^ to, millis(*at))
                 != Some(millis(*at))
         };
-        // One that fires again is still in the peer's log from the time before: that is no second notification.
+        // An alert that fires again is still in the peer's old log entry. That is not a second
+        // notification.
         late.retain(|(alert, _)| is_new(alert));
         for (alert, _) in &known {
             is_new(alert);

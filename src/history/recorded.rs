@@ -1,4 +1,4 @@
-//! What has happened, to be lived through once more (`tocsin replay`).
+//! Reads a period of history as input for `tocsin replay`.
 
 use std::collections::{BTreeMap, HashMap};
 use std::path::{Path, PathBuf};
@@ -18,45 +18,45 @@ use super::search::HistoryError;
 use super::texts::TextsReader;
 use crate::model::{LabelSet, Silence, Timestamp};
 
-/// What the history knows of some time.
+/// The history of one period.
 #[derive(Debug)]
 pub struct Recorded {
     pub since: Timestamp,
-    /// The last that is known.
+    /// The time of the last recorded event.
     pub until: Timestamp,
-    /// Of these alerts, the oldest first. Some have begun to fire before `since`.
+    /// Oldest first. Some started before `since`.
     pub firings: Vec<(LabelSet, Firing)>,
-    /// The last version of each.
+    /// The latest version of each silence.
     pub silences: Vec<Silence>,
-    /// Each version of a silence with when it came, the oldest first.
+    /// Every version of every silence, with the time it was received, oldest first.
     pub silence_versions: Vec<(Timestamp, Silence)>,
-    /// The oldest first.
+    /// Oldest first.
     pub notifications: Vec<RecordedNotification>,
 }
 
-/// Somebody was notified, or would have been if the service had taken it.
+/// A notification that was attempted, whether or not the service accepted it.
 #[derive(Debug)]
 pub struct RecordedNotification {
     pub(super) id: i64,
     pub at: Timestamp,
     pub receiver: String,
-    /// `webhook[0]`
+    /// For example, `webhook[0]`.
     pub integration: String,
-    /// What was new.
+    /// What triggered the notification.
     pub why: String,
-    /// What the service answered.
+    /// The service's response.
     pub reason: String,
-    /// The hashes of their labels ([`hash_labels`](crate::model::hash_labels)), each with whether it fired.
+    /// The alerts' [label hashes](crate::model::hash_labels), each with whether it was firing.
     pub alerts: Vec<(u64, bool)>,
-    /// How many requests were made from here: none, if a peer has notified.
+    /// How many requests tocsin made. 0 if a peer sent the notification.
     pub attempts: u32,
-    /// Whether the last of them has ended.
+    /// True if the last request has finished.
     pub has_ended: bool,
-    /// The id of a silence, or the fingerprint of an alert that inhibits.
+    /// The ID of the silence, or the fingerprint of the inhibiting alert.
     pub(super) cause: String,
 }
 
-/// A history that is open for reading: that of a `--storage.path`, or a copy of it.
+/// A history opened for reading: the live file or an export.
 #[derive(Debug)]
 pub struct Recording {
     connection: Connection,
@@ -64,7 +64,7 @@ pub struct Recording {
 }
 
 impl Recording {
-    /// Opens a copy (`tocsin history export`), or the history in `--storage.path`.
+    /// Opens `copy`, a file from `tocsin history export`, or else the history in `storage`.
     pub fn open(copy: Option<&Path>, storage: &Path) -> Result<Self, HistoryError> {
         let connection =
             file::open_for_reading(&copy.map_or_else(|| file::path(storage), Path::to_owned))?;
@@ -72,12 +72,12 @@ impl Recording {
         Ok(Self { connection, is_copy })
     }
 
-    /// That of a tocsin that runs.
+    /// Wraps a connection to the live file.
     pub(super) fn of(connection: Connection) -> Self {
         Self { connection, is_copy: false }
     }
 
-    /// The `alertmanager.yml` that has decided last, and its MD5.
+    /// Returns the path and MD5 of the most recently loaded `alertmanager.yml`.
     pub fn configuration(&self) -> Result<Option<(PathBuf, String)>, HistoryError> {
         let last =
             "SELECT file, md5 FROM configurations WHERE kind = ? ORDER BY rowid DESC LIMIT 1";
@@ -85,8 +85,8 @@ impl Recording {
         Ok(self.connection.query_row(last, [FileKind::Alertmanager.name()], read).optional()?)
     }
 
-    /// What has happened in the last time of this length, as far as it is kept, with the alerts that fired at most
-    /// `before` earlier.
+    /// Returns the last `length` of history, or as much as retention has kept. Also includes the
+    /// alerts that fired up to `before` earlier.
     pub fn last(&self, length: Duration, before: Duration) -> Result<Recorded, HistoryError> {
         let until = "SELECT until FROM recorded";
         let until = self.connection.query_row(until, [], |row| row.get(0).map(from_nanos))?;
@@ -106,7 +106,7 @@ impl Recording {
         })
     }
 
-    /// The notification with this number, or the decision not to notify: that names no integration.
+    /// Returns the row with this ID. A decision not to notify has an empty `integration`.
     pub(super) fn notification(
         &self,
         id: i64,
@@ -114,7 +114,7 @@ impl Recording {
         Ok(self.notifications(i64::MIN, Some(id))?.pop())
     }
 
-    /// Who was notified since then, the oldest first.
+    /// Returns the notifications at or after `since`, oldest first.
     pub fn notifications_since(
         &self,
         since: Timestamp,
@@ -122,7 +122,7 @@ impl Recording {
         Ok(self.notifications(millis(since), None)?)
     }
 
-    /// What fired between two times, the oldest first.
+    /// Returns the firings that overlap the period, oldest first.
     pub fn firings(
         &self,
         since: Timestamp,
@@ -169,7 +169,7 @@ impl Recording {
         firings.collect()
     }
 
-    /// All silences.
+    /// Returns the latest version of every silence.
     pub fn silences(&self) -> Result<Vec<Silence>, HistoryError> {
         let silences =
             self.definitions("SELECT starts_at, definition FROM silences ORDER BY starts_at")?;
@@ -185,7 +185,7 @@ impl Recording {
         silences.filter_map(Result::transpose).collect()
     }
 
-    /// Those from `since` on, or that with this number, the oldest first.
+    /// Returns the notifications at or after `since`, oldest first, or only the row with ID `id`.
     fn notifications(
         &self,
         since: i64,
@@ -217,7 +217,8 @@ impl Recording {
         rows.collect()
     }
 
-    /// The hashes of the alerts in notifications, by the number of each, with whether they fired.
+    /// Returns the alerts of each notification by row ID, as label hashes with whether they were
+    /// firing.
     fn alerts_notified(
         &self,
         since: i64,

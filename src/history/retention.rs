@@ -1,4 +1,4 @@
-//! How old and how large the history gets. What goes is given back to the disk.
+//! Enforces the history's age and size limits, and returns freed space to the file system.
 
 use std::time::Duration;
 
@@ -11,18 +11,19 @@ use super::gaps;
 pub(super) struct Retention {
     pub(super) time: Duration,
     pub(super) bytes: u64,
-    /// When it was last looked for what is too old. That reads much.
+    /// When the age limit was last enforced. That scan is expensive.
     pub(super) looked_at: i64,
 }
 
-/// How much of the time that is kept goes at once when the file is too large: a fiftieth.
+/// While the file is too large, each step removes a fiftieth of the recorded period.
 const SLICES: i64 = 50;
-/// How often it is looked for what is too old in the time for which it is kept.
+/// How many times the age limit is enforced per retention period.
 const LOOKS: i64 = 500;
 const DAY: i64 = 86_400_000;
 
 impl Retention {
-    /// Removes what is too old at `now`, and the oldest while the file is too large. Whether anything may have gone.
+    /// Removes expired rows, then the oldest rows until the file fits. Returns true if rows may
+    /// have been removed.
     pub(super) fn enforce(&mut self, connection: &Connection, now: i64) -> rusqlite::Result<bool> {
         let kept = i64::try_from(self.time.as_millis()).unwrap_or(i64::MAX);
         let cutoff = now.saturating_sub(kept);
@@ -39,12 +40,13 @@ impl Retention {
                 remove_before(connection, cutoff, DAY.min((now - cutoff) / 10))?;
             }
         }
-        // A statement that steps through all free pages.
+        // The pragma frees one page per step.
         let mut vacuum = connection.prepare("PRAGMA incremental_vacuum")?;
         let mut pages = vacuum.query([])?;
         while pages.next()?.is_some() {}
         if is_too_large {
-            // All that was moved has gone through SQLite's log, which may be larger than the limit by now.
+            // The moved pages went through the write-ahead log, which may itself exceed the size
+            // limit.
             connection.query_row("PRAGMA wal_checkpoint(TRUNCATE)", [], |_row| Ok(()))?;
         }
         Ok(is_due || is_too_large)
@@ -61,20 +63,20 @@ fn oldest(connection: &Connection) -> rusqlite::Result<Option<i64>> {
     )
 }
 
-/// Without the free pages.
+/// Returns the size of the file without its free pages.
 fn used_bytes(connection: &Connection) -> rusqlite::Result<u64> {
     let number = |name| connection.pragma_query_value(None, name, |row| row.get::<_, i64>(0));
     let pages = number("page_count")? - number("freelist_count")?;
     Ok(u64::try_from(pages * number("page_size")?).unwrap_or_default())
 }
 
-/// What later rows may name stays for so much `longer`.
+/// Removes the rows before `cutoff`. Rows that newer ones may refer to are kept for `grace` longer.
 fn remove_before(connection: &Connection, cutoff: i64, longer: i64) -> rusqlite::Result<()> {
     let transaction = connection.unchecked_transaction()?;
     let mut removed = 0;
     for statement in [
-        // All before the first that is young enough: there is no index by time. The last stays, or its number would be given
-        // once more.
+        // There is no index on time, so delete by ID up to the first row that is recent enough.
+        // Always keep the last row, or SQLite would reuse its ID.
         "DELETE FROM notifications WHERE id < ifnull(\
          (SELECT id FROM notifications WHERE at >= ?1 ORDER BY id LIMIT 1), (SELECT max(id) FROM notifications))",
         "DELETE FROM forwarded WHERE until < ?1",
@@ -82,7 +84,7 @@ fn remove_before(connection: &Connection, cutoff: i64, longer: i64) -> rusqlite:
     ] {
         removed += transaction.execute(statement, [cutoff])?;
     }
-    // Firings stay for longer: whoever reads them has to know that their notifications are gone.
+    // Firings outlive their notifications, so a gap must tell readers that those were removed.
     let old_gaps = "DELETE FROM gaps WHERE at < ?1 AND (?2 OR cause != ?3)";
     transaction.execute(old_gaps, (cutoff, removed > 0, gaps::REMOVED))?;
     if removed > 0 {
@@ -91,17 +93,17 @@ fn remove_before(connection: &Connection, cutoff: i64, longer: i64) -> rusqlite:
     for statement in [
         "DELETE FROM silences WHERE ends_at < ?1",
         "DELETE FROM silence_versions WHERE at < ?1",
-        // The last before then was still in use.
+        // The last configuration before the cutoff was still in use at that time.
         "DELETE FROM configurations WHERE at < (SELECT max(at) FROM configurations WHERE at < ?1)",
         "DELETE FROM dropped WHERE at < ?1",
     ] {
         transaction.execute(statement, [cutoff])?;
     }
     for statement in [
-        // Somebody may have been notified later that an alert is resolved.
+        // A resolved notification may be newer than the firing that it refers to.
         "DELETE FROM texts WHERE id IN (SELECT id FROM changes WHERE until < ?1)",
         "DELETE FROM changes WHERE until < ?1",
-        // The row of a relabelling rule may be older than what it has dropped.
+        // The row of a relabelling rule may be older than the drops that refer to it.
         "DELETE FROM refusals WHERE at < ?1",
     ] {
         transaction.execute(statement, [cutoff.saturating_sub(longer)])?;

@@ -1,5 +1,5 @@
-//! The rules of the configuration with the lines where they stand: those of an `alertmanager.yml` by their places in the
-//! engine's plan.
+//! Maps routes, inhibition rules and relabelling rules to their file and line. Routes and
+//! inhibition rules are identified by their index in the engine's plan.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -9,13 +9,13 @@ use crate::config::{AlertmanagerConfig, AlertmanagerFile, Config, ConfigHash, Fi
 use crate::engine::Plan;
 use crate::model::{LabelSet, Matchers, Relabelled, relabel};
 
-/// A rule that has decided something.
+/// A configuration rule and its location.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Default)]
 pub struct Rule {
-    /// What it says, in short.
+    /// A short description, such as a route's matchers.
     pub text: String,
     pub file: String,
-    /// 0 if it is not known.
+    /// 0 if unknown.
     pub line: u32,
 }
 
@@ -27,24 +27,24 @@ impl Rule {
     }
 }
 
-/// All of them. A clone is cheap.
+/// The rules of one configuration. Cloning is cheap.
 #[derive(Debug, Clone, Default)]
 pub struct Rules(Arc<Lists>);
 
 #[derive(Debug, Default)]
 struct Lists {
-    /// Each with its parent's place, and the time intervals that it names.
+    /// Each route with its parent's index and the time intervals that it refers to.
     routes: Vec<(usize, Rule, Vec<Located<String>>)>,
     inhibit_rules: Vec<Rule>,
-    /// The entries of Alertmanagers, each with its hash.
+    /// The `alertmanagers` entries with their hashes.
     alertmanagers: Vec<(ConfigHash, AlertmanagerConfig)>,
-    /// Each with its MD5.
+    /// The configuration files with their MD5 sums.
     files: Vec<(FileKind, PathBuf, String)>,
     plan: Option<Arc<Plan>>,
 }
 
 impl Rules {
-    /// Those of the whole configuration.
+    /// Collects the rules of all configuration files.
     #[must_use]
     pub fn of(config: &Config, plan: Option<Arc<Plan>>) -> Self {
         let mut lists = config.alertmanager.as_deref().map(Lists::new).unwrap_or_default();
@@ -53,7 +53,8 @@ impl Rules {
         Self(Arc::new(Lists { files: config.files.clone(), plan, ..lists }))
     }
 
-    /// These, if an engine with this plan has decided by them. Else no line is known.
+    /// Returns these rules if they belong to `plan`. Otherwise returns empty rules, because the
+    /// indexes would not match.
     #[must_use]
     pub fn under(&self, plan: Option<&Arc<Plan>>) -> Self {
         if self.0.plan.as_ref() == plan { self.clone() } else { Self::default() }
@@ -68,13 +69,13 @@ impl Rules {
         Self(Arc::new(Lists::new(file)))
     }
 
-    /// The route at a place.
+    /// Returns the route at `index`, or an empty rule if it is unknown.
     #[must_use]
     pub fn route(&self, place: Option<usize>) -> &Rule {
         place.and_then(|place| self.0.routes.get(place)).map_or(&UNKNOWN, |(_, rule, _)| rule)
     }
 
-    /// What the routes from the root to this one match, in short.
+    /// Returns the description of each route from the root to the one at `index`.
     #[must_use]
     pub fn path(&self, place: usize) -> Vec<String> {
         let mut path: Vec<_> = self
@@ -85,14 +86,14 @@ impl Rules {
         path
     }
 
-    /// The places from a route up to the root.
+    /// Iterates over the route indexes from `index` up to the root.
     pub fn ancestors(&self, place: usize) -> impl Iterator<Item = usize> {
         std::iter::successors(Some(place), |place| {
             self.0.routes.get(*place).filter(|_| *place > 0).map(|(parent, ..)| *parent)
         })
     }
 
-    /// Where the route at a place names one of these time intervals.
+    /// Returns where the route at `index` refers to one of these time intervals.
     #[must_use]
     pub fn time_interval(&self, place: Option<usize>, names: &[Arc<str>]) -> Rule {
         let text = names.join(", ");
@@ -106,7 +107,7 @@ impl Rules {
         }
     }
 
-    /// Which rule drops an alert for the Alertmanagers of an entry.
+    /// Returns the relabelling rule that drops an alert for the Alertmanager set with this hash.
     #[must_use]
     pub fn relabelling(&self, set: [u8; 16], labels: &LabelSet) -> Option<Rule> {
         let (_, entry) = self.0.alertmanagers.iter().find(|(hash, _)| *hash.as_bytes() == set)?;
@@ -142,7 +143,7 @@ impl Lists {
     }
 }
 
-/// In the order of the plan: parents before their children, siblings in the order of the file.
+/// Adds routes in the plan's order: parents before children, siblings in file order.
 fn push_route(lists: &mut Lists, parent: usize, config: &RouteConfig) {
     let place = lists.routes.len();
     let intervals = config.mute_time_intervals.iter().chain(&config.active_time_intervals);
@@ -153,7 +154,7 @@ fn push_route(lists: &mut Lists, parent: usize, config: &RouteConfig) {
     }
 }
 
-/// `a="b",c="d"`
+/// Formats matchers without braces: `a="b",c="d"`.
 fn short(matchers: &Matchers) -> String {
     let text = matchers.to_string();
     text.strip_prefix('{').and_then(|text| text.strip_suffix('}')).unwrap_or(&text).to_owned()

@@ -9,21 +9,22 @@ use crate::model::{LabelSet, Timestamp, hash_labels};
 
 /// The first released schema, which [`TABLES`] creates.
 const FIRST_VERSION: i64 = 9;
-/// The SQL that turns each version into the next, starting at [`FIRST_VERSION`]. To change the schema, append a step and
-/// add `testdata/schema-N.sql`. Never edit [`TABLES`] or a released step: existing files would not get the change.
+/// The SQL that turns each version into the next, starting at [`FIRST_VERSION`]. To change the
+/// schema, append a step and add `testdata/schema-N.sql`. Never edit [`TABLES`] or a released step:
+/// existing files would not get the change.
 const MIGRATIONS: &[&str] = &[];
 /// The current schema version, stored in `PRAGMA user_version`.
 pub(super) const VERSION: i64 = FIRST_VERSION + MIGRATIONS.len() as i64;
 /// The versions that this release can open.
 pub(super) const SUPPORTED: RangeInclusive<i64> = FIRST_VERSION..=VERSION;
-/// How many bytes of a value fit into a page of the file with the rest of a short row: that is read at once.
+/// The largest value that fits in one SQLite page along with the rest of a short row.
 pub(super) const PAGE: usize = 8 * 1024 - 64;
 
-/// Made for writing thousands of alerts at once. People read the tables of a copy (`export`).
+/// The schema is designed for writing thousands of alerts at once. Users query an export instead.
 ///
-/// An alert is known by the hash of its labels; `changes` and `texts` say when it fired and what it says (`blocks.rs`),
-/// `notified` and `forwarded` who has heard of it (`lists.rs`). Times are milliseconds since 1970; `recorded` has the time of
-/// the last fact in nanoseconds.
+/// An alert is identified by the hash of its labels. `changes` and `texts` hold its firings and
+/// content (`blocks.rs`); `notified` and `forwarded` hold where it was sent (`lists.rs`). Times are
+/// Unix milliseconds, except in `recorded`, which holds the time of the last event in nanoseconds.
 const TABLES: &str = "
 CREATE TABLE changes (
   id INTEGER PRIMARY KEY,
@@ -120,8 +121,8 @@ pub(super) fn migrate(connection: &mut Connection) -> rusqlite::Result<()> {
     if version(connection)? == Some(VERSION) { Ok(()) } else { apply(connection, MIGRATIONS) }
 }
 
-/// Runs the steps that the database lacks in one transaction, so a failure or a crash changes nothing. A new database goes
-/// through every step too, so it cannot differ from a migrated one.
+/// Runs the steps that the database lacks in one transaction, so a failure or a crash changes
+/// nothing. A new database goes through every step too, so it cannot differ from a migrated one.
 fn apply(connection: &mut Connection, migrations: &[&str]) -> rusqlite::Result<()> {
     let transaction = connection.transaction_with_behavior(TransactionBehavior::Immediate)?;
     let found = version(&transaction)?;
@@ -140,23 +141,23 @@ fn apply(connection: &mut Connection, migrations: &[&str]) -> rusqlite::Result<(
     transaction.commit()
 }
 
-/// Until when everything is recorded; `None` if nothing ever was.
+/// Returns the time up to which the history is complete, or `None` if it is empty.
 pub(super) fn until(connection: &Connection) -> rusqlite::Result<Option<Timestamp>> {
     let until = connection.query_row("SELECT until FROM recorded", [], |row| row.get(0))?;
     Ok((until != 0).then(|| from_nanos(until)))
 }
 
-/// An alert as the tables have it.
+/// Returns the value of an `alert` column.
 pub(super) fn key(labels: &LabelSet) -> i64 {
     hash_labels(labels).cast_signed()
 }
 
-/// A time as the tables have it.
+/// Converts a timestamp to the value of a time column.
 pub(super) fn millis(at: Timestamp) -> i64 {
     at.unix_millis()
 }
 
-/// A time where it matters what came first.
+/// Like [`millis`], for columns that must preserve the order of events.
 pub(super) fn nanos(at: Timestamp) -> i64 {
     at.unix_seconds().saturating_mul(1_000_000_000).saturating_add(at.subsec_nanos().into())
 }
@@ -165,7 +166,7 @@ pub(super) fn from_nanos(nanos: i64) -> Timestamp {
     Timestamp::from_unix(nanos.div_euclid(1_000_000_000), nanos.rem_euclid(1_000_000_000) as u32)
 }
 
-/// A time of the tables.
+/// Converts the value of a time column to a timestamp.
 pub(super) fn timestamp(millis: i64) -> Timestamp {
     Timestamp::from_unix_millis(millis)
 }

@@ -1,4 +1,4 @@
-//! All notifications, and all decisions not to notify, the newest first.
+//! Searches notifications and decisions not to notify, newest first.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap};
@@ -13,13 +13,14 @@ use super::rules::Rule;
 use super::schema::{millis, timestamp};
 use crate::model::{Matchers, Timestamp};
 
-/// How many entries an answer has if nobody says how many, and at most.
+/// The default and maximum of [`Search::limit`].
 const PAGE: usize = 100;
 const MOST: usize = 10_000;
-/// How many more rows than entries are kept: receivers that are notified of the same have an entry together.
+/// How many rows are collected beyond the limit, because rows for several receivers merge into one
+/// entry.
 const SHARED: usize = 5000;
 
-/// Why the history has no answer.
+/// Why a history query or export failed.
 #[derive(Debug, thiserror::Error)]
 pub enum HistoryError {
     #[error("the history cannot be read: {0}")]
@@ -38,65 +39,63 @@ pub enum HistoryError {
     Cut,
 }
 
-/// What to look for.
+/// The filters of a search.
 #[derive(Debug, Default)]
 pub struct Search {
-    /// Alerts whose labels match.
     pub labels: Matchers,
-    /// Alerts whose label values or summary have this text, in upper or lower case.
+    /// A substring of a label value or the summary. Case-insensitive.
     pub text: String,
     pub receiver: Option<String>,
     pub outcome: Option<String>,
-    /// Not before.
+    /// Inclusive.
     pub since: Option<Timestamp>,
-    /// Not after.
+    /// Inclusive.
     pub until: Option<Timestamp>,
-    /// How many entries.
+    /// The maximum number of entries.
     pub limit: Option<usize>,
-    /// Also count the entries of each hour from here on, whatever `since` and `until` say.
+    /// Requests hourly counts from this time on, regardless of `since` and `until`.
     pub hours_from: Option<Timestamp>,
 }
 
-/// What was found.
 #[derive(Debug, Default)]
 pub struct Found {
-    /// How many entries there are, by outcome, whatever outcome was asked for.
+    /// The number of matches per outcome, ignoring [`Search::outcome`].
     pub counts: BTreeMap<&'static str, u64>,
     pub entries: Vec<Entry>,
-    /// How many older ones there are.
+    /// How many older matches were omitted.
     pub more: u64,
-    /// How many there are by the hour, counted from [`Search::hours_from`]. Hours without any are left out.
+    /// The number of matches per hour since [`Search::hours_from`]. Empty hours are omitted.
     pub hours: BTreeMap<u64, u64>,
 }
 
-/// The same that happened at the same time for one or more receivers.
+/// One outcome for the same alerts at the same time, for one or more receivers.
 #[derive(Debug, Clone)]
 pub struct Entry {
-    /// Of one of them.
+    /// The ID of one of the merged rows.
     pub id: i64,
     pub at: Timestamp,
     pub outcome: String,
     pub receivers: Vec<String>,
-    /// `team/webhook[0]`; none where the receiver as a whole was muted.
+    /// For example, `team/webhook[0]`. Empty if the whole receiver was muted.
     pub integrations: Vec<String>,
-    /// Of the first alert.
+    /// The name of the first alert, which `summary` and `fingerprint` also describe.
     pub alertname: String,
     pub summary: String,
     pub fingerprint: String,
-    /// How many alerts.
+    /// The number of alerts.
     pub count: u64,
-    /// Why the receiver was notified.
+    /// What triggered the notification.
     pub why: String,
-    /// The answer, or who or what has muted the notification.
+    /// The service's response, or what muted the notification.
     pub reason: String,
     pub attempts: u32,
-    /// Whether it was in place of the Alertmanagers.
+    /// True if tocsin notified as the fallback for the Alertmanagers.
     pub fallback: bool,
     pub rule: Rule,
 }
 
 impl History {
-    /// Reads the disk.
+    /// Runs a search. Blocks on I/O.
     pub fn search(&self, search: &Search) -> Result<Found, HistoryError> {
         let connection = self.open()?;
         find(&connection, search)
@@ -145,7 +144,7 @@ fn find(connection: &Connection, search: &Search) -> Result<Found, HistoryError>
     Ok(Found { counts, entries, more: all.saturating_sub(shown), hours })
 }
 
-/// The newest rows of many.
+/// Keeps the newest `limit` rows.
 struct Newest {
     rows: BinaryHeap<Reverse<(i64, u32)>>,
     most: usize,
@@ -156,7 +155,7 @@ impl Newest {
         Self { rows: BinaryHeap::new(), most }
     }
 
-    /// Adds a row, by its time and number.
+    /// Adds a row, given as (time, ID).
     fn push(&mut self, row: (i64, u32)) {
         if self.rows.len() < self.most {
             self.rows.push(Reverse(row));
@@ -166,7 +165,7 @@ impl Newest {
     }
 }
 
-/// Makes entries of the newest rows, and says of how many.
+/// Loads and merges the newest rows. Returns the entries and how many rows they cover.
 fn page(
     connection: &Connection,
     newest: Newest,
@@ -216,12 +215,13 @@ fn entry(row: &Row<'_>) -> rusqlite::Result<Entry> {
     })
 }
 
-/// Whether the entry is part of the last one: the same happened at the same time for another receiver.
+/// Merges `entry` into the last one if it is the same event for another receiver. Returns true if
+/// it did.
 fn merge(entries: &mut [Entry], entry: &Entry) -> bool {
     let Some(last) = entries.last_mut().filter(|last| {
         (last.at, &last.outcome, &last.fingerprint, last.count)
             == (entry.at, &entry.outcome, &entry.fingerprint, entry.count)
-            // Answers differ by how long they took. Why nobody was notified is not the same for all.
+            // Successful responses differ only in their latency. Other reasons must be equal.
             && (last.reason == entry.reason || matches!(&*entry.outcome, "notified" | "resolved"))
     }) else {
         return false;
@@ -232,7 +232,7 @@ fn merge(entries: &mut [Entry], entry: &Entry) -> bool {
         }
     }
     last.integrations.extend_from_slice(&entry.integrations);
-    // The answer shown is that of the first receiver: rows come in reverse.
+    // Rows arrive newest first, so this ends up with the first receiver's response.
     last.reason.clone_from(&entry.reason);
     true
 }

@@ -1,4 +1,4 @@
-//! One notification with what led to it.
+//! Loads one notification and the events that led to it.
 
 use std::collections::HashSet;
 use std::time::Duration;
@@ -9,22 +9,22 @@ use super::recorded::{RecordedNotification, Recording};
 use super::search::HistoryError;
 use crate::model::{Fingerprint, LabelSet, Matcher, Silence, hash_labels};
 
-/// How long after an alert was resolved somebody is notified of that at the latest.
+/// The longest expected delay between a resolve and its notification.
 const RECENT: Duration = Duration::from_hours(24);
 
-/// A notification, and what is known of its alerts.
+/// A notification and the history of its alerts.
 #[derive(Debug)]
 pub struct Story {
-    /// Since when each of them fires, or fired, and what inhibits them; the oldest first.
+    /// The firings of its alerts and of the alert that inhibited them, oldest first.
     pub firings: Vec<(LabelSet, Firing)>,
-    /// All notifications since the first of them fires. The last is the one that was asked for.
+    /// All notifications since the first firing. The requested one is last.
     pub notifications: Vec<RecordedNotification>,
-    /// Those that held one of them back.
+    /// The silences that matched one of the alerts.
     pub silences: Vec<Silence>,
 }
 
 impl History {
-    /// The notification with this number, or the decision not to notify. Reads the disk.
+    /// Returns the notification, or the decision not to notify, with this ID. Blocks on I/O.
     pub fn story(&self, id: i64) -> Result<Option<Story>, HistoryError> {
         let recording = Recording::of(self.open()?);
         let Some(notification) = recording.notification(id)? else { return Ok(None) };

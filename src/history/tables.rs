@@ -1,4 +1,4 @@
-//! How facts become rows.
+//! Inserts and updates the rows for alerts, notifications, silences and configurations.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -19,13 +19,15 @@ use crate::model::{
     hash_labels, short,
 };
 
-/// What became of a notification that was on its way when we were killed.
+/// The reason of a notification that was in flight when tocsin was killed. It is stored and
+/// compared, so it must not change.
 pub(super) const UNANSWERED: &str = "sent; tocsin was stopped before the answer came";
 
-/// The notifications of which the journal may know more after a kill. SQLite finds its index of them by these very words.
+/// Selects the notifications whose outcome the journal may know after a crash. SQLite uses the
+/// partial index only if a query has this exact condition.
 pub(super) const UNFINISHED: &str = "(outcome = 'pending' OR retried)";
 
-/// The tables within a transaction.
+/// Writes rows within one transaction.
 pub(super) struct Tables<'a> {
     pub(super) transaction: &'a Transaction<'a>,
     pub(super) known: &'a mut Known,
@@ -37,12 +39,12 @@ impl<'a> Tables<'a> {
         Self { transaction, known, last: LastKnown::default() }
     }
 
-    /// Writes all of them.
+    /// Writes a batch of events.
     pub(super) fn put(&mut self, facts: &[Vec<Fact>]) -> rusqlite::Result<()> {
         let answered = answered(facts);
         self.last = LastKnown::before(self.transaction, facts)?;
         for (place, fact) in facts.iter().flatten().enumerate() {
-            // The row is made when the answer is there, if that is now.
+            // If the response is in the same batch, write the row only once, with that response.
             let is_awaited = matches!(&fact.report, Report::Notify { request, answer: NotifyAnswer::Awaited }
                 if answered.get(&request.delivery.0).is_some_and(|answer| *answer > place));
             if !is_awaited {
@@ -52,7 +54,8 @@ impl<'a> Tables<'a> {
         self.known.block.write(self.transaction)?;
         self.known.notified.write(self.transaction)?;
         self.known.forwarded.write(self.transaction)?;
-        // Relabelling has a clock of its own, and the journal knows nothing of it.
+        // Drops are timed by the intake, not the engine, and are not in the journal. They must not
+        // advance the recovery point.
         let last =
             facts.iter().flatten().rfind(|fact| !matches!(fact.report, Report::Dropped { .. }));
         let Some(last) = last else { return Ok(()) };
@@ -129,7 +132,8 @@ impl<'a> Tables<'a> {
         self.known.block.push(self.transaction, change, alert, None)
     }
 
-    /// Makes sure that something is known of an alert that somebody is notified of: the history may be younger than it.
+    /// Records the alert of a notification if it is not known to be in the file. It may have fired
+    /// before the history began.
     fn make_known(&mut self, key: u64, alert: &Alert, at: Timestamp) -> rusqlite::Result<()> {
         match self.known.alerts.contains_key(&key) {
             true => Ok(()),
@@ -154,7 +158,8 @@ impl<'a> Tables<'a> {
         Ok(())
     }
 
-    /// After a start: requests that were on their way when we stopped have no answer, and never will.
+    /// At startup, marks the requests that were in flight as failed. Their responses will never
+    /// arrive.
     fn close_unanswered(&mut self, now: Timestamp) -> rusqlite::Result<()> {
         let mut pending = self.transaction.prepare(&format!(
             "UPDATE notifications SET outcome = 'failed', reason = ?1, unconfirmed = TRUE, retried = FALSE \
@@ -176,7 +181,8 @@ impl<'a> Tables<'a> {
         let is_first = request.attempts == 1 && *answer == NotifyAnswer::Awaited;
         let known = self.known.open.get(&request.delivery.0).copied();
         let known = match known {
-            // Only the journal does not know what the service said.
+            // An event without a receipt was recovered from the journal, so its row may already
+            // exist.
             None if fact.receipt.is_none() && !is_first => self.unanswered(request)?,
             known => known,
         };
@@ -249,13 +255,13 @@ impl<'a> Tables<'a> {
         Ok(())
     }
 
-    /// What the last attempt came to is still so, until this one is answered.
+    /// Records a retry. The previous attempt's outcome stays until this one has a response.
     fn another_attempt(&self, id: i64, request: &NotifyRequest) -> rusqlite::Result<()> {
         let update = "UPDATE notifications SET attempts = ?, answered_at = NULL WHERE id = ?";
         self.transaction.prepare_cached(update)?.execute(params![request.attempts, id]).map(drop)
     }
 
-    /// The row of a notification that was on its way when we were killed: the journal knows how it ended.
+    /// Finds the row of a notification that was in flight when tocsin was killed.
     fn unanswered(&self, request: &NotifyRequest) -> rusqlite::Result<Option<i64>> {
         let IntegrationId { receiver, kind, index } = &request.integration;
         let mut find = self.transaction.prepare_cached(&format!(
@@ -268,12 +274,13 @@ impl<'a> Tables<'a> {
             params![millis(request.flushed_at), &**receiver, integration, alert],
             |row| row.get(0),
         )?;
-        // Two routes may lead an alert to one receiver at the same moment.
+        // Two routes may send an alert to the same receiver at the same time.
         let is_anothers = |id: &i64| self.known.open.values().any(|other| other == id);
         rows.filter(|id| !id.as_ref().is_ok_and(is_anothers)).last().transpose()
     }
 
-    /// Writes a row, and what of its alerts is not known yet.
+    /// Inserts a `notifications` row, and any of its alerts that are not recorded yet. Returns the
+    /// row ID.
     pub(super) fn insert(
         &mut self,
         at: Timestamp,
@@ -320,7 +327,7 @@ impl<'a> Tables<'a> {
         Ok(id)
     }
 
-    /// Adds a notification to those that are searched, or without alerts another outcome of one.
+    /// Adds a notification to the search index. With no alerts, updates its outcome there.
     fn note(
         &mut self,
         at: Timestamp,
@@ -343,7 +350,7 @@ impl<'a> Tables<'a> {
         )?;
         let times = [silence.starts_at, silence.ends_at, silence.updated_at].map(millis);
         let matchers = matchers(silence);
-        // Texts and numbers: it cannot fail.
+        // A silence holds only strings and numbers, so serializing cannot fail.
         let definition =
             serde_json::to_string(&Silence { wire: None, ..silence.clone() }).unwrap_or_default();
         let mut version =
@@ -364,12 +371,12 @@ impl<'a> Tables<'a> {
     }
 }
 
-/// The outcome of a notification that arrived.
+/// Returns the outcome of a delivered notification.
 pub(super) const fn heard(some_fire: bool) -> &'static str {
     if some_fire { "notified" } else { "resolved" }
 }
 
-/// A row of `notifications`, but for its alerts.
+/// A row of `notifications`, without its alerts.
 #[derive(Debug, Default)]
 pub(super) struct Row<'a> {
     pub(super) outcome: &'static str,
@@ -377,11 +384,11 @@ pub(super) struct Row<'a> {
     pub(super) integration: String,
     pub(super) reason: String,
     pub(super) why: &'static str,
-    /// Whether it was in place of the Alertmanagers.
+    /// True if tocsin notified as the fallback for the Alertmanagers.
     pub(super) fallback: bool,
-    /// Whether it may have arrived although it failed.
+    /// True if the notification failed but may have arrived.
     pub(super) unconfirmed: bool,
-    /// Whether another attempt was to follow.
+    /// True if another attempt was scheduled.
     pub(super) retried: bool,
     pub(super) duration: Option<i64>,
     pub(super) attempts: u32,
@@ -390,14 +397,15 @@ pub(super) struct Row<'a> {
     pub(super) rule: Cow<'a, Rule>,
 }
 
-/// `200 OK in 210 ms`
+/// Formats the reason of a delivered notification, such as `200 OK in 210 ms`.
 fn accepted(receipt: Option<&Receipt>) -> String {
     let Some(receipt) = receipt else { return "accepted; the answer was not kept".to_owned() };
     let answer = if receipt.answer.is_empty() { "accepted" } else { &receipt.answer };
     format!("{answer} in {} ms", receipt.duration.as_millis())
 }
 
-/// The places of the last answers, by delivery. One from the journal, without a receipt, looks for its request's row.
+/// Returns the index of each delivery's last response in the batch. Responses recovered from the
+/// journal have no receipt and are excluded, because they need their request's row.
 fn answered(facts: &[Vec<Fact>]) -> HashedMap<usize> {
     let answers =
         facts.iter().flatten().enumerate().filter_map(|(place, fact)| match &fact.report {

@@ -1,4 +1,4 @@
-//! The history as its readers see it.
+//! Tests the history through its queries.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -90,7 +90,7 @@ fn notified(delivery: u64, seconds: u64, name: &str, answer: NotifyAnswer) -> Fa
     Fact { receipt: Some(Box::new(receipt)), ..fact(seconds, report) }
 }
 
-/// What a search finds once everything is written: the outcomes and reasons, newest first.
+/// Waits until a search finds `count` entries. Returns their outcomes and reasons, newest first.
 fn outcomes(history: &History, search: &Search, count: usize) -> Vec<(String, String)> {
     let deadline = Instant::now() + Duration::from_secs(60);
     loop {
@@ -221,7 +221,7 @@ fn a_request_without_an_answer_stays_visible() {
     assert_eq!(history.search(&Search::default()).unwrap().counts, [("failed", 2)].into());
 }
 
-/// A month has more annotations than can be unpacked while somebody waits.
+/// A month of annotations is too much to decompress during a query.
 #[test]
 fn alerts_are_found_by_their_labels_alone() {
     let directory = tempfile::tempdir().unwrap();
@@ -285,7 +285,8 @@ fn a_locked_file_holds_up_nobody_and_loses_nothing() {
     assert_eq!(history.health().dropped, 0);
 }
 
-/// Starts, records one notification and stops. Returns the alert names of all notifications, newest first.
+/// Starts, records one notification and stops. Returns the alert names of all notifications, newest
+/// first.
 fn run_once(directory: &Path, seconds: u64, name: &str) -> Vec<String> {
     let history = start(directory);
     history.record([notified(seconds, seconds, name, NotifyAnswer::Accepted)]);
@@ -457,7 +458,7 @@ fn long_texts_fill_neither_the_file_nor_the_memory() {
         .enforce(&connection, millis(later(60)))
         .unwrap();
     assert_eq!(connection.query_row("SELECT count(*) FROM texts", [], |row| row.get(0)), Ok(0));
-    // Nobody writes these.
+    // The writer has stopped, so the queue fills up.
     history.record(vec![fired(&long); 2000]);
     assert!((500..1000).contains(&history.health().dropped), "{:?}", history.health());
 }
@@ -499,7 +500,6 @@ fn documented_queries() -> Vec<String> {
         .collect()
 }
 
-/// The queries of the page for people run, and find something where there is something.
 #[test]
 fn the_documented_queries_run() {
     let directory = tempfile::tempdir().unwrap();
@@ -530,7 +530,7 @@ fn the_documented_queries_run() {
     }
 }
 
-/// The disk was full when it was made.
+/// This happens if the disk was full when the file was created.
 #[test]
 fn an_empty_file_is_an_empty_history() {
     let directory = tempfile::tempdir().unwrap();
@@ -605,7 +605,7 @@ fn what_a_peer_notified_is_there_once_although_the_alert_fires_again() {
 fn a_notification_is_on_its_way_once_it_has_left() {
     let directory = tempfile::tempdir().unwrap();
     let history = start(directory.path());
-    // Its group is flushed at 30, and waits for its turn.
+    // The group is flushed at 30s, but the request is queued until 45s.
     let away = fact(20, Report::Away(later(10)));
     history.record([fired("Disk"), away, notified(1, 45, "Disk", NotifyAnswer::Accepted)]);
     outcomes(&history, &Search::default(), 1);

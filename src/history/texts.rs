@@ -1,5 +1,7 @@
-//! What alerts say: labels (`labels.rs`), annotations, generator URL and origin. Those that fire together have nearly the
-//! same annotations, so that they are compressed together (LZ4).
+//! The `texts` table: the labels, annotations, generator URL and origin of alerts.
+//!
+//! Labels are delta-encoded (`labels.rs`). Alerts that fire together have nearly the same
+//! annotations, so the other fields of a block are compressed together with LZ4.
 
 use std::ops::Range;
 
@@ -12,7 +14,7 @@ use super::labels::{Labels, LabelsWriter, NAME};
 use crate::lz4::{Compressor, expand};
 use crate::model::{Alert, LabelSet, MatchType, Matcher, Matchers};
 
-/// What an alert says.
+/// The content of an alert, without its times.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Texts {
     pub labels: LabelSet,
@@ -21,12 +23,12 @@ pub struct Texts {
     pub origin: Origin,
 }
 
-/// How an alert came, as far as that is known.
+/// Where an alert came from. Empty if unknown.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Origin {
     /// The client's address and `User-Agent`.
     pub sender: String,
-    /// Before external labels and relabelling, if these have changed them.
+    /// The labels before external labels and relabelling, if those changed them.
     pub labels: Option<LabelSet>,
 }
 
@@ -42,20 +44,20 @@ impl Texts {
     }
 }
 
-/// How many texts an alert has beside its labels: annotations, URL, sender, and the labels with which it came.
+/// The number of fields besides the labels: annotations, generator URL, sender and original labels.
 const TEXTS: usize = 4;
-/// In place of the length of a text: it is the same as that of the alert before.
+/// Stored instead of a length if the field equals that of the previous alert.
 const SAME: u32 = u32::MAX;
 
-/// What the alerts of a block say.
+/// Encodes the content of a block's alerts.
 #[derive(Default)]
 pub(super) struct TextsWriter {
     labels: LabelsWriter,
-    /// To be compressed.
+    /// The uncompressed fields.
     texts: Vec<u8>,
-    /// Where those of the last alert are.
+    /// The ranges of the previous alert's fields.
     last: [Range<usize>; TEXTS],
-    /// How much of `texts` was compressed before.
+    /// The length of `texts` when it was last compressed.
     done: usize,
     compressor: Compressor,
 }
@@ -77,7 +79,7 @@ impl TextsWriter {
         }
     }
 
-    /// How long they are, before they are compressed.
+    /// Returns the uncompressed size.
     pub(super) fn len(&self) -> usize {
         self.labels.packed().len() + self.texts.len()
     }
@@ -88,7 +90,8 @@ impl TextsWriter {
         (self.last, self.done) = Default::default();
     }
 
-    /// The labels, and the rest compressed with its length before it; `None` if there are no more than the last time.
+    /// Returns the encoded labels and the compressed, length-prefixed fields. Returns `None` if
+    /// nothing was added since the last call.
     pub(super) fn pack(&mut self) -> Option<(&[u8], &[u8])> {
         if std::mem::replace(&mut self.done, self.texts.len()) == self.texts.len() {
             return None;
@@ -97,13 +100,14 @@ impl TextsWriter {
     }
 }
 
-/// Where the texts of an alert are: the block, and how many others are before them.
+/// The location of an alert's content: the block's row ID and the index within the block.
 pub(super) type Place = (i64, u32);
 
-/// Texts that are in the packed labels of all alerts that are looked for: to find them is faster than to compare labels.
+/// Substrings that the packed labels of every matching alert contain. Searching for them is faster
+/// than evaluating matchers.
 #[derive(Default)]
 pub(super) struct Parts {
-    /// That of the alerts' name.
+    /// The substring for the alert name, or empty.
     name: String,
     all: Vec<Finder<'static>>,
 }
@@ -124,18 +128,17 @@ impl Parts {
     }
 }
 
-/// Finds what alerts say: quickly, if they are asked for in the order of their places.
+/// Reads alert content. It caches one block, so sequential access is fast.
 pub(super) struct TextsReader<'a> {
     connection: &'a Connection,
-    /// What the labels contain that are asked for.
     parts: Parts,
-    /// The block whose labels these are.
+    /// The block that `labels` holds.
     of_labels: i64,
     labels: Labels,
-    /// The block whose annotations and URLs these are.
+    /// The block that `texts` holds.
     of_texts: i64,
     texts: Vec<u8>,
-    /// Where the texts of each alert are.
+    /// The ranges of each alert's fields in `texts`.
     places: Vec<[Range<usize>; TEXTS]>,
 }
 
@@ -144,7 +147,7 @@ impl<'a> TextsReader<'a> {
         Self::only(connection, Parts::default())
     }
 
-    /// Of alerts without these parts no labels are found.
+    /// Creates a reader that skips the labels of alerts that fail `prefilter`.
     pub(super) fn only(connection: &'a Connection, parts: Parts) -> Self {
         Self {
             connection,
@@ -157,7 +160,7 @@ impl<'a> TextsReader<'a> {
         }
     }
 
-    /// What the alert at this place says; nothing if that is lost.
+    /// Returns the content at `location`. Missing or damaged parts are empty.
     pub(super) fn get(&mut self, place: Place) -> rusqlite::Result<Texts> {
         let labels = self.labels(place)?.and_then(LabelSet::from_packed).unwrap_or_default();
         let [annotations, url, sender, before] = self.others(place)?;
@@ -171,7 +174,7 @@ impl<'a> TextsReader<'a> {
         })
     }
 
-    /// Its labels, packed.
+    /// Returns the packed labels at `location`.
     pub(super) fn labels(&mut self, (block, number): Place) -> rusqlite::Result<Option<&str>> {
         if block != self.of_labels {
             let packed: Option<Vec<u8>> =
@@ -185,12 +188,12 @@ impl<'a> TextsReader<'a> {
         Ok(self.labels.get(number).filter(|labels| self.parts.are_in(labels.as_bytes())))
     }
 
-    /// Its annotations, packed.
+    /// Returns the packed annotations at `location`.
     pub(super) fn annotations(&mut self, place: Place) -> rusqlite::Result<&str> {
         Ok(self.others(place)?[0])
     }
 
-    /// Its other texts.
+    /// Returns all fields at `location` except the labels.
     fn others(&mut self, (block, number): Place) -> rusqlite::Result<[&str; TEXTS]> {
         if block != self.of_texts {
             self.open(block)?;

@@ -1,8 +1,11 @@
-//! The history on its way to whoever makes a copy elsewhere: all rows as they are. The file is open only for the moment
-//! that a piece takes, however slowly the pieces are fetched: while somebody reads it, its log grows.
+//! Streams the raw rows of the history to `tocsin history export`.
 //!
-//! A row is its length in four bytes, the place of its table in [`TABLES`], and its values: each a byte for the kind, and
-//! the number, or the length and the bytes. [`VERSION`] comes first in place of a table, and [`END`] last.
+//! The file is open only while one chunk is read, however slow the client is, because an open
+//! reader makes the write-ahead log grow.
+//!
+//! A row is a `u32` length, the index of its table in [`TABLES`], and its values. A value is a type
+//! byte, followed by an `i64` or by a `u32` length and the bytes. The first row has [`VERSION`]
+//! instead of a table index, and the last has [`END`].
 
 use std::path::{Path, PathBuf};
 
@@ -15,7 +18,8 @@ use super::keeper::History;
 use super::schema::VERSION;
 use super::search::HistoryError;
 
-/// In such an order that what a row names comes after it: more is written meanwhile.
+/// A table comes before the tables that it refers to, because the writer keeps adding rows during
+/// the transfer.
 const TABLES: [&str; 13] = [
     "recorded",
     "dropped",
@@ -32,22 +36,21 @@ const TABLES: [&str; 13] = [
     "alertmanagers",
 ];
 const END: u8 = 255;
-/// How many bytes are sent at once, if no row is longer.
+/// A chunk ends with the row that reaches this size.
 const PIECE: usize = 256 << 10;
-/// How long a row may be.
 const MOST: usize = 64 << 20;
 
-/// Sends the rows.
+/// The sending side of a transfer.
 #[derive(Debug)]
 pub struct Rows {
     history: History,
-    /// The place of the table that is sent, and its last row that was.
+    /// The index of the current table. `after` is the last row ID sent from it.
     table: usize,
     after: i64,
 }
 
 impl History {
-    /// All rows, piece by piece.
+    /// Starts streaming all rows.
     #[must_use]
     pub fn rows(&self) -> Rows {
         Rows { history: self.clone(), table: 0, after: i64::MIN }
@@ -55,7 +58,7 @@ impl History {
 }
 
 impl Rows {
-    /// The next piece; `None` after the last. Reads the disk.
+    /// Returns the next chunk, or `None` after the last. Blocks on I/O.
     pub fn next_piece(&mut self) -> Result<Option<Vec<u8>>, HistoryError> {
         let mut piece = Vec::new();
         if (self.table, self.after) == (0, i64::MIN) {
@@ -115,21 +118,21 @@ fn push_values(values: &mut Vec<u8>, row: &Row<'_>) {
     }
 }
 
-/// Takes the rows, and makes a copy for people of them as `export.rs` does.
+/// The receiving side of a transfer. It stores the rows in a temporary file and exports that.
 #[derive(Debug)]
 pub struct Copied {
     copy: PathBuf,
-    /// The history as it was, beside the copy.
+    /// The temporary file, next to the export.
     part: PathBuf,
     connection: Connection,
-    /// What is no whole row yet.
+    /// The bytes of an incomplete row.
     rest: Vec<u8>,
     is_first: bool,
     is_whole: bool,
 }
 
 impl Copied {
-    /// Begins a copy; there must be no such file yet.
+    /// Starts an export to `copy`, which must not exist.
     pub fn create(copy: &Path) -> Result<Self, HistoryError> {
         let mut part = copy.to_owned().into_os_string();
         part.push(".part");
@@ -144,7 +147,7 @@ impl Copied {
         Ok(Self { copy, part, connection, rest: Vec::new(), is_first: true, is_whole: false })
     }
 
-    /// Takes what has come.
+    /// Processes received bytes.
     pub fn take(&mut self, bytes: &[u8]) -> Result<(), HistoryError> {
         self.rest.extend(bytes);
         let mut rest = &*self.rest;
@@ -170,7 +173,7 @@ impl Copied {
         Ok(())
     }
 
-    /// Makes the copy. Without all rows there is none.
+    /// Writes the export. Fails if the stream was truncated.
     pub fn finish(self) -> Result<(), HistoryError> {
         if !self.is_whole {
             return Err(HistoryError::Cut);

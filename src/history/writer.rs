@@ -1,4 +1,4 @@
-//! The thread that writes: what has gathered goes into the file in one transaction.
+//! The writer thread. It writes each batch of queued events in one transaction.
 
 use std::collections::HashMap;
 use std::path::Path;
@@ -24,30 +24,29 @@ use super::tables::Tables;
 use crate::engine::Report;
 use crate::model::{HashedMap, Timestamp};
 
-/// How often old history is looked for.
 const UPKEEP: Duration = Duration::from_mins(1);
-/// The pause after an attempt to write that failed.
 const PAUSE: Duration = Duration::from_secs(1);
-/// SQLite's own log grows while somebody else reads the file. Beyond this nothing more is written.
+/// The write-ahead log grows while another program reads the file. Writing pauses beyond this size.
 const LONGEST_LOG: u64 = 64 << 20;
 
-/// How many facts of the journal are written together.
+/// How many events recovered from the journal are written per transaction.
 const AT_ONCE: usize = 1000;
-/// Of more alerts it is not remembered that the file has them: what is still in use is written once more.
+/// Beyond this, the set of recorded alerts is cleared. Alerts that are still active are then
+/// recorded again.
 const MOST_KNOWN: usize = 1_500_000;
-/// Of how many alerts it is remembered when a peer has notified of them.
+/// Beyond this, the times of peer notifications are cleared.
 const MOST_BY_PEERS: usize = 50_000;
 
-/// What is known of the rows that were written.
+/// What the writer remembers about the rows that it has written, to avoid lookups.
 pub(super) struct Known {
     pub(super) alertmanagers: HashMap<String, i64>,
-    /// The rows of the relabelling rules that have dropped alerts.
+    /// The `refusals` row of each relabelling rule that has dropped an alert.
     pub(super) relabelling: HashMap<Rule, i64>,
-    /// The notifications that may still change, by their delivery.
+    /// The rows of unfinished notifications, by delivery ID.
     pub(super) open: HashedMap<i64>,
-    /// The alerts that `changes` say something of, by the hashes of their labels.
+    /// The label hashes of the alerts that are in `changes`.
     pub(super) alerts: HashedMap<()>,
-    /// When a peer last notified an integration of an alert, by the hashes of both.
+    /// When a peer last sent a notification, by the combined hash of alert and integration.
     pub(super) by_peers: HashedMap<i64>,
     pub(super) block: Block,
     pub(super) notified: List,
@@ -73,14 +72,14 @@ pub(super) struct Writer {
     path: Arc<Path>,
     retention: Retention,
     settings: Settings,
-    /// The newest that have decided.
+    /// The rules of the most recently loaded configuration.
     rules: Rules,
     shared: Arc<Shared>,
     connection: Option<Connection>,
-    /// Which file is open; `None` if it was gone by then.
+    /// The identity of the open file, or `None` if it was deleted right after opening.
     file: Option<[u64; 2]>,
     known: Known,
-    /// Whether the file lacks something that only the journal has.
+    /// True if events must be recovered from the journal before the next write.
     is_behind: bool,
 }
 
@@ -106,7 +105,7 @@ impl Writer {
         }
     }
 
-    /// Writes until we stop.
+    /// Writes queued events until shutdown.
     pub(super) fn run(mut self) {
         if !self.path.ends_with(FILE) {
             tracing::error!(
@@ -115,7 +114,7 @@ impl Writer {
                 "{FILE} was written by a newer release and is left untouched; recording to a separate file until tocsin is upgraded"
             );
         }
-        // The tables are there as soon as somebody may ask.
+        // Create the tables at once, so that early queries find them.
         self.write_until_done(&[], 0);
         let mut kept_at = Instant::now();
         while let Some((facts, dropped)) = self.shared.next(UPKEEP) {
@@ -129,7 +128,8 @@ impl Writer {
         self.shared.set_stopped();
     }
 
-    /// Leaves everything in the database file, so that it is a complete backup without its write-ahead log.
+    /// Leaves everything in the database file, so that it is a complete backup without its
+    /// write-ahead log.
     fn close(&mut self) {
         let err = match self.connection.take().as_ref().map(file::checkpoint) {
             None | Some(Ok(true)) => return,
@@ -143,7 +143,8 @@ impl Writer {
         );
     }
 
-    /// Facts wait here while the file cannot be written, and others behind them.
+    /// Retries until the write succeeds or tocsin shuts down. New events wait in the queue
+    /// meanwhile.
     fn write_until_done(&mut self, facts: &[Vec<Fact>], dropped: u64) {
         loop {
             let error = match self.write(facts, dropped) {
@@ -207,11 +208,12 @@ impl Writer {
         self.commit(facts, dropped)
     }
 
-    /// Writes what the journal has of the time between these, and a gap if it does not reach back so far.
+    /// Recovers the events between two times from the journal. Records a gap if the journal does
+    /// not reach back to `since`.
     fn recover(&mut self, since: Timestamp, until: Timestamp) -> Result<(), FileError> {
         let Settings { directory, time, memory, .. } = self.settings.clone();
         let (mut facts, mut written) = (Vec::new(), Ok(()));
-        // Without a journal the history begins empty.
+        // If the journal is unreadable, the history starts empty.
         let replayed = replay_journal(&directory, since.max(until - time), memory, |engine| {
             let reports = engine.take_reports();
             if !reports.is_empty() {
@@ -240,12 +242,12 @@ impl Writer {
 
     fn open(&mut self) -> Result<(), FileError> {
         if self.connection.is_some() && (self.file.is_none() || self.file != identity(&self.path)) {
-            // SQLite would go on writing what nobody can read.
+            // SQLite would keep writing to the deleted file.
             tracing::warn!(component = "history", file = %self.path.display(), "The history was deleted: it is made anew from the journal");
             let is_emptied = std::fs::metadata(&self.path).is_ok_and(|file| file.len() == 0);
             self.connection = None;
             if is_emptied {
-                // Closing has written some of its pages.
+                // Closing the connection wrote some pages to the truncated file.
                 drop(std::fs::remove_file(&self.path));
             }
             self.known = Known::new(HashedMap::default());
@@ -267,7 +269,7 @@ impl Writer {
         }
         let transaction = connection.transaction_with_behavior(TransactionBehavior::Immediate)?;
         if dropped > 0 {
-            // What found no room came after all that did.
+            // The dropped events came after all the queued ones.
             let now = (self.settings.clock)();
             let since = facts.iter().flatten().next_back().map_or(now, |fact| fact.at);
             gaps::write(&transaction, gaps::DROPPED, [since, now].map(millis), dropped)?;
@@ -286,7 +288,8 @@ impl Writer {
     fn upkeep(&mut self) {
         let Some(connection) = &self.connection else { return };
         match self.retention.enforce(connection, millis((self.settings.clock)())) {
-            // What is older and still in use is written once more.
+            // Retention may have removed rows that are still needed. Forget them, so that they are
+            // written again.
             Ok(true) => {
                 self.known.alerts.clear();
                 self.known.relabelling.clear();

@@ -1,4 +1,5 @@
-//! What fires, arranged for the questions of the page: every alert in one row, with its state and its groups.
+//! The firing alerts, indexed for the web UI's queries. Each alert has a state, its groups and
+//! exactly one display row.
 
 use std::collections::HashMap;
 use std::ops::Range;
@@ -12,13 +13,13 @@ use crate::api::kept::Answers;
 use crate::engine::{Held, Live, LiveAlert, LiveGroup, LiveMember, Target, muted_in_all};
 use crate::model::{Alert, AlertId, LabelSet, Silence, Timestamp};
 
-/// The newest board.
+/// Holds the most recent [`AlertTable`].
 #[derive(Debug, Default)]
 pub(in crate::api) struct Boards(Mutex<Option<Arc<Board>>>);
 
 impl Boards {
-    /// The board of `live`. Whoever needs a new one makes it for all; that takes a while, and belongs on a thread of its
-    /// own.
+    /// Returns the table for `live`, building it once for all requests. Building is slow, so call
+    /// this on a worker thread.
     pub(super) fn of(&self, live: &Arc<Live>) -> Arc<Board> {
         let mut newest = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         match &*newest {
@@ -31,11 +32,11 @@ impl Boards {
     }
 }
 
-/// Why nobody is notified of an alert, or that nothing hinders it.
+/// An alert's state in the web UI.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum State {
     Firing,
-    /// Somebody works on it: it is not notified again.
+    /// A person has acknowledged the alert, which stops repeat notifications.
     Acknowledged,
     Silenced,
     Inhibited,
@@ -73,7 +74,7 @@ const CRITICAL: [&str; 11] = [
 const INFO: [&str; 8] =
     ["info", "information", "informational", "low", "none", "debug", "notice", "ok"];
 
-/// How urgent an alert is, by its label `severity`. Everybody has words of their own for it.
+/// The urgency of an alert, from its `severity` label. There is no standard for the label's values.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Severity {
     Critical,
@@ -103,7 +104,7 @@ impl Severity {
     }
 }
 
-/// What the board knows of an alert, beside what the engine says.
+/// Data derived for one alert.
 #[derive(Debug)]
 pub(super) struct Entry {
     pub(super) state: State,
@@ -111,26 +112,27 @@ pub(super) struct Entry {
     pub(super) acknowledgement: Option<Arc<Silence>>,
     pub(super) severity: Severity,
     pub(super) starts_at: Timestamp,
-    /// The inhibition rules that it is a target of.
+    /// The inhibition rules whose target matchers the alert matches.
     targets: Arc<[Target]>,
-    /// Its row in [`Board::rows`].
+    /// An index into [`AlertTable::rows`].
     pub(super) row: usize,
     memberships: Range<usize>,
 }
 
-/// By which time intervals a route is silent, and until when.
+/// The time intervals that mute a group, and until when.
 #[derive(Debug)]
 pub(in crate::api) struct Muted {
     pub(in crate::api) names: String,
-    /// Whether it is silent because none of them holds: they are its `active_time_intervals`.
+    /// True if the names are `active_time_intervals`, and the group is muted because none is
+    /// active.
     pub(in crate::api) is_outside: bool,
     pub(in crate::api) until: Option<Timestamp>,
 }
 
 impl Muted {
-    /// What mutes a group now.
+    /// Returns what currently mutes `group`.
     pub(in crate::api) fn of(live: &Live, group: &LiveGroup) -> Option<Self> {
-        // The Alertmanagers have time intervals of their own.
+        // While the Alertmanagers notify, their own time intervals apply.
         let delivery = live.delivery.as_ref().filter(|_| !live.is_idle)?;
         let options = &group.options;
         let (names, until) = delivery.muted(options, live.at)?;
@@ -140,7 +142,7 @@ impl Muted {
     }
 }
 
-/// The labels of a row: those that the alerts' group is made by, and their name.
+/// Identifies a display row: the group's labels and the alert name.
 #[derive(Debug, Clone)]
 pub(super) struct Row {
     group: LabelSet,
@@ -157,19 +159,19 @@ impl Row {
 #[derive(Debug)]
 pub(super) struct Board {
     pub(super) live: Arc<Live>,
-    /// In the order of the alerts in [`Live::alerts`].
+    /// Parallel to [`Live::alerts`].
     pub(super) entries: Vec<Entry>,
     pub(super) rows: Vec<Row>,
     pub(super) facets: Facets,
-    /// By the place of the group.
+    /// Indexed by group.
     muted: Vec<Option<Arc<Muted>>>,
-    /// The groups that each alert is in, alert by alert.
+    /// The groups of each alert, in alert order.
     memberships: Vec<Membership>,
     answers: Answers,
 }
 
 impl Board {
-    /// Of the board `before` is taken what follows from an alert's labels.
+    /// Builds the table, reusing from `before` what depends only on an alert's labels.
     fn new(live: Arc<Live>, before: Option<&Self>) -> Self {
         let muted = muted(&live);
         let known = places_in(before.map_or(&[], |before| &before.live.alerts), &live.alerts);
@@ -215,7 +217,7 @@ impl Board {
         Self { entries, rows, facets, muted, memberships, answers: Answers::default(), live }
     }
 
-    /// The alerts with what is known of them.
+    /// Iterates over the alerts with their indexes and entries.
     pub(super) fn alerts(&self) -> impl Iterator<Item = (usize, &LiveAlert, &Entry)> {
         self.live
             .alerts
@@ -225,7 +227,7 @@ impl Board {
             .map(|(place, (alert, entry))| (place, alert, entry))
     }
 
-    /// The groups that an alert is in, and by what they are muted.
+    /// Returns an alert's groups, each with what mutes it.
     pub(super) fn groups(
         &self,
         entry: &Entry,
@@ -237,7 +239,7 @@ impl Board {
         })
     }
 
-    /// The answer to a question that was asked before, or else a new one.
+    /// Returns the cached response body for `key`, or builds and caches it.
     pub(super) fn answer(
         &self,
         question: &str,
@@ -252,7 +254,7 @@ impl Board {
     }
 }
 
-/// Where each alert stands among those `before`; both are ascending by id.
+/// Returns each alert's index in `before`. Both slices are sorted by ID.
 fn places_in(before: &[LiveAlert], alerts: &[LiveAlert]) -> Vec<Option<usize>> {
     let mut rest = before.iter().enumerate().peekable();
     let place = |alert: &LiveAlert| {
@@ -262,17 +264,18 @@ fn places_in(before: &[LiveAlert], alerts: &[LiveAlert]) -> Vec<Option<usize>> {
     alerts.iter().map(place).collect()
 }
 
-/// An alert in a group, by the places of the group and of the alert there. There are many, so that they are small.
+/// An alert's ID, the index of its group, and its index in that group. The indexes are `u32` to
+/// save memory.
 type Membership = (AlertId, u32, u32);
 
-/// Who is in which group, in the order of the alerts in [`Live::alerts`].
+/// Returns all group memberships, in the order of [`Live::alerts`].
 fn memberships(live: &Live) -> Vec<Membership> {
     let mut memberships = Vec::with_capacity(live.alerts.len());
     for (group, place) in live.groups.iter().zip(0..) {
         memberships
             .extend(group.members.iter().zip(0..).map(|(member, of)| (member.id, place, of)));
     }
-    // Each group is in order: a stable sort makes use of that.
+    // Each group is already sorted, and a stable sort takes advantage of such runs.
     memberships.sort();
     let mut alerts = live.alerts.iter().peekable();
     memberships.retain(|(id, ..)| {
@@ -282,7 +285,7 @@ fn memberships(live: &Live) -> Vec<Membership> {
     memberships
 }
 
-/// What mutes each group. Many have the same route.
+/// Returns what mutes each group, computed once per route.
 fn muted(live: &Live) -> Vec<Option<Arc<Muted>>> {
     let mut by_route = HashMap::new();
     let groups = live.groups.iter();
@@ -294,21 +297,21 @@ fn muted(live: &Live) -> Vec<Option<Arc<Muted>>> {
         .collect()
 }
 
-/// The rows that there are.
+/// Assigns alerts to display rows.
 struct Rows<'a> {
     rows: Vec<Row>,
-    /// By the place of the group.
+    /// Indexed by group.
     groups: Vec<RowsOfGroup>,
-    /// By the first group with the same labels, and the alerts' name, where the labels do not have it.
+    /// The rows of groups that lack an `alertname` label, by canonical group and alert name.
     by_name: HashMap<(usize, &'a str), usize>,
 }
 
 struct RowsOfGroup {
-    /// The first group with the same labels.
+    /// The index of the first group with the same labels.
     alike: usize,
-    /// Whether all its alerts have one name.
+    /// True if the group's labels include `alertname`.
     is_named: bool,
-    /// The row, if so and if there is one yet.
+    /// The row of such a group, once it has been created.
     row: Option<usize>,
 }
 
@@ -323,8 +326,9 @@ impl<'a> Rows<'a> {
         Self { rows: Vec::new(), groups: groups.collect(), by_name: HashMap::new() }
     }
 
-    /// The row of an alert in `groups`, given by their places. People know alerts by their name, so that a group of many
-    /// names is many rows. Of several groups that with the most labels counts: every alert stands in one row.
+    /// Returns the row of an alert, given the indexes of its groups. Users know alerts by name, so
+    /// a group is split into one row per name. An alert in several groups appears once, under the
+    /// group with the longest label set.
     fn of(
         &mut self,
         alert: &'a Alert,

@@ -1,4 +1,4 @@
-//! By which labels alerts can be narrowed down, and how often each value occurs.
+//! Facets: the labels that the web UI offers as filters, with a count for each value.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -7,33 +7,32 @@ use serde::Serialize;
 
 use crate::engine::LiveAlert;
 
-/// What most people narrow by, in the order in which it is shown.
+/// The labels that are most often filtered on, in display order.
 const USUAL: [&str; 8] =
     ["severity", "team", "environment", "cluster", "namespace", "service", "alertname", "job"];
-/// How many labels are offered.
 const LABELS: usize = 7;
-/// How many values of a label are shown, and how many if somebody wants all.
+/// How many values a facet shows when collapsed, and when expanded.
 const VALUES: usize = 6;
 const ALL_VALUES: usize = 200;
-/// A longer value is not offered, in bytes.
+/// Longer values are not offered.
 const LONGEST: usize = 1 << 10;
-/// So many alerts say which labels there are.
+/// How many alerts are sampled to choose the labels.
 const SAMPLE: usize = 200;
 const NONE: u32 = u32::MAX;
 
-/// For some labels, the value that each alert has.
+/// Each alert's value for each facet label, stored by column.
 #[derive(Debug, Default)]
 pub(super) struct Facets(Vec<Column>);
 
 #[derive(Debug)]
 struct Column {
     name: Box<str>,
-    /// By alert: the number of its value, or [`NONE`].
+    /// For each alert, the ID of its value or [`NONE`].
     of: Vec<u32>,
     values: Arc<Values>,
 }
 
-/// The values of a label, each with its number.
+/// The interned values of one label.
 #[derive(Debug, Clone, Default)]
 struct Values {
     names: Vec<Box<str>>,
@@ -54,14 +53,16 @@ struct ShownValue<'a> {
 }
 
 impl Facets {
-    /// Of `before` is taken what it knows: `places` has the place there of each alert, whose labels never change.
+    /// Builds the facets, reusing the values in `before`. `indexes` holds each alert's index in
+    /// `before`. The labels of an alert never change.
     pub(super) fn of(
         alerts: &[LiveAlert],
         before: Option<&Self>,
         places: &[Option<usize>],
     ) -> Self {
         let names = names(alerts);
-        // It keeps the values of alerts that are gone, until there are more of them than alerts.
+        // A column keeps the values of removed alerts. Rebuild it once it has more values than
+        // there are alerts.
         let is_same = |column: &Column, name: &str| {
             *column.name == *name && column.values.names.len() <= alerts.len()
         };
@@ -78,7 +79,7 @@ impl Facets {
         let mut next = 0;
         while let Some(alert) = alerts.get(next) {
             if let (Some(known), Some(place)) = (&known, places[next]) {
-                // Most alerts stand side by side as they did.
+                // Most alerts keep their neighbours, so copy whole runs.
                 let stays = |(place, now): &(usize, &Option<usize>)| **now == Some(*place);
                 let length = (place..).zip(&places[next..]).take_while(stays).count();
                 let known = known.iter().map(|column| &column.of[place..place + length]);
@@ -92,7 +93,7 @@ impl Facets {
             let mut numbers = [NONE; LABELS];
             let mut rest = by_name.iter().peekable();
             for (name, value) in &alert.alert.labels {
-                // Labels are in the order of their names, too.
+                // Both sequences are sorted by label name.
                 while rest.next_if(|(known, _)| **known < *name).is_some() {}
                 if let Some((_, column)) = rest.next_if(|(known, _)| **known == *name) {
                     numbers[*column] = columns[*column].number(value);
@@ -104,7 +105,8 @@ impl Facets {
         Self(columns)
     }
 
-    /// The most frequent values among `listed`, the places of some alerts; of the label `expanded` nearly all.
+    /// Counts the most frequent values among the alerts with the indexes in `listed`. The label
+    /// `expanded` gets a higher limit.
     pub(super) fn count(&self, listed: &[usize], expanded: Option<&str>) -> Vec<ShownFacet<'_>> {
         let facets = self.0.iter().map(|column| {
             column.count(listed, if expanded == Some(&column.name) { ALL_VALUES } else { VALUES })
@@ -113,8 +115,8 @@ impl Facets {
     }
 }
 
-/// The labels to offer: the usual ones that there are, then those that the most alerts have, unless nearly every alert has
-/// a value of its own.
+/// Chooses the facet labels: the common ones first, then those that most alerts have. A label whose
+/// values are mostly unique is skipped.
 fn names(alerts: &[LiveAlert]) -> Vec<&str> {
     let mut found: HashMap<&str, HashMap<&str, usize>> = HashMap::new();
     let sample = || alerts.iter().step_by(alerts.len() / SAMPLE + 1);
@@ -137,7 +139,8 @@ impl Column {
         Self { name: name.into(), of: Vec::with_capacity(alerts), values: Arc::default() }
     }
 
-    /// The number of a value of the next alert. Alerts that came together have much in common.
+    /// Interns the next alert's value. It tries the previous alert's value first, because alerts
+    /// that arrived together share most labels.
     fn number(&mut self, value: &str) -> u32 {
         if value.len() > LONGEST {
             return NONE;

@@ -1,6 +1,7 @@
-//! The page itself: the folder `src/api/ui`, which the program carries, and the headers that keep it to itself.
+//! Serves the web UI's static files, which are embedded from `src/api/ui`.
 //!
-//! The address of a file has a hash of all files in it, so that browsers keep them for good and never mix two versions.
+//! Each file's URL contains a hash of all files, so browsers can cache them forever and never mix
+//! two versions.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -14,7 +15,7 @@ use super::tagged;
 use crate::api::answer::{self, Answer};
 use crate::daemon::{PageMode, page_folder};
 
-/// The headers of the page. Nothing inline runs, nothing comes from elsewhere, and no page may frame it.
+/// Security headers for the HTML page: no inline scripts, no external resources and no framing.
 const OF_PAGE: [(&str, &str); 3] = [
     (
         "content-security-policy",
@@ -25,7 +26,7 @@ const OF_PAGE: [(&str, &str); 3] = [
     ("referrer-policy", "no-referrer"),
     ("cross-origin-opener-policy", "same-origin"),
 ];
-/// Those of the page and of every file in it.
+/// Security headers for the HTML page and every other file.
 const OF_ALL: [(&str, &str); 2] =
     [("x-content-type-options", "nosniff"), ("cross-origin-resource-policy", "same-origin")];
 const FOR_GOOD: &str = "public, max-age=31536000, immutable";
@@ -34,7 +35,7 @@ macro_rules! carried {
     ($($name:literal)*) => { [$(($name, include_bytes!(concat!("../ui/", $name)).as_slice())),*] };
 }
 
-/// Every file of the folder; a test compares.
+/// Every file in `src/api/ui`. A test checks that the list is complete.
 const CARRIED: [(&str, &[u8]); 31] = carried!(
     "actions.js" "address.js" "alert.js" "alert_list.js" "alerts.css" "alerts.js" "app.js" "base.css" "delivery.js" "feed.js"
     "filters.css" "history.js" "html.js" "icon.svg" "icons.js" "index.html" "layout.css" "matchers.js" "panel.css" "parts.js"
@@ -42,16 +43,16 @@ const CARRIED: [(&str, &[u8]); 31] = carried!(
     "trial.js" "views.css"
 );
 
-/// The page, ready to be served.
+/// The web UI's static files.
 #[derive(Debug)]
 pub struct Files {
     mode: PageMode,
-    /// Serves what is there now, for whoever changes the page.
+    /// For UI development: a folder that is read on every request instead of the embedded files.
     folder: Option<PathBuf>,
     carried: Arc<Version>,
 }
 
-/// All files at one time.
+/// One version of all files.
 #[derive(Debug)]
 struct Version {
     hash: String,
@@ -59,7 +60,7 @@ struct Version {
 }
 
 impl Files {
-    /// The page that the program carries, or that in the folder of the hidden flag.
+    /// Serves the files in `folder` if it is given, and the embedded ones otherwise.
     #[must_use]
     pub fn new(mode: PageMode, folder: Option<PathBuf>) -> Self {
         let files =
@@ -73,8 +74,8 @@ impl Files {
         Arc::new(Version::new(read.await.unwrap_or_default()))
     }
 
-    /// `GET /` of a browser. `path` is what it asked for: without the slash at its end every address in the page would
-    /// lead elsewhere. `settings` are the words that `settings.js` reads.
+    /// `GET /` from a browser. Redirects if `path` lacks the trailing slash, which the page's
+    /// relative URLs need. `settings` holds the words that `settings.js` reads.
     pub(in crate::api) async fn page(
         &self,
         path: &str,
@@ -106,7 +107,8 @@ impl Files {
         answer
     }
 
-    /// `GET /ui/HASH/NAME`. A page of another version may ask too; what it gets is not for good.
+    /// `GET /ui/HASH/NAME`. A page from another version gets the current file, but may not cache it
+    /// forever.
     pub(in crate::api) async fn file(&self, path: &str, headers: &HeaderMap) -> Answer {
         let mut parts = path.rsplit('/');
         let (name, hash) = (parts.next().unwrap_or_default(), parts.next().unwrap_or_default());

@@ -1,4 +1,5 @@
-//! `GET /api/v1/groups`: the alerts in rows, the most urgent first, and counts over all that match.
+//! `GET /api/v1/groups`: the web UI's alert list, most urgent rows first, with counts over all
+//! matching alerts.
 
 use std::borrow::Cow;
 use std::cmp::Reverse;
@@ -19,14 +20,13 @@ use crate::daemon::Handle;
 use crate::engine::{AtAlertmanager, Live, Standing};
 use crate::model::{Alert, Fingerprint, LabelSet, MatcherMode, Timestamp, push_json, short};
 
-/// How many rows there are without `limit`, and at most.
+/// The default and maximum of the `limit` parameter.
 const ROWS: usize = 50;
 const MOST_ROWS: usize = 1000;
-/// How many bytes the labels of all alerts that are listed may have.
+/// Limits the total size of the listed alerts' labels.
 const MOST_LABELS: usize = 2 << 20;
-/// How many alerts of a row are listed.
 const MEMBERS: usize = 6;
-/// So many alerts of a row, and those that are listed, say which labels all have.
+/// How many of a row's alerts are sampled, besides the listed ones, to find their common labels.
 const SAMPLE: usize = 40;
 
 #[derive(Serialize)]
@@ -35,10 +35,10 @@ struct Shown<'a> {
     facets: Vec<ShownFacet<'a>>,
     groups: Vec<ShownRow<'a>>,
     more: usize,
-    /// Who notifies people: `tocsin`; `alertmanagers`; `fallback`: the Alertmanagers while they answer; or `shadow`:
-    /// others, and it is shown of whom we would.
+    /// Who sends notifications: `tocsin`, `alertmanagers`, `fallback` (the Alertmanagers while they
+    /// are reachable) or `shadow` (tocsin only shows what it would send).
     notifies: &'static str,
-    /// How many alerts are stranded; absent unless the fallback is active.
+    /// How many alerts are stranded. Absent unless the fallback is active.
     #[serde(skip_serializing_if = "Option::is_none")]
     stranded: Option<usize>,
     problems: Vec<Problem>,
@@ -66,7 +66,8 @@ struct ShownAlert<'a> {
     labels: BTreeMap<&'a str, &'a str>,
 }
 
-/// Something that fails now, and how many notifications or changes are pending for it, or refused by it.
+/// A failing destination, with the number of notifications or changes that are pending for it or
+/// that it rejected.
 #[derive(Debug, Serialize)]
 struct Problem {
     name: String,
@@ -102,19 +103,19 @@ pub(in crate::api) async fn list(
     }
 }
 
-/// What keeps alerts from Alertmanagers.
+/// The failures that currently keep alerts from reaching Alertmanagers.
 #[derive(Debug)]
 struct Failing {
-    /// The push URLs of those that take nothing.
+    /// The push URLs of the Alertmanagers that accept nothing.
     alertmanagers: Vec<String>,
-    /// Whether none is discovered.
+    /// True if no Alertmanager is discovered.
     discovery: bool,
 }
 
-/// What is to be shown of the alerts that match.
+/// The query parameters that control how matching alerts are listed.
 struct Wanted {
     states: Vec<State>,
-    /// The labels to group by, with commas; `None` for the groups in which people are notified.
+    /// Comma-separated label names to group by. `None` uses the routes' own grouping.
     group: Option<String>,
     limit: usize,
     expand: Option<String>,
@@ -185,7 +186,7 @@ fn show(
     json.into()
 }
 
-/// As in the field `notifies`.
+/// Returns the value of the `notifies` field.
 pub(in crate::api) fn who_notifies(live: &Live) -> &'static str {
     match (&live.delivery, live.is_idle) {
         (None, _) => "alertmanagers",
@@ -195,13 +196,13 @@ pub(in crate::api) fn who_notifies(live: &Live) -> &'static str {
     }
 }
 
-/// How urgent an alert is, the lowest first.
+/// The sort key of an alert. The most urgent alert has the lowest key.
 type Rank = (State, Severity, Reverse<Timestamp>, usize);
 
-/// The rows of the alerts that are listed.
+/// The listed alerts, grouped into rows.
 struct Rows {
     labels: Vec<LabelSet>,
-    /// By place in the list.
+    /// The row of each listed alert.
     of: Vec<usize>,
 }
 
@@ -236,8 +237,8 @@ impl Rows {
         Self { labels, of }
     }
 
-    /// The first rows with their alerts, the most urgent first, and how many are left out. Of the same urgency the newest
-    /// comes first.
+    /// Returns up to `limit` rows with their alerts, and the number of omitted rows. Rows are
+    /// sorted by urgency, then newest first.
     fn most_urgent(
         self,
         board: &Board,
@@ -295,7 +296,7 @@ fn show_row<'a>(board: &'a Board, labels: LabelSet, places: &[usize]) -> ShownRo
     }
 }
 
-/// The labels that all of these have.
+/// Returns the labels that all sets have in common.
 fn shared<'a>(mut all: impl Iterator<Item = &'a LabelSet>) -> Vec<(&'a str, &'a str)> {
     let mut shared: Vec<_> = all.next().into_iter().flatten().collect();
     for labels in all {
@@ -319,7 +320,7 @@ fn show_alert<'a>(board: &'a Board, place: usize, shared: &[(&str, &str)]) -> Sh
     }
 }
 
-/// What fails now: Alertmanagers, and receivers with the groups that they are not notified of.
+/// Lists the failing receivers and Alertmanagers. For a receiver, the count is of groups.
 fn problems(board: &Board, failing: &Failing) -> Vec<Problem> {
     let alerts = &board.live.alerts;
     let mut pending: BTreeMap<&str, usize> = BTreeMap::new();

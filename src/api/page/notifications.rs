@@ -1,4 +1,4 @@
-//! The answer to "was anybody notified?" for some alerts together.
+//! Summarizes the notification status of the alerts in one row of the web UI.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,20 +10,20 @@ use super::who_notifies;
 use crate::engine::{AtAlertmanager, Held, LiveAlert, LiveGroup, LiveMember, Standing};
 use crate::model::Timestamp;
 
-/// One line of the answer. What is wrong comes first, so the order of the variants counts.
+/// The state of one summary line. Lines are sorted in variant order, so problems come first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
 enum Kind {
     Failed,
     Pending,
     Notified,
-    /// This is a shadow: it would have been notified.
+    /// Shadow mode: the receiver would have been notified.
     Withheld,
-    /// An Alertmanager has it, and notifies.
+    /// An Alertmanager has accepted the alert and is responsible for notifying.
     Sent,
     /// The receiver has no integrations.
     Nobody,
-    /// No Alertmanager is sent it, since relabelling drops it for all.
+    /// Relabelling drops the alert for every Alertmanager.
     Dropped,
     Acknowledged,
     Silenced,
@@ -38,7 +38,7 @@ pub(super) struct Notification {
     receiver: Option<Arc<str>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     by: Option<Arc<str>>,
-    /// Whether it is muted because these time intervals do not hold.
+    /// True if the alert is muted because it is outside the active time intervals.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     outside: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -51,20 +51,20 @@ pub(super) struct Notification {
     next: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     until: Option<String>,
-    /// How many of the alerts this is about, if not all.
+    /// How many alerts the line applies to. Absent if it applies to all.
     #[serde(skip_serializing_if = "Option::is_none")]
     count: Option<usize>,
 }
 
-/// What several alerts have in common.
+/// The aggregate of the alerts that share one line.
 #[derive(Default)]
 struct Sum {
     alerts: usize,
-    /// The latest.
+    /// The latest notification or acknowledgement.
     at: Option<Timestamp>,
-    /// The earliest.
+    /// The earliest upcoming notification.
     next: Option<Timestamp>,
-    /// The latest.
+    /// The latest end of a silence or time interval.
     until: Option<Timestamp>,
     is_outside: bool,
     silence: Option<Arc<str>>,
@@ -73,7 +73,8 @@ struct Sum {
 
 type Sums = BTreeMap<(Kind, Arc<str>), Sum>;
 
-/// Who was notified of the alerts at `places`, who will be, and what holds them back: a line for each receiver and state.
+/// Returns one line for each state and receiver of the alerts at `indexes`: who was notified, who
+/// will be, and what mutes them.
 pub(super) fn notifications(board: &Board, places: &[usize]) -> Vec<Notification> {
     let mut sums = Sums::new();
     for place in places {
@@ -140,7 +141,8 @@ fn add(sums: &mut Sums, board: &Board, alert: &LiveAlert, entry: &Entry) {
     }
 }
 
-/// Adds how a receiver stands, which is as its worst integration does. Whether it is left to the Alertmanagers.
+/// Adds a receiver's status, which is that of its worst integration. Returns true if notifying is
+/// left to the Alertmanagers.
 fn add_receiver(sums: &mut Sums, group: &LiveGroup, alert: &LiveAlert, member: LiveMember) -> bool {
     let standings = group.standings(alert, member).map(|(_, standing)| match standing {
         Standing::Failed { next, error, .. } => (Kind::Failed, None, next, error),
@@ -187,16 +189,16 @@ fn add_alertmanagers(sums: &mut Sums, board: &Board, alert: &LiveAlert) {
     }
 }
 
-/// What fails where no Alertmanager is discovered.
+/// The name under which the failure to discover any Alertmanager is listed.
 pub(super) const DISCOVERY: &str = "The discovery of Alertmanagers";
 
-/// The host and port of a push URL: how people know an Alertmanager.
+/// Returns the host and port of a URL, which is how an Alertmanager is displayed.
 pub(in crate::api) fn host(url: &str) -> &str {
     let rest = url.split_once("://").map_or(url, |(_, rest)| rest);
     rest.split(['/', '?']).next().unwrap_or(rest)
 }
 
-/// The web page of the Alertmanager with this push URL.
+/// Returns the URL of the web UI of the Alertmanager with this push URL.
 pub(in crate::api) fn page_of(url: &str) -> &str {
     url.trim_end_matches("/api/v2/alerts")
 }

@@ -1,4 +1,4 @@
-//! `GET /api/v1/routes`: the routing tree, and which of its routes match an alert with the labels in `filter`.
+//! `GET /api/v1/routes`: the routing tree, and the routes that match the labels in `filter`.
 
 use http::{HeaderMap, StatusCode};
 use serde_json::{Value, json};
@@ -37,7 +37,7 @@ pub(in crate::api) async fn show(
     }
 }
 
-/// The labels that a list of matchers says, all of them with `=`.
+/// Parses a list of `=` matchers as a label set.
 fn labels(filter: &str, mode: MatcherMode) -> Result<LabelSet, Box<Answer>> {
     if filter.trim().is_empty() {
         return Ok(LabelSet::default());

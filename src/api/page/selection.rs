@@ -1,4 +1,4 @@
-//! Which alerts a question is about: `filter`, `text` and `receiver`.
+//! Selects alerts by the `filter`, `text` and `receiver` parameters.
 
 use http::StatusCode;
 use tokio::time::Instant;
@@ -10,12 +10,12 @@ use crate::api::answer::Answer;
 use crate::api::query::Query;
 use crate::model::{Alert, Allowance, MatcherMode, Matchers};
 
-/// How many alerts are looked at between two looks at the clock.
+/// How many alerts are matched between two checks of the timeout.
 const AT_ONCE: usize = 256;
 
 pub(super) struct Selection {
     pub(super) matchers: Matchers,
-    /// In lower case.
+    /// Lowercase.
     text: String,
     receiver: Option<String>,
 }
@@ -29,7 +29,7 @@ impl Selection {
         })
     }
 
-    /// The places of the alerts that are meant.
+    /// Returns the indexes of the selected alerts.
     pub(super) fn find(&self, board: &Board) -> Result<Vec<usize>, Box<Answer>> {
         let began = Instant::now();
         let mut found = Vec::new();
@@ -54,7 +54,7 @@ impl Selection {
     }
 }
 
-/// The matchers of the parameter `filter`, a list of them.
+/// Parses the `filter` parameter as a list of matchers.
 pub(in crate::api) fn filter(query: &Query, mode: MatcherMode) -> Result<Matchers, Box<Answer>> {
     let filter = query.last("filter").unwrap_or_default();
     if filter.trim().is_empty() {
@@ -64,7 +64,7 @@ pub(in crate::api) fn filter(query: &Query, mode: MatcherMode) -> Result<Matcher
     matchers.map_err(|error| refuse(StatusCode::BAD_REQUEST, &error.to_string()))
 }
 
-/// Whether a label or the summary has the text, which is in lower case.
+/// Returns true if a label value or the summary contains `text`, which must be lowercase.
 fn has_text(alert: &Alert, text: &str) -> bool {
     let values = alert.labels.iter().map(|(_, value)| value);
     values.chain([alert.summary()]).any(|value| value.to_lowercase().contains(text))

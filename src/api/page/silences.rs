@@ -1,5 +1,5 @@
-//! What silences hold now (`GET /api/v1/silenced`), and what one would that is not there yet
-//! (`GET /api/v1/preview/silence`).
+//! The alerts that existing silences match (`GET /api/v1/silenced`), and those that a new silence
+//! would match (`GET /api/v1/preview/silence`).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,7 +18,7 @@ use crate::model::{MatcherMode, short};
 /// How many alerts a preview lists.
 const SAMPLE: usize = 20;
 
-/// How many alerts each silence holds, by its id; silences that hold none are left out.
+/// Counts the silenced alerts by silence ID. Silences that match no alert are omitted.
 pub(in crate::api) async fn silenced(
     daemon: &Handle,
     boards: &Arc<Boards>,
@@ -45,7 +45,8 @@ pub(in crate::api) async fn silenced(
     }
 }
 
-/// What a silence with the matchers of `filter` would hold now. Without a matcher that is nothing.
+/// Lists the alerts that a silence with the matchers in `filter` would mute. An empty filter
+/// matches nothing.
 pub(in crate::api) async fn preview(
     daemon: &Handle,
     boards: &Arc<Boards>,
@@ -69,7 +70,7 @@ pub(in crate::api) async fn preview(
                 "labels": alert.labels,
             })
         });
-        // Where it has to be made instead.
+        // While the Alertmanagers notify, the silence belongs there.
         let elsewhere = board.live.alertmanagers.iter().filter(|_| board.live.is_idle);
         let elsewhere: Vec<&str> = elsewhere.map(|url| page_of(url)).collect();
         let sample = sample.collect::<Vec<_>>();

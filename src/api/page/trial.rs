@@ -1,5 +1,8 @@
-//! `POST /api/v1/preview/config`: which of today's alerts another `alertmanager.yml` would send elsewhere. The file is read
-//! and forgotten: nothing is saved, nobody is notified, and no file that it names is opened.
+//! `POST /api/v1/preview/config`: which of the last day's alerts another `alertmanager.yml` would
+//! route differently.
+//!
+//! The configuration is only parsed. It is not saved, sends no notifications, and the files that it
+//! refers to are not opened.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashSet};
@@ -26,15 +29,14 @@ use crate::engine::{Live, Plan, PlanDefinition};
 use crate::history::History;
 use crate::model::{Fingerprint, LabelSet, MatcherMode};
 
-/// The largest request, in bytes. Kubernetes keeps no file above half of it.
+/// Twice the size limit of a Kubernetes ConfigMap.
 const LARGEST: usize = 2 << 20;
 const DAY: Duration = Duration::from_hours(24);
-/// How many changes are listed.
 const MOST_CHANGES: usize = 100;
 
 #[derive(Deserialize)]
 struct Asked {
-    /// The text of the file.
+    /// The content of the `alertmanager.yml`.
     config: String,
 }
 
@@ -80,7 +82,7 @@ where
     }
 }
 
-/// Routes what fires now, and what has fired in the last day, by both plans.
+/// Routes the firing alerts and those of the last day through both plans.
 fn compare(
     before: &Plan,
     after: &Plan,
@@ -117,9 +119,10 @@ struct Comparison<'a> {
     after: &'a Plan,
     began: Instant,
     alerts: usize,
-    /// How many alerts each receiver is notified of, before and after.
+    /// The number of alerts per receiver, before and after.
     receivers: BTreeMap<Arc<str>, [usize; 2]>,
-    /// The alerts that would go elsewhere, by their name and by who is notified before and after: how many, and one of them.
+    /// The rerouted alerts, keyed by name, old receivers and new receivers. The value is their
+    /// count and one example.
     changes: BTreeMap<(Box<str>, Names, Names), (usize, Fingerprint)>,
 }
 
@@ -129,7 +132,7 @@ impl<'a> Comparison<'a> {
         Self { before, after, began: Instant::now(), alerts: 0, receivers, changes }
     }
 
-    /// After [`PATIENCE`] nothing is added: there will be no answer.
+    /// Does nothing after [`MATCH_TIMEOUT`], because the request will fail.
     fn add(&mut self, fingerprint: Fingerprint, labels: &LabelSet) {
         if self.began.elapsed() > PATIENCE {
             return;
@@ -148,7 +151,8 @@ impl<'a> Comparison<'a> {
         }
     }
 
-    /// Those of whom nobody would be notified any more come first, then what concerns the most alerts.
+    /// Lists the changes that leave alerts without a receiver first, then those that affect the
+    /// most alerts.
     fn show(self) -> Value {
         let receivers = self.receivers.iter();
         let receivers = receivers.map(
@@ -176,7 +180,7 @@ impl<'a> Comparison<'a> {
     }
 }
 
-/// The receivers that notify somebody of such an alert, each once.
+/// Returns the distinct receivers of an alert that have at least one integration.
 fn notified(plan: &Plan, labels: &LabelSet) -> Names {
     let mut names = plan.receivers_of(labels);
     names.retain(|name| {

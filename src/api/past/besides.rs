@@ -8,7 +8,8 @@ use super::verdict::{fired_for, own, some};
 use crate::engine::Standing;
 use crate::history::{Event, Firing};
 
-/// Prometheus says at once that an alert fires, and repeats it every minute: who hears of it later was away.
+/// Prometheus says at once that an alert fires, and repeats it every minute: who hears of it later
+/// was away.
 const LATE: Duration = Duration::from_mins(2);
 
 /// What the fallback notifies need not be the first that people hear.
@@ -42,8 +43,8 @@ pub(super) fn acknowledged(story: &Story) -> Option<String> {
     Some(format!("{name} works on it{repeats}."))
 }
 
-/// Whose last notification failed: receivers, or where others of the same receiver know, their integrations. Also whether
-/// that was to say that the alert is resolved.
+/// Whose last notification failed: receivers, or where others of the same receiver know, their
+/// integrations. Also whether that was to say that the alert is resolved.
 pub(super) fn failing(story: &Story) -> Option<(String, bool)> {
     let mut seen: Vec<(&str, &str)> = Vec::new();
     let mut failed: Vec<(String, &Event)> = Vec::new();
@@ -79,7 +80,8 @@ pub(super) fn failing(story: &Story) -> Option<(String, bool)> {
     Some((format!("{} {what}.", some(&names)), is_over))
 }
 
-/// Which of its receivers failed at a past time. A group waits for its notification before it makes the next.
+/// Which of its receivers failed at a past time. A group waits for its notification before it makes
+/// the next.
 pub(super) fn failing_then(story: &Story) -> Option<String> {
     let names = story.receivers.iter().map(|name| &**name);
     let names: Vec<&str> =

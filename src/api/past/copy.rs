@@ -1,4 +1,4 @@
-//! `GET /api/v1/history/copy`: all that the history has, for `tocsin history export`.
+//! `GET /api/v1/history/copy`: streams the whole history to `tocsin history export`.
 
 use std::convert::Infallible;
 use std::pin::Pin;
@@ -14,7 +14,7 @@ use super::history::off;
 use crate::api::answer::Answer;
 use crate::daemon::Handle;
 
-/// Nothing is read before the client has taken what was read before.
+/// Reads the next chunk only after the client has consumed the previous one.
 pub(in crate::api) fn copy(daemon: &Handle) -> Answer {
     let Some(history) = daemon.history() else { return *off() };
     let (sender, pieces) = mpsc::channel(1);
@@ -25,7 +25,7 @@ pub(in crate::api) fn copy(daemon: &Handle) -> Answer {
                 let piece = rows.next_piece();
                 (rows, piece)
             });
-            // Whoever lacks the end knows that it is not all.
+            // On an error, the client detects the missing end marker.
             let Ok((after, Ok(Some(piece)))) = read.await else { return };
             rows = after;
             room.send(Bytes::from(piece));

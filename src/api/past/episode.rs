@@ -6,7 +6,8 @@ use crate::engine::{Live, Standing};
 use crate::history::{Event, Firing};
 use crate::model::{LabelSet, Timestamp};
 
-/// The history hears later than the engine that an alert fires, or is over; much later while it cannot be written.
+/// The history hears later than the engine that an alert fires, or is over; much later while it
+/// cannot be written.
 pub(super) fn catch_up(
     live: &Live,
     labels: &LabelSet,
@@ -30,7 +31,8 @@ pub(super) fn catch_up(
         firings.insert(0, Firing { starts_at, accepted_at: starts_at, ..Firing::default() });
         events.clear();
     }
-    // The engine takes a peer's early notification for one of this firing. It was not, if the one before still went on.
+    // The engine takes a peer's early notification for one of this firing. It was not, if the one
+    // before still went on.
     let ended = firings.get(1).and_then(|before| before.resolved_at);
     for (_, standing) in &mut now.standings {
         if let Standing::Notified { at: Some(at), next } = *standing
@@ -48,7 +50,8 @@ fn interrupted(firings: &[Firing]) -> Option<&Firing> {
     (last.starts_at <= before.starts_at).then_some(before)
 }
 
-/// Takes out what happened here before such an end. Who was notified then and never heard of the end still knows.
+/// Takes out what happened here before such an end. Who was notified then and never heard of the
+/// end still knows.
 pub(super) fn take_earlier(firings: &[Firing], events: &mut Vec<Event>) -> Vec<Event> {
     let Some(back) =
         interrupted(firings).and_then(|_| firings.first()).map(|last| last.accepted_at)
@@ -73,7 +76,8 @@ pub(super) fn take_earlier(firings: &[Firing], events: &mut Vec<Event>) -> Vec<E
 }
 
 impl Story {
-    /// From when on somebody may have been notified: an alert fires when it comes, even if its `startsAt` is later.
+    /// From when on somebody may have been notified: an alert fires when it comes, even if its
+    /// `startsAt` is later.
     pub(super) fn began(&self) -> Timestamp {
         self.firings.first().map_or(self.at, |firing| firing.accepted_at).min(self.starts_at())
     }
@@ -88,7 +92,8 @@ impl Story {
         interrupted(&self.firings)
     }
 
-    /// What held it back last, if nobody was notified that it fires since. Of an alert that fires now the engine says it.
+    /// What held it back last, if nobody was notified that it fires since. Of an alert that fires
+    /// now the engine says it.
     pub(super) fn held_last(&self) -> Option<&Event> {
         let last = self.events.iter().find(|event| !event.is_forwarded && event.firing)?;
         (self.now.is_none() && matches!(&*last.outcome, "silenced" | "inhibited" | "muted"))

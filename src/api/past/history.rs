@@ -1,4 +1,4 @@
-//! `GET /api/v1/history`: every notification and every decision not to notify, the newest first.
+//! `GET /api/v1/history`: notifications and decisions not to notify, newest first.
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ use crate::history::{Entry, Gap, History, Search};
 use crate::model::{MatcherMode, Timestamp};
 
 const HOUR: Duration = Duration::from_hours(1);
-/// How many hours are counted at most: a week.
+/// The longest histogram: one week.
 const MOST_HOURS: u32 = 7 * 24;
 
 pub(in crate::api) async fn list(
@@ -84,7 +84,7 @@ fn find(
     Ok(answer.to_string())
 }
 
-/// What the list lacks, and what it does not mean.
+/// Returns notes on what the list omits and how it could be misread.
 pub(super) fn notes(
     gaps: &[Gap],
     search: &Search,
@@ -93,7 +93,7 @@ pub(super) fn notes(
 ) -> Vec<String> {
     let (since, until) =
         (search.since.unwrap_or(Timestamp::ZERO), search.until.unwrap_or_else(clock::now));
-    // While we were away nobody was notified from here: only what peers did is missing.
+    // tocsin sends nothing while it is down, so downtime is a gap only if peers may have notified.
     let lacks =
         |gap: &&Gap| gap.touches(since, until) && (has_peers || !matches!(gap, Gap::Away(..)));
     let peers = "Of what other members of the cluster send only changes are here, and not all: each has its own history.";

@@ -1,4 +1,4 @@
-//! `GET /api/v1/history/{id}`: one notification, with what happened to its alerts until then.
+//! `GET /api/v1/history/{id}`: one notification, and what happened to its alerts before it.
 
 use std::collections::HashSet;
 
@@ -46,7 +46,7 @@ fn show(story: &Story) -> Value {
         json!({ "labels": labels, "startsAt": starts_at, "from": from, "to": to })
     });
     let notifications = story.notifications.iter().map(|notification| {
-        // The places of those of the alerts that are in it.
+        // A notification refers to its alerts by their indexes in the `alerts` array.
         let alerts: HashSet<_> = notification.alerts.iter().collect();
         let places = |fires: bool| -> Vec<usize> {
             let is_in = |place: &usize| {

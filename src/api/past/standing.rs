@@ -21,7 +21,8 @@ pub(super) struct Now {
     pub(super) is_covered: bool,
     /// Who works on it.
     pub(super) acknowledged_by: Option<String>,
-    /// By receiver; each integration has its own. Of one that is muted only what it was notified of.
+    /// By receiver; each integration has its own. Of one that is muted only what it was notified
+    /// of.
     pub(super) standings: Vec<(Arc<str>, Standing)>,
     /// When it counts as resolved, if it has timed out while we were away.
     pub(super) remembered_until: Option<Timestamp>,

@@ -102,9 +102,9 @@ impl Story {
     }
 }
 
-/// Alertmanagers have the alert: whether they hold it back themselves, if all that say something do. Nobody was notified
-/// if each of those `asked` says so, and has since before it fired; otherwise it is only known there. `find` gives the
-/// alert with a fingerprint.
+/// Alertmanagers have the alert: whether they hold it back themselves, if all that say something
+/// do. Nobody was notified if each of those `asked` says so, and has since before it fired;
+/// otherwise it is only known there. `find` gives the alert with a fingerprint.
 pub(super) fn add_statuses(
     verdict: &mut Value,
     fired_at: Timestamp,

@@ -13,8 +13,8 @@ use crate::model::Timestamp;
 const EACH: usize = 5;
 
 impl Story {
-    /// The events, the newest first. Of failures that repeat themselves only the last and the first are there; the last says
-    /// how many are not.
+    /// The events, the newest first. Of failures that repeat themselves only the last and the first
+    /// are there; the last says how many are not.
     fn without_repeats(&self) -> Vec<(&Event, usize)> {
         let mut shown: Vec<(&Event, usize)> = Vec::new();
         for event in self.events.iter().chain(&self.earlier) {

@@ -1,4 +1,5 @@
-//! "Nobody was notified" is only said where a notification would be known. This is where it would not.
+//! "Nobody was notified" is only said where a notification would be known. This is where it would
+//! not.
 
 use super::explain::Story;
 use super::sentence;
@@ -37,8 +38,8 @@ impl Found<'_> {
         }
     }
 
-    /// We learn what peers have notified when it is our turn, and only their last word. What holds an alert back from
-    /// its first flush on does so for all members.
+    /// We learn what peers have notified when it is our turn, and only their last word. What holds
+    /// an alert back from its first flush on does so for all members.
     fn may_be_a_peers(&self, story: &Story) -> bool {
         let is_waiting = |standing: &Standing| matches!(standing, Standing::PeersFirst { .. });
         let waits = story.now.as_ref().is_some_and(|now| !now.receivers(is_waiting).is_empty());
@@ -55,7 +56,8 @@ impl Found<'_> {
 }
 
 impl Story {
-    /// The gaps of the history while it fired, and one that lasts until the time that is asked about.
+    /// The gaps of the history while it fired, and one that lasts until the time that is asked
+    /// about.
     fn gaps_meanwhile(&self) -> impl Iterator<Item = &Gap> {
         let end = self.ended().unwrap_or(self.at);
         self.gaps

@@ -285,7 +285,8 @@ impl<'a> Found<'a> {
         Some(Self::new(Word::Pending, text, None))
     }
 
-    /// Nothing was recorded of an alert that does not fire any longer, or that is asked about as of another time.
+    /// Nothing was recorded of an alert that does not fire any longer, or that is asked about as of
+    /// another time.
     fn unrecorded(story: &'a Story) -> Self {
         if !story.firings.is_empty()
             && story.now.as_ref().is_some_and(|now| now.remembered_until.is_some())

@@ -37,7 +37,8 @@ pub(super) fn path(live: &Live, rules: &Rules, labels: &LabelSet) -> Vec<String>
     path
 }
 
-/// The routes beside its path that such an alert does not take, and the inhibition rules of which it is no target, with why.
+/// The routes beside its path that such an alert does not take, and the inhibition rules of which
+/// it is no target, with why.
 pub(super) fn unmatched(live: &Live, rules: &Rules, labels: &LabelSet) -> Vec<Value> {
     let Some(plan) = live.delivery.as_ref().map(|delivery| delivery.plan()) else {
         return Vec::new();

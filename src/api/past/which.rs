@@ -64,7 +64,8 @@ fn never_came_in(why: &str) -> Box<Answer> {
     Box::new(answer::json(StatusCode::NOT_FOUND, format!("{answer}\n")))
 }
 
-/// What else matches, and was dropped since the alert of the story began. It is the answer itself if that was over by then.
+/// What else matches, and was dropped since the alert of the story began. It is the answer itself
+/// if that was over by then.
 pub(super) fn dropped_too(
     story: &Story,
     history: Option<&History>,
@@ -105,8 +106,8 @@ pub(super) fn find(
     found.ok_or_else(unknown)
 }
 
-/// Of the alerts that match one of which nobody knows, if one fires; else one that fires; of several the one that fired last.
-/// And how many others there are.
+/// Of the alerts that match one of which nobody knows, if one fires; else one that fires; of
+/// several the one that fired last. And how many others there are.
 pub(super) fn choose(
     live: &Live,
     history: Option<&History>,
