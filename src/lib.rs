@@ -11,6 +11,7 @@ cfg_if::cfg_if! {
     if #[cfg(feature = "sidecar")] {
         mod cli;
         mod events;
+        mod explain;
         mod forward;
         mod in_place;
         mod lz4;

@@ -8,8 +8,8 @@ use prometheus::{
     IntGauge, Opts, Registry, TextEncoder, exponential_buckets,
 };
 
-use super::Route;
-use super::answer::{self, Answer};
+use super::http::response::{self, Answer};
+use super::http::route::Route;
 use crate::metrics::register;
 
 /// Metrics about HTTP requests and the alerts that they carry.
@@ -206,9 +206,9 @@ pub(super) fn page(registry: &Registry) -> Answer {
     let mut body = Vec::with_capacity(16 << 10);
     match TextEncoder::new().encode(&registry.gather(), &mut body) {
         Ok(()) => {
-            answer::whole(StatusCode::OK, Some("text/plain; version=0.0.4; charset=utf-8"), body)
+            response::whole(StatusCode::OK, Some("text/plain; version=0.0.4; charset=utf-8"), body)
         }
-        Err(error) => answer::text(
+        Err(error) => response::text(
             StatusCode::INTERNAL_SERVER_ERROR,
             format!("cannot encode the metrics: {error}\n"),
         ),

@@ -1,41 +1,28 @@
-//! The HTTP server: intake of alerts, Alertmanager's API v2, the part of Prometheus's API that
-//! concerns a forwarder, and the pages for operators. One file a resource.
+//! The HTTP server: alert intake, Alertmanager's API v2, tocsin's own API and the web UI.
 //!
-//! Handlers hold no state of their own. What they need they ask of the daemon's
-//! [`Handle`](crate::daemon::Handle). Every error has the shape that clients of the original know.
+//! Handlers read and change state through the daemon's [`Handle`](crate::daemon::Handle).
 
-mod alert_filter;
-pub mod alerts;
-pub mod answer;
-mod compress;
-mod cors;
-mod get_limit;
-pub mod groups;
-pub mod intake;
-mod kept;
+pub mod http;
 mod metrics;
-mod openapi;
-pub mod operations;
-mod pace;
-mod page;
-mod past;
-mod pieces;
-mod query;
-pub mod receivers;
-mod request_body;
-mod route;
 mod server;
-mod silence;
-pub mod silences;
-mod status;
-mod web;
+mod ui_files;
+pub mod v1;
+pub mod v2;
 
-pub use cors::Origins;
-pub use get_limit::GetLimit;
-pub use intake::{Intake, RelabelDrops};
+pub use self::http::cors::Origins;
+pub use self::http::get_limit::GetLimit;
+pub use self::http::request_body::BodyLimits;
+pub use self::http::web_config::Web;
 pub use metrics::ApiMetrics;
-pub use page::Files as PageFiles;
-pub use request_body::BodyLimits;
-pub use route::{NoRoute, Route, below_prefix, route};
 pub use server::{Api, ApiConfig, serve};
-pub use web::Web;
+pub use ui_files::PageFiles;
+pub use v2::intake::Intake;
+
+// The paths that `tests/it/differential` imports.
+#[cfg(feature = "internals")]
+pub use {
+    self::http::response as answer,
+    self::http::route::{Route, route},
+    v1::operations,
+    v2::{alerts, groups, intake, receivers, silences},
+};

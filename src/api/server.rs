@@ -18,18 +18,21 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use super::answer::{self, Answer};
-use super::cors::{self, Origins};
-use super::get_limit::{self, GetLimit};
-use super::intake::Intake;
-use super::kept::Lists;
-use super::pace::Outflow;
-use super::page::{self, Boards};
-use super::web::Web;
-use super::{
-    ApiMetrics, BodyLimits, NoRoute, PageFiles, Route, alerts, below_prefix, compress, groups,
-    metrics, openapi, operations, past, receivers, route, silence, silences, status,
-};
+use super::http::cache::Lists;
+use super::http::compress;
+use super::http::cors::{self, Origins};
+use super::http::get_limit::{self, GetLimit};
+use super::http::min_rate::Outflow;
+use super::http::request_body::BodyLimits;
+use super::http::response::{self, Answer};
+use super::http::route::{NoRoute, Route, below_prefix, route};
+use super::http::web_config::Web;
+use super::metrics::{self, ApiMetrics};
+use super::ui_files::PageFiles;
+use super::v1::alert_table::Boards;
+use super::v1::{self, operations};
+use super::v2::intake::Intake;
+use super::v2::{alerts, groups, openapi, receivers, silences, status};
 use crate::daemon::Handle;
 use crate::forward::{TOCSIN_ID, TOCSIN_PATH, tocsin_path};
 use crate::net::{Activity, Connection, Listener};
@@ -97,25 +100,25 @@ impl Api {
         let refusal = found.ok().and_then(|_route| self.config.origins.refuse(&request));
         let mut answer = match found {
             Ok(_) if refusal.is_some() => {
-                answer::json_string(StatusCode::FORBIDDEN, &refusal.unwrap_or_default())
+                response::json_string(StatusCode::FORBIDDEN, &refusal.unwrap_or_default())
             }
             Ok(route) => self.answer(route, request).await,
             Err(NoRoute::Method(allowed)) if in_api_v2 => {
-                answer::method_not_allowed(&method, allowed)
+                response::method_not_allowed(&method, allowed)
             }
             Err(NoRoute::Method(allowed)) => {
-                let answer = answer::text(StatusCode::METHOD_NOT_ALLOWED, "Method Not Allowed\n");
-                answer::with_header(answer, ALLOW, allowed)
+                let answer = response::text(StatusCode::METHOD_NOT_ALLOWED, "Method Not Allowed\n");
+                response::with_header(answer, ALLOW, allowed)
             }
-            Err(NoRoute::NotFound) if in_api_v2 => answer::framework_error(
+            Err(NoRoute::NotFound) if in_api_v2 => response::framework_error(
                 StatusCode::NOT_FOUND,
                 404,
                 &format!("path {path} was not found"),
             ),
-            Err(NoRoute::NotFound) => answer::text(StatusCode::NOT_FOUND, "404 page not found\n"),
+            Err(NoRoute::NotFound) => response::text(StatusCode::NOT_FOUND, "404 page not found\n"),
         };
         if in_api_v2 {
-            answer = self.config.origins.allow(answer::no_store(answer), origin.as_ref());
+            answer = self.config.origins.allow(response::no_store(answer), origin.as_ref());
             answer.headers_mut().insert(HeaderName::from_static(TOCSIN_ID), self.id.clone());
             let sender = came_through.rsplit(',').next().filter(|id| !id.is_empty());
             if let Some(path) = sender.and_then(|sender| self.config.daemon.path_to_people(sender))
@@ -157,7 +160,7 @@ impl Api {
             }
         };
         match place {
-            Some(place) => answer::holding(answer, place),
+            Some(place) => response::holding(answer, place),
             None => answer,
         }
     }
@@ -178,7 +181,7 @@ impl Api {
                 | Route::GetSilence
                 | Route::DeleteSilence
         );
-        if asks_api_v2 && let Some(refusal) = answer::refuse_accept(request.headers()) {
+        if asks_api_v2 && let Some(refusal) = response::refuse_accept(request.headers()) {
             return refusal;
         }
         let mode = self.config.intake.mode();
@@ -210,14 +213,14 @@ impl Api {
                 operations::retry_rejected(daemon, request.uri().query(), mode).await
             }
             Route::History => {
-                past::history(daemon, request.uri().query(), request.headers(), mode).await
+                v1::history::list(daemon, request.uri().query(), request.headers(), mode).await
             }
-            Route::HistoryCopy => past::copy(daemon),
+            Route::HistoryCopy => v1::history_copy::stream(daemon),
             Route::HistoryNotification => {
-                past::notification(daemon, request.uri().path(), request.headers()).await
+                v1::history_notification::get(daemon, request.uri().path(), request.headers()).await
             }
             Route::Explain => {
-                past::explain(
+                v1::explain::get(
                     daemon,
                     self.config.intake.drops().list(),
                     request.uri(),
@@ -227,19 +230,33 @@ impl Api {
                 .await
             }
             Route::PageGroups => {
-                page::groups(daemon, &self.boards, request.uri().query(), request.headers(), mode)
-                    .await
+                v1::groups::list(
+                    daemon,
+                    &self.boards,
+                    request.uri().query(),
+                    request.headers(),
+                    mode,
+                )
+                .await
             }
-            Route::Silenced => page::silenced(daemon, &self.boards, request.headers()).await,
+            Route::Silenced => {
+                v1::silences::silenced(daemon, &self.boards, request.headers()).await
+            }
             Route::PreviewSilence => {
-                page::preview(daemon, &self.boards, request.uri().query(), request.headers(), mode)
-                    .await
+                v1::silences::preview(
+                    daemon,
+                    &self.boards,
+                    request.uri().query(),
+                    request.headers(),
+                    mode,
+                )
+                .await
             }
             Route::PreviewConfig => {
-                page::preview_config(daemon, &self.config.limits, request, mode).await
+                v1::config_preview::post(daemon, &self.config.limits, request, mode).await
             }
             Route::Routes => {
-                page::routes(daemon, request.uri().query(), request.headers(), mode).await
+                v1::routes::show(daemon, request.uri().query(), request.headers(), mode).await
             }
             Route::Status => status::show(daemon),
             Route::Receivers => receivers::list(daemon, request.uri().query(), mode).await,
@@ -253,8 +270,10 @@ impl Api {
             }
             Route::GetSilences => silences::list(daemon, request.uri().query(), mode).await,
             Route::PostSilences => silences::post(daemon, &self.config.limits, request).await,
-            Route::GetSilence => silence::get(daemon, silence_id(request.uri().path())).await,
-            Route::DeleteSilence => silence::delete(daemon, silence_id(request.uri().path())).await,
+            Route::GetSilence => silences::get(daemon, silence_id(request.uri().path())).await,
+            Route::DeleteSilence => {
+                silences::delete(daemon, silence_id(request.uri().path())).await
+            }
             Route::OpenApi => openapi::document(&self.config.route_prefix),
             Route::PostAlerts => {
                 self.config
@@ -358,11 +377,11 @@ async fn serve_requests(
             request.extensions_mut().insert(Arc::clone(&exchange));
             request.extensions_mut().insert(peer);
             let is_http1 = request.version() <= Version::HTTP_11;
-            let mut answer = web.guard(&api, request, peer).await;
+            let mut answer = web.guard(request, peer, |request| api.handle(request)).await;
             if is_http1 && activity.is_crowded() {
                 answer.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
             }
-            Ok::<_, Infallible>(answer::holding(answer, outflow.answer()))
+            Ok::<_, Infallible>(response::holding(answer, outflow.answer()))
         }
     });
     let mut builder = auto::Builder::new(TokioExecutor::new());

@@ -1,51 +1,36 @@
-//! What people ask: which alerts fired when, who was notified of them, and why (not).
+//! The queryable history: when alerts fired, which receivers were notified, and why or why not.
 //!
-//! An SQLite file in `--storage.path`, written by a thread of its own from what the engine reports.
-//! The program never reads it to decide anything, and nothing waits for it: if the file is locked
-//! or the disk full, facts wait in memory, and beyond a bound they are dropped and counted. The
-//! journal is what the program recovers from. `docs/history.md` describes the tables.
+//! A dedicated thread writes the engine's reports to an SQLite file in `--storage.path`. tocsin
+//! never bases a decision on the history and never waits for it. If the file is locked or the disk
+//! is full, events queue in memory; beyond a limit they are dropped and counted. tocsin recovers
+//! its state from the journal, not from the history.
 
-mod alerts;
-mod blocks;
-mod dropped;
-mod export;
-mod fact;
-mod file;
-mod forwarded;
-mod gaps;
-mod journal;
-mod keeper;
-mod labels;
-mod lists;
-mod muted;
-mod notified;
-mod past;
-mod peers;
-mod recorded;
-mod retention;
+mod error;
+mod event;
+mod format;
+mod handle;
+mod query;
+mod rebuild;
 mod rules;
-mod schema;
-mod search;
-mod story;
-mod tables;
-mod texts;
-mod transfer;
-mod writer;
+mod types;
+mod write;
 
-pub use dropped::Dropped;
-pub use fact::{Fact, Push};
-pub use file::{recorded_until, unreadable_files};
-pub use gaps::Gap;
-pub use journal::replay_journal;
-pub use keeper::{Health, History, Settings};
-pub use muted::held_back;
-pub use past::{Event, Firing, Past};
-pub use recorded::{Recorded, Recording};
+pub use error::HistoryError;
+pub use event::{Fact, Push};
+pub use format::file::{recorded_until, unreadable_files};
+pub use format::texts::{Origin, Texts};
+pub use handle::History;
+pub use query::alert_history::Past;
+pub use query::dropped::Dropped;
+pub use query::notification::Story;
+pub use query::recorded::{Recorded, Recording};
+pub use query::search::{Entry, Search};
+pub use query::transfer::Copied;
+pub use rebuild::replay_journal;
 pub use rules::{Rule, Rules};
-pub use search::{Entry, HistoryError, Search};
-pub use story::Story;
-pub use texts::{Origin, Texts};
-pub use transfer::Copied;
+pub use types::{Event, Firing, Gap, Settings};
+pub use write::muted::held_back;
+pub use write::queue::Health;
 
 #[cfg(test)]
 mod tests;

@@ -8,9 +8,10 @@ use rusqlite::Connection;
 use rusqlite::config::DbConfig;
 use tokio::time::Instant;
 
-use super::file::FILE;
-use super::retention::Retention;
-use super::schema::millis;
+use super::format::file::{self, FILE};
+use super::format::gaps;
+use super::format::schema::{self, millis};
+use super::write::retention::Retention;
 use super::*;
 use crate::engine::{
     GroupOrigin, MutedAlert, MutedBy, NotifyAnswer, NotifyRequest, PeerNotification, Report,

@@ -1,0 +1,248 @@
+//! CORS and protection against cross-site request forgery.
+//!
+//! A browser sends another site's requests with the user's network access and credentials, so other
+//! origins are denied unless `--web.cors.origin` allows them.
+//!
+//! A request that changes state is checked by the headers that only browsers send. `Sec-Fetch-Site`
+//! decides if it is present. Over plain HTTP there is only `Origin`, which must equal `Host`. A
+//! site can point its own name at tocsin's address (DNS rebinding), so that host must also be a
+//! name that no other site can control. Other clients send neither header, and their `Host` is not
+//! checked.
+
+use http::header::{
+    ACCESS_CONTROL_ALLOW_CREDENTIALS, ACCESS_CONTROL_ALLOW_HEADERS, ACCESS_CONTROL_ALLOW_METHODS,
+    ACCESS_CONTROL_ALLOW_ORIGIN, ACCESS_CONTROL_REQUEST_HEADERS, ACCESS_CONTROL_REQUEST_METHOD,
+    CONTENT_TYPE, HOST, HeaderMap, HeaderValue, ORIGIN, VARY,
+};
+use http::{Method, Request, StatusCode};
+
+use super::response::{self, Answer};
+use crate::daemon::PageMode;
+use crate::model::Regex;
+
+/// Which origins may use the API from a browser.
+#[derive(Debug, Default)]
+pub struct Origins {
+    /// `--web.cors.origin`
+    allowed: Option<Regex>,
+    /// The hostname, and the host of the external URL.
+    own_names: Vec<String>,
+    /// `--web.page=read-only`
+    is_page_read_only: bool,
+}
+
+impl Origins {
+    /// Allows the origins that match `allowed` in full, and tocsin's own web UI. The UI may be
+    /// reached by one of `own_names`, an IP address, or a name without a dot.
+    #[must_use]
+    pub fn new(allowed: Option<Regex>, own_names: Vec<String>, page: PageMode) -> Self {
+        Self { allowed, own_names, is_page_read_only: page == PageMode::ReadOnly }
+    }
+
+    fn allows(&self, origin: Option<&HeaderValue>) -> bool {
+        let origin = origin.and_then(|origin| origin.to_str().ok());
+        let allowed = self.allowed.as_ref();
+        origin.is_some_and(|origin| allowed.is_some_and(|allowed| allowed.is_match(origin)))
+    }
+
+    /// Returns the reason to reject a state-changing browser request, or `None` if it is allowed.
+    pub(crate) fn refuse<B>(&self, request: &Request<B>) -> Option<String> {
+        let headers = request.headers();
+        let text =
+            |name| headers.get(name).map(|value: &HeaderValue| value.to_str().unwrap_or("?"));
+        let is_read = matches!(*request.method(), Method::GET | Method::HEAD | Method::OPTIONS);
+        let (site, origin) = (text("sec-fetch-site"), text(ORIGIN.as_str()));
+        if is_read || (site.is_none() && origin.is_none()) || self.allows(headers.get(ORIGIN)) {
+            return None;
+        }
+        let origin = origin.unwrap_or("another site");
+        match site {
+            Some("same-origin" | "none") => return self.refuse_own_page(),
+            Some(_) => {}
+            None => {
+                let host = request
+                    .uri()
+                    .authority()
+                    .map(|authority| authority.as_str())
+                    .or_else(|| text(HOST.as_str()));
+                let host = host.unwrap_or_default();
+                let page = origin.split_once("://").map_or("", |(_, page)| page);
+                if !page.eq_ignore_ascii_case(host) {
+                    if came_by_proxy(request) {
+                        return None;
+                    }
+                } else if self.is_ours(host) {
+                    return self.refuse_own_page();
+                } else {
+                    return Some(format!(
+                        "{host:?} is not known as a name of this tocsin: give it in --web.external-url, or allow \
+                         {origin:?} by --web.cors.origin"
+                    ));
+                }
+            }
+        }
+        Some(format!(
+            "pages of {origin:?} may not change anything here: allow them by --web.cors.origin"
+        ))
+    }
+
+    fn refuse_own_page(&self) -> Option<String> {
+        let why = "this page changes nothing here (--web.page=read-only): use amtool or the API";
+        self.is_page_read_only.then(|| why.to_owned())
+    }
+
+    /// Returns true if `host`, from the `Host` header, cannot be the result of DNS rebinding.
+    fn is_ours(&self, host: &str) -> bool {
+        let name = match host.rsplit_once(':') {
+            Some((name, port)) if port.bytes().all(|digit| digit.is_ascii_digit()) => name,
+            _ => host,
+        };
+        let is_address = name.starts_with('[') || name.parse::<std::net::Ipv4Addr>().is_ok();
+        is_address
+            || !name.contains('.')
+            || self.own_names.iter().any(|own| own.eq_ignore_ascii_case(name))
+    }
+
+    /// The response to a CORS preflight request.
+    pub(crate) fn preflight(&self, headers: &HeaderMap) -> Answer {
+        let mut answer = response::empty(StatusCode::NO_CONTENT);
+        let origin = headers.get(ORIGIN);
+        if self.allows(origin) {
+            answer.headers_mut().insert(
+                ACCESS_CONTROL_ALLOW_METHODS,
+                HeaderValue::from_static("GET, POST, DELETE, OPTIONS"),
+            );
+            if let Some(wanted) = headers.get(ACCESS_CONTROL_REQUEST_HEADERS) {
+                answer.headers_mut().insert(ACCESS_CONTROL_ALLOW_HEADERS, wanted.clone());
+            }
+        }
+        self.allow(answer, origin)
+    }
+
+    /// Adds the headers that let `origin` read the response. If every origin is allowed, none may
+    /// send the browser's credentials.
+    pub(crate) fn allow(&self, mut answer: Answer, origin: Option<&HeaderValue>) -> Answer {
+        let headers = answer.headers_mut();
+        headers.append(VARY, HeaderValue::from_static("Origin"));
+        if self.allowed.as_ref().is_some_and(|allowed| allowed.source() == ".*") {
+            headers.insert(ACCESS_CONTROL_ALLOW_ORIGIN, HeaderValue::from_static("*"));
+        } else if let Some(origin) = origin.filter(|_| self.allows(origin)) {
+            headers.insert(ACCESS_CONTROL_ALLOW_ORIGIN, origin.clone());
+            headers.insert(ACCESS_CONTROL_ALLOW_CREDENTIALS, HeaderValue::from_static("true"));
+        }
+        answer
+    }
+}
+
+pub(crate) fn is_preflight(method: &Method, headers: &HeaderMap) -> bool {
+    *method == Method::OPTIONS && headers.contains_key(ACCESS_CONTROL_REQUEST_METHOD)
+}
+
+/// Returns true if the site's own server proxied the request, as karma does. The proxy sets
+/// `X-Forwarded-For`, and a browser would have needed a preflight to send this request directly.
+fn came_by_proxy<B>(request: &Request<B>) -> bool {
+    let headers = request.headers();
+    let is_json = headers
+        .get(CONTENT_TYPE)
+        .is_some_and(|kind| kind.as_bytes().starts_with(b"application/json"));
+    headers.contains_key("x-forwarded-for") && (is_json || *request.method() == Method::DELETE)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn origins(allowed: Option<&str>) -> Origins {
+        let allowed = allowed.map(|allowed| Regex::matcher(allowed).unwrap());
+        Origins::new(allowed, vec!["tocsin.example.org".to_owned()], PageMode::Full)
+    }
+
+    fn post(headers: &[(&str, &str)]) -> Request<()> {
+        let request = headers
+            .iter()
+            .fold(Request::post("/"), |request, (name, value)| request.header(*name, *value));
+        request.body(()).unwrap()
+    }
+
+    #[test]
+    fn who_may_change_something() {
+        let none = origins(None);
+        for passes in [
+            // Clients other than browsers.
+            &[("host", "alertmanager-main.monitoring.svc:9093")][..],
+            &[("host", "whatever"), ("x-forwarded-for", "10.0.0.1")],
+            // tocsin's own UI: over TLS or on localhost, then over plain HTTP.
+            &[("host", "x"), ("origin", "https://y"), ("sec-fetch-site", "same-origin")],
+            &[("host", "mon01:9093"), ("origin", "http://mon01:9093")],
+            &[("host", "10.1.2.3:9093"), ("origin", "http://10.1.2.3:9093")],
+            &[("host", "[::1]:9093"), ("origin", "http://[::1]:9093")],
+            &[("host", "Tocsin.example.org"), ("origin", "http://tocsin.example.org")],
+            // karma's UI, proxied by karma.
+            &[
+                ("host", "tocsin:9093"),
+                ("origin", "http://karma.example.org:8080"),
+                ("x-forwarded-for", "10.0.0.1"),
+                ("content-type", "application/json"),
+            ],
+        ] {
+            assert_eq!(none.refuse(&post(passes)), None, "{passes:?}");
+        }
+        for refused in [
+            &[("host", "mon01:9093"), ("origin", "http://evil.example")][..],
+            &[("host", "mon01:9093"), ("origin", "http://mon01:8080")],
+            &[("host", "mon01:9093"), ("origin", "null")],
+            &[
+                ("host", "localhost:9093"),
+                ("origin", "http://localhost:9093"),
+                ("sec-fetch-site", "same-site"),
+            ],
+            &[("host", "localhost:9093"), ("sec-fetch-site", "cross-site")],
+            // DNS rebinding.
+            &[("host", "evil.example:9093"), ("origin", "http://evil.example:9093")],
+            // A form submitted through a reverse proxy.
+            &[
+                ("host", "mon01:9093"),
+                ("origin", "http://evil.example"),
+                ("x-forwarded-for", "10.0.0.1"),
+            ],
+        ] {
+            let why = none.refuse(&post(refused)).unwrap_or_default();
+            assert!(why.contains("--web.cors.origin"), "{refused:?}: {why}");
+        }
+        let get = Request::get("/").header("origin", "http://evil.example").body(()).unwrap();
+        assert_eq!(none.refuse(&get), None);
+    }
+
+    #[test]
+    fn a_page_that_is_read_only_changes_nothing() {
+        let none = Origins { is_page_read_only: true, ..origins(None) };
+        let page = [("host", "mon01"), ("origin", "http://mon01")];
+        for own in [
+            &page[..],
+            &[("host", "x"), ("origin", "https://y"), ("sec-fetch-site", "same-origin")],
+        ] {
+            assert!(none.refuse(&post(own)).unwrap_or_default().contains("--web.page"), "{own:?}");
+        }
+        assert_eq!(none.refuse(&post(&[("host", "mon01")])), None, "amtool");
+    }
+
+    #[test]
+    fn allowed_pages_may_do_everything() {
+        let some = origins(Some("https?://karma\\.example(:\\d+)?"));
+        let headers = |origin: &'static str| {
+            HeaderMap::from_iter([(ORIGIN, HeaderValue::from_static(origin))])
+        };
+        let karma = some.preflight(&headers("http://karma.example:8080"));
+        assert_eq!(karma.headers()[ACCESS_CONTROL_ALLOW_ORIGIN], "http://karma.example:8080");
+        assert!(karma.headers().contains_key(ACCESS_CONTROL_ALLOW_METHODS));
+        let evil = some.preflight(&headers("http://karma.example.evil"));
+        assert!(!evil.headers().contains_key(ACCESS_CONTROL_ALLOW_ORIGIN));
+        assert_eq!(
+            some.refuse(&post(&[
+                ("origin", "http://karma.example"),
+                ("sec-fetch-site", "cross-site")
+            ])),
+            None
+        );
+    }
+}

@@ -1,0 +1,15 @@
+//! What all endpoints share: routing, limits, authentication, compression and caching.
+
+pub mod body;
+pub mod cache;
+pub mod compress;
+pub mod cors;
+pub mod etag;
+pub mod get_limit;
+pub mod min_rate;
+pub mod query;
+pub mod request_body;
+pub mod response;
+pub mod route;
+pub mod stream;
+pub mod web_config;

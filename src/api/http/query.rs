@@ -1,0 +1,143 @@
+//! Parses query parameters as go-openapi does, and runs expensive queries on worker threads.
+
+use std::thread;
+use std::time::Duration;
+
+use http::StatusCode;
+use tokio::sync::{Semaphore, oneshot};
+
+use super::response::{self, Answer};
+use crate::model::{Allowance, MatcherMode, Matchers, Regex, RegexError};
+
+/// Limits the requests that compile and match regexes concurrently.
+static MATCHING: Semaphore = Semaphore::const_new(2);
+
+/// Limits the concurrent requests without regexes.
+static PLAIN: Semaphore = Semaphore::const_new(2);
+
+/// The nice(1) value of worker threads. Under CPU contention they get about a tenth of a normal
+/// thread's share.
+const NICENESS: i32 = 10;
+
+/// Runs `work`, which may evaluate a client's regexes, on a low-priority thread.
+pub(crate) async fn matching<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T, Box<Answer>> + Send + 'static,
+) -> Result<T, Box<Answer>> {
+    in_line(&MATCHING, work).await
+}
+
+/// Like [`run_query`], but a request without a regex in `filter` does not queue behind those with
+/// one. An on-call engineer who asks why an alert did not page needs a prompt response.
+pub(crate) async fn filtering<T: Send + 'static>(
+    query: Query,
+    work: impl FnOnce(Query) -> Result<T, Box<Answer>> + Send + 'static,
+) -> Result<T, Box<Answer>> {
+    let has_expression = query.values("filter").any(|filter| filter.contains('~'));
+    in_line(if has_expression { &MATCHING } else { &PLAIN }, move || work(query)).await
+}
+
+async fn in_line<T: Send + 'static>(
+    line: &'static Semaphore,
+    work: impl FnOnce() -> Result<T, Box<Answer>> + Send + 'static,
+) -> Result<T, Box<Answer>> {
+    let turn = line.acquire().await;
+    let (answer, made) = oneshot::channel();
+    // The thread holds the permit, because the work continues if the client disconnects.
+    let in_turn = move || {
+        let _turn = turn;
+        // On Linux, priority is per thread. If this fails, the query only delays alerts slightly.
+        let _ = rustix::process::setpriority_process(None, NICENESS);
+        let _ = answer.send(work());
+    };
+    let failed =
+        |why: &str| Err(Box::new(response::json_string(StatusCode::INTERNAL_SERVER_ERROR, why)));
+    if let Err(error) = thread::Builder::new().name("matching".to_owned()).spawn(in_turn) {
+        return failed(&format!("no thread for the answer: {error}"));
+    }
+    made.await.unwrap_or_else(|_| failed("the answer could not be made: the log says why"))
+}
+
+/// The decoded query parameters of a request.
+#[derive(Debug)]
+pub(crate) struct Query(Vec<(String, String)>);
+
+impl Query {
+    pub(crate) fn new(query: Option<&str>) -> Self {
+        Self(
+            url::form_urlencoded::parse(query.unwrap_or_default().as_bytes())
+                .into_owned()
+                .collect(),
+        )
+    }
+
+    fn values<'a>(&'a self, name: &'a str) -> impl DoubleEndedIterator<Item = &'a str> {
+        self.0
+            .iter()
+            .filter(move |(parameter, _)| parameter == name)
+            .map(|(_, value)| value.as_str())
+    }
+
+    /// Returns the last value of a parameter.
+    pub(crate) fn last<'a>(&'a self, name: &'a str) -> Option<&'a str> {
+        self.values(name).next_back()
+    }
+
+    /// Parses the last value as a boolean. An empty or absent value is `default`, and an unknown
+    /// one is false.
+    pub(crate) fn switch(&self, name: &str, default: bool) -> bool {
+        const TRUE: [&str; 10] =
+            ["true", "1", "yes", "ok", "y", "on", "selected", "checked", "t", "enabled"];
+        match self.last(name) {
+            None | Some("") => default,
+            Some(value) => TRUE.iter().any(|word| word.eq_ignore_ascii_case(value)),
+        }
+    }
+
+    /// Parses a repeatable parameter as matchers. The error describes the first invalid one.
+    pub(crate) fn matchers(
+        &self,
+        name: &str,
+        mode: MatcherMode,
+        allowance: &mut Allowance,
+    ) -> Result<Matchers, String> {
+        let parse =
+            |text: &str| mode.parse_filter(text, allowance).map_err(|error| error.to_string());
+        self.values(name).map(parse).collect()
+    }
+
+    /// Parses a parameter as an anchored regex. An empty or absent value is `None`.
+    pub(crate) fn regex(
+        &self,
+        name: &str,
+        allowance: &mut Allowance,
+    ) -> Result<Option<Regex>, RegexError> {
+        match self.last(name) {
+            None | Some("") => Ok(None),
+            Some(text) => Regex::from_outside(text, allowance).map(Some),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_plain_question_does_not_wait_for_expressions() {
+        let _taken = MATCHING.acquire_many(2).await.unwrap();
+        assert!(filtering(Query::new(Some("filter=alertname%3DDisk")), |_| Ok(())).await.is_ok());
+    }
+
+    #[test]
+    fn reads_switches_as_go_openapi_does() {
+        let query = Query::new(Some("a=no&a=YES&b=2&c=&d=ok"));
+        assert!(query.switch("a", false));
+        assert!(!query.switch("b", true));
+        assert!(query.switch("c", true));
+        assert!(query.switch("d", false));
+        assert!(!query.switch("e", false));
+    }
+}
+
+/// How long one request may spend matching labels.
+pub(crate) const PATIENCE: Duration = Duration::from_secs(5);

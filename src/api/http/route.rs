@@ -1,0 +1,245 @@
+//! Maps a method and path to a handler. The set of routes is closed, so it is safe as a metric
+//! label.
+
+use http::Method;
+
+/// An endpoint, identified by its path below the route prefix.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub enum Route {
+    /// `GET /`
+    Root,
+    /// `GET /ui/HASH/FILE`: a static file of the web UI
+    PageFile,
+    /// `GET /-/healthy`
+    Healthy,
+    /// `GET /-/ready`
+    Ready,
+    /// `POST /-/reload`
+    Reload,
+    /// `GET /metrics`
+    Metrics,
+    /// `GET /api/v1/alertmanagers`, as in Prometheus
+    Alertmanagers,
+    /// `GET /api/v1/queues`
+    Queues,
+    /// `POST /api/v1/rejected/retry`
+    RetryRejected,
+    /// `GET /api/v1/history`
+    History,
+    /// `GET /api/v1/history/copy`
+    HistoryCopy,
+    /// `GET /api/v1/history/{id}`
+    HistoryNotification,
+    /// `GET /api/v1/explain`, or `/api/v1/explain/{fingerprint}`
+    Explain,
+    /// `GET /api/v1/groups`: firing alerts for the web UI
+    PageGroups,
+    /// `GET /api/v1/silenced`
+    Silenced,
+    /// `GET /api/v1/preview/silence`
+    PreviewSilence,
+    /// `POST /api/v1/preview/config`
+    PreviewConfig,
+    /// `GET /api/v1/routes`
+    Routes,
+    /// `GET /api/v2/status`
+    Status,
+    /// `GET /api/v2/alerts`
+    GetAlerts,
+    /// `POST /api/v2/alerts`
+    PostAlerts,
+    /// Alertmanager's API v1, which was removed in 0.27
+    RemovedV1,
+    /// `GET /api/v2/alerts/groups`
+    Groups,
+    /// `GET /api/v2/receivers`
+    Receivers,
+    /// `GET /api/v2/silences`
+    GetSilences,
+    /// `POST /api/v2/silences`
+    PostSilences,
+    /// `GET /api/v2/silence/{silenceID}`
+    GetSilence,
+    /// `DELETE /api/v2/silence/{silenceID}`
+    DeleteSilence,
+    /// `GET /api/v2/swagger.json`
+    OpenApi,
+}
+
+/// Why a request has no route.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum NoRoute {
+    NotFound,
+    /// The path exists, but not for this method. Holds the value of the `Allow` header.
+    Method(&'static str),
+}
+
+impl Route {
+    /// Returns true if `--web.get-concurrency` does not apply. A rejected probe would make tocsin
+    /// look dead, and one missing file leaves the web UI blank. All these responses are cheap.
+    #[must_use]
+    pub(crate) const fn is_always_answered(self) -> bool {
+        matches!(self, Self::Root | Self::PageFile | Self::Healthy | Self::Ready | Self::Metrics)
+    }
+
+    /// The value of the `handler` metric label.
+    #[must_use]
+    pub const fn handler(self) -> &'static str {
+        match self {
+            Self::Root => "/",
+            Self::PageFile => "/ui",
+            Self::Healthy => "/-/healthy",
+            Self::Ready => "/-/ready",
+            Self::Reload => "/-/reload",
+            Self::Metrics => "/metrics",
+            Self::Alertmanagers => "/api/v1/alertmanagers",
+            Self::Queues => "/api/v1/queues",
+            Self::RetryRejected => "/api/v1/rejected/retry",
+            Self::History => "/api/v1/history",
+            Self::HistoryCopy => "/api/v1/history/copy",
+            Self::HistoryNotification => "/api/v1/history/{id}",
+            Self::Explain => "/api/v1/explain",
+            Self::PageGroups => "/api/v1/groups",
+            Self::Silenced => "/api/v1/silenced",
+            Self::PreviewSilence => "/api/v1/preview/silence",
+            Self::PreviewConfig => "/api/v1/preview/config",
+            Self::Routes => "/api/v1/routes",
+            Self::Status => "/api/v2/status",
+            Self::GetAlerts | Self::PostAlerts => "/api/v2/alerts",
+            Self::RemovedV1 => "/api/v1",
+            Self::Groups => "/api/v2/alerts/groups",
+            Self::Receivers => "/api/v2/receivers",
+            Self::GetSilences | Self::PostSilences => "/api/v2/silences",
+            Self::GetSilence | Self::DeleteSilence => "/api/v2/silence/{silenceID}",
+            Self::OpenApi => "/api/v2/swagger.json",
+        }
+    }
+}
+
+/// Finds the route. `path` is relative to the route prefix and starts with `/`.
+pub fn route(method: &Method, path: &str) -> Result<Route, NoRoute> {
+    if let Some(rest) = path.strip_prefix("/api/v2/") {
+        // go-openapi ignores a trailing slash.
+        return api_v2(method, rest.strip_suffix('/').unwrap_or(rest));
+    }
+    let read = |route| {
+        if matches!(*method, Method::GET | Method::HEAD) {
+            Ok(route)
+        } else {
+            Err(NoRoute::Method("GET"))
+        }
+    };
+    match path {
+        "/" => read(Route::Root),
+        "/-/healthy" => read(Route::Healthy),
+        "/-/ready" => read(Route::Ready),
+        "/-/reload" if matches!(*method, Method::POST | Method::PUT) => Ok(Route::Reload),
+        "/-/reload" => Err(NoRoute::Method("POST,PUT")),
+        "/metrics" => read(Route::Metrics),
+        "/api/v1/alertmanagers" => read(Route::Alertmanagers),
+        "/api/v1/queues" => read(Route::Queues),
+        "/api/v1/rejected/retry" if *method == Method::POST => Ok(Route::RetryRejected),
+        "/api/v1/rejected/retry" => Err(NoRoute::Method("POST")),
+        "/api/v1/history" => read(Route::History),
+        "/api/v1/history/copy" => read(Route::HistoryCopy),
+        "/api/v1/explain" => read(Route::Explain),
+        "/api/v1/groups" => read(Route::PageGroups),
+        "/api/v1/silenced" => read(Route::Silenced),
+        "/api/v1/preview/silence" => read(Route::PreviewSilence),
+        "/api/v1/preview/config" if *method == Method::POST => Ok(Route::PreviewConfig),
+        "/api/v1/preview/config" => Err(NoRoute::Method("POST")),
+        "/api/v1/routes" => read(Route::Routes),
+        "/api/v1/alerts" | "/api/v1/status" | "/api/v1/receivers" | "/api/v1/silences" => {
+            Ok(Route::RemovedV1)
+        }
+        _ if path.starts_with("/api/v1/explain/") => read(Route::Explain),
+        _ if path.starts_with("/api/v1/history/") => read(Route::HistoryNotification),
+        _ if path.starts_with("/ui/") => read(Route::PageFile),
+        _ if path.starts_with("/api/v1/silence/") => Ok(Route::RemovedV1),
+        _ => Err(NoRoute::NotFound),
+    }
+}
+
+/// Finds the route for the part of a path after `/api/v2/`.
+fn api_v2(method: &Method, path: &str) -> Result<Route, NoRoute> {
+    let get = |route| if *method == Method::GET { Ok(route) } else { Err(NoRoute::Method("GET")) };
+    match path {
+        "status" => get(Route::Status),
+        "receivers" => get(Route::Receivers),
+        "swagger.json" => get(Route::OpenApi),
+        "alerts/groups" => get(Route::Groups),
+        "alerts" => match *method {
+            Method::GET => Ok(Route::GetAlerts),
+            Method::POST => Ok(Route::PostAlerts),
+            _ => Err(NoRoute::Method("GET,POST")),
+        },
+        "silences" => match *method {
+            Method::GET => Ok(Route::GetSilences),
+            Method::POST => Ok(Route::PostSilences),
+            _ => Err(NoRoute::Method("GET,POST")),
+        },
+        _ => match path.strip_prefix("silence/") {
+            Some(id) if !id.is_empty() && !id.contains('/') => match *method {
+                Method::GET => Ok(Route::GetSilence),
+                Method::DELETE => Ok(Route::DeleteSilence),
+                _ => Err(NoRoute::Method("DELETE,GET")),
+            },
+            _ => Err(NoRoute::NotFound),
+        },
+    }
+}
+
+/// Strips `prefix` from `path`, or returns `None` if `path` is outside it. `prefix` is `/` or has
+/// no trailing slash.
+#[must_use]
+pub fn below_prefix<'a>(prefix: &str, path: &'a str) -> Option<&'a str> {
+    if prefix == "/" {
+        return Some(path);
+    }
+    match path.strip_prefix(prefix)? {
+        "" => Some("/"),
+        rest if rest.starts_with('/') => Some(rest),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn finds_the_handler_or_says_why_not() {
+        let cases = [
+            (Method::GET, "/-/healthy", Ok(Route::Healthy)),
+            (Method::HEAD, "/-/ready", Ok(Route::Ready)),
+            (Method::POST, "/api/v2/alerts", Ok(Route::PostAlerts)),
+            (Method::PUT, "/api/v2/alerts", Err(NoRoute::Method("GET,POST"))),
+            (Method::GET, "/-/reload", Err(NoRoute::Method("POST,PUT"))),
+            (Method::POST, "/metrics", Err(NoRoute::Method("GET"))),
+            (Method::POST, "/api/v1/alerts", Ok(Route::RemovedV1)),
+            (Method::DELETE, "/api/v2/silence/8d6c0b2e", Ok(Route::DeleteSilence)),
+            (Method::POST, "/api/v2/silence/8d6c0b2e", Err(NoRoute::Method("DELETE,GET"))),
+            (Method::GET, "/api/v2/silence/", Err(NoRoute::NotFound)),
+            (Method::GET, "/api/v2/silence/a/b", Err(NoRoute::NotFound)),
+            (Method::GET, "/api/v2/alerts/", Ok(Route::GetAlerts)),
+            (Method::HEAD, "/api/v2/receivers", Err(NoRoute::Method("GET"))),
+            (Method::GET, "/api/v2/alerts/groups/", Ok(Route::Groups)),
+            (Method::GET, "/api/v1/explain/97cb14bfec48497f", Ok(Route::Explain)),
+            (Method::GET, "/api/v1/history/57", Ok(Route::HistoryNotification)),
+            (Method::GET, "/ui/0123/app.js", Ok(Route::PageFile)),
+            (Method::GET, "/nothing", Err(NoRoute::NotFound)),
+        ];
+        for (method, path, expected) in cases {
+            assert_eq!(route(&method, path), expected, "{method} {path}");
+        }
+    }
+
+    #[test]
+    fn strips_the_route_prefix() {
+        assert_eq!(below_prefix("/", "/metrics"), Some("/metrics"));
+        assert_eq!(below_prefix("/tocsin", "/tocsin/metrics"), Some("/metrics"));
+        assert_eq!(below_prefix("/tocsin", "/tocsin"), Some("/"));
+        assert_eq!(below_prefix("/tocsin", "/tocsins/metrics"), None);
+        assert_eq!(below_prefix("/tocsin", "/metrics"), None);
+    }
+}

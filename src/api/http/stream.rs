@@ -1,0 +1,88 @@
+//! Streams large JSON responses. They are never fully in memory and do not block other requests.
+
+use std::collections::VecDeque;
+use std::ops::ControlFlow;
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use bytes::Bytes;
+use http::header::CONTENT_TYPE;
+use tokio::time::Instant;
+
+use super::body;
+use super::response::{self, Answer};
+use crate::in_place::in_place;
+
+/// The approximate size of a chunk.
+const PIECE: usize = 240 << 10;
+/// How many chunk buffers are kept for reuse. This many may be in flight at once.
+const KEPT: usize = 3;
+/// How long a chunk may be filled before yielding to other tasks. Finding the silences of an alert
+/// can be slow.
+const AT_ONCE: Duration = Duration::from_millis(10);
+
+/// Streams the JSON that `write` appends. `write` is called until it returns `Break`.
+pub(crate) fn json(
+    write: impl FnMut(&mut Vec<u8>) -> ControlFlow<()> + Send + Unpin + 'static,
+) -> Answer {
+    let mut chunks = Pieces { write, has_ended: false, sent: VecDeque::new() };
+    let body = body::from_fn(move |context| chunks.poll_chunk(context));
+    response::with_header(Answer::new(body), CONTENT_TYPE, "application/json")
+}
+
+/// Streams a JSON array. An item for which `write` appends nothing is skipped.
+pub(crate) fn list<T>(
+    mut items: impl Iterator<Item = T> + Send + Unpin + 'static,
+    write: impl Fn(T, &mut Vec<u8>) + Send + Unpin + 'static,
+) -> Answer {
+    let mut has_begun = false;
+    json(move |json| {
+        let Some(item) = items.next() else {
+            json.extend_from_slice(if has_begun { b"]\n" } else { b"[]\n" });
+            return ControlFlow::Break(());
+        };
+        json.push(if has_begun { b',' } else { b'[' });
+        let before = json.len();
+        write(item, json);
+        if json.len() == before {
+            json.pop();
+        } else {
+            has_begun = true;
+        }
+        ControlFlow::Continue(())
+    })
+}
+
+struct Pieces<W> {
+    write: W,
+    has_ended: bool,
+    /// Sent chunks, for reuse. Fresh allocations would add a tenth to the cost of a list.
+    sent: VecDeque<Bytes>,
+}
+
+impl<W: FnMut(&mut Vec<u8>) -> ControlFlow<()>> Pieces<W> {
+    fn poll_chunk(&mut self, context: &Context<'_>) -> Poll<Option<Bytes>> {
+        if self.has_ended {
+            return Poll::Ready(None);
+        }
+        let mut piece =
+            self.sent.pop_front_if(|sent| sent.is_unique()).map(Vec::from).unwrap_or_default();
+        piece.clear();
+        piece.reserve(PIECE + 4096);
+        in_place(|| {
+            let began = Instant::now();
+            while !self.has_ended && piece.len() < PIECE && began.elapsed() < AT_ONCE {
+                self.has_ended = (self.write)(&mut piece).is_break();
+            }
+        });
+        if piece.is_empty() {
+            context.waker().wake_by_ref();
+            return Poll::Pending;
+        }
+        let piece = Bytes::from(piece);
+        if self.sent.len() < KEPT {
+            self.sent.push_back(piece.clone());
+        }
+        Poll::Ready(Some(piece))
+    }
+}

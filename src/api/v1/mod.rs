@@ -1,0 +1,20 @@
+//! tocsin's own API: operations, history, explain and the web UI's data.
+//!
+//! The server filters, groups, counts and pages alerts, so a browser never holds all of them. The
+//! UI's responses are built once for all viewers and cached until the state changes.
+
+pub mod alert_table;
+pub mod config_preview;
+mod error;
+pub mod explain;
+mod facets;
+pub mod groups;
+pub mod history;
+pub mod history_copy;
+pub mod history_notification;
+mod notifications;
+pub mod operations;
+mod params;
+pub mod routes;
+mod selection;
+pub mod silences;

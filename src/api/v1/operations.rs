@@ -1,0 +1,119 @@
+//! Operational endpoints: health, readiness, reload, Alertmanagers and queues.
+
+use std::collections::HashSet;
+
+use http::StatusCode;
+use serde_json::json;
+
+use super::error::stopping;
+use super::params::filter;
+use crate::api::http::query::{Query, matching};
+use crate::api::http::response::{self, Answer};
+use crate::daemon::Handle;
+use crate::explain::RelabelDrops;
+use crate::model::MatcherMode;
+
+/// `GET /` for clients other than browsers: a short usage hint.
+pub(crate) fn root() -> Answer {
+    response::text(
+        StatusCode::OK,
+        "tocsin: point Prometheus, amtool, karma and other clients at /api/v2 of this address \
+         (/api/v2/swagger.json describes it); see /-/ready?verbose, /api/v1/queues and /metrics\n",
+    )
+}
+
+/// `GET /-/healthy`, with the same body as Alertmanager's.
+pub fn healthy() -> Answer {
+    response::text(StatusCode::OK, "OK")
+}
+
+/// `GET /-/ready`. With `?verbose`, also lists the state of each component.
+pub(crate) async fn ready(daemon: &Handle, query: Option<&str>) -> Answer {
+    let readiness = daemon.readiness();
+    let status = if readiness.ready { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
+    let verbose = query.is_some_and(|query| {
+        url::form_urlencoded::parse(query.as_bytes()).any(|(name, _)| name == "verbose")
+    });
+    let summary = if readiness.ready { "OK" } else { "Service Unavailable" };
+    if !verbose {
+        return response::text(status, summary);
+    }
+    let mut body = format!("{summary}\n");
+    for (part, state) in readiness.details.into_iter().chain(daemon.unheard().await) {
+        body.push_str(&part);
+        body.push_str(": ");
+        body.push_str(&state);
+        body.push('\n');
+    }
+    response::text(status, body)
+}
+
+/// `POST /-/reload`. Waits for the reload, and responds as Prometheus does.
+pub(crate) async fn reload(daemon: &Handle) -> Answer {
+    match daemon.reload().await {
+        Ok(()) => response::empty(StatusCode::OK),
+        Err(error) => response::text(
+            StatusCode::INTERNAL_SERVER_ERROR,
+            format!("failed to reload config: {error}\n"),
+        ),
+    }
+}
+
+/// `GET /api/v1/alertmanagers`, in Prometheus's format.
+pub(crate) fn alertmanagers(daemon: &Handle) -> Answer {
+    let (active, dropped) = daemon.alertmanagers();
+    let list =
+        |urls: Vec<String>| urls.into_iter().map(|url| json!({ "url": url })).collect::<Vec<_>>();
+    let body = json!({
+        "status": "success",
+        "data": {
+            "activeAlertmanagers": list(active),
+            "droppedAlertmanagers": list(dropped),
+        },
+    });
+    response::json(StatusCode::OK, body.to_string())
+}
+
+/// `GET /api/v1/queues`.
+pub(crate) async fn queues(daemon: &Handle, drops: &RelabelDrops) -> Answer {
+    let mut queues = daemon.queues().await;
+    queues["relabelDrops"] = json!(drops.list());
+    let body = json!({ "status": "success", "data": queues });
+    response::json(StatusCode::OK, format!("{body}\n"))
+}
+
+/// `POST /api/v1/rejected/retry`: resends the latest state of the rejected alerts that match
+/// `filter`.
+pub(crate) async fn retry_rejected(
+    daemon: &Handle,
+    query: Option<&str>,
+    mode: MatcherMode,
+) -> Answer {
+    let (query, mut wanted) = (Query::new(query), daemon.rejected().await);
+    let chosen = matching(move || {
+        let matchers = filter(&query, mode)?;
+        wanted.retain(|labels| matchers.passes_filter(labels));
+        Ok(wanted)
+    });
+    let wanted = match chosen.await {
+        Ok(wanted) => wanted,
+        Err(refusal) => return *refusal,
+    };
+    let rejected = wanted.iter().collect::<HashSet<_>>().len();
+    match daemon.retry_rejected(wanted).await {
+        Some(retried) => response::json(
+            StatusCode::OK,
+            json!({ "retried": retried, "over": rejected - retried }).to_string(),
+        ),
+        None => *stopping(),
+    }
+}
+
+/// Alertmanager's response for its removed API v1, plus the setting that fixes it.
+pub(crate) fn removed_v1() -> Answer {
+    let error = "The Alertmanager v1 API was deprecated in version 0.16.0 and is removed as of version 0.27.0 \
+                 - please use the equivalent route in the v2 API: /api/v2/alerts \
+                 (in a prometheus.yml, `api_version: v2`)";
+    let body = format!("{{\"status\":\"deprecated\",\"error\":{}}}\n", json!(error));
+    response::json(StatusCode::GONE, body)
+}

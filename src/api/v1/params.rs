@@ -1,0 +1,32 @@
+//! The query parameters and daemon state that several `/api/v1` handlers read.
+
+use http::StatusCode;
+
+use super::error::refuse;
+use crate::api::http::query::Query;
+use crate::api::http::response::Answer;
+use crate::daemon::Handle;
+use crate::model::{Allowance, MatcherMode, Matchers, Timestamp};
+
+/// Parses the `filter` parameter as a list of matchers.
+pub(crate) fn filter(query: &Query, mode: MatcherMode) -> Result<Matchers, Box<Answer>> {
+    let filter = query.last("filter").unwrap_or_default();
+    if filter.trim().is_empty() {
+        return Ok(Matchers::default());
+    }
+    let matchers = mode.parse_filters(filter, &mut Allowance::default());
+    matchers.map_err(|error| refuse(StatusCode::BAD_REQUEST, &error.to_string()))
+}
+
+/// Parses an optional query parameter as a timestamp.
+pub(super) fn time(query: &Query, name: &str) -> Result<Option<Timestamp>, Box<Answer>> {
+    let text = query.last(name).filter(|text| !text.is_empty());
+    text.map(Timestamp::parse)
+        .transpose()
+        .map_err(|error| refuse(StatusCode::BAD_REQUEST, &format!("{name} is no time: {error}")))
+}
+
+/// Returns true if a cluster peer may send notifications instead of this instance.
+pub(super) fn has_peers(daemon: &Handle) -> bool {
+    daemon.cluster().is_some_and(|cluster| cluster.members.len() > 1)
+}

@@ -1,0 +1,118 @@
+//! The filter parameters that `/api/v2/alerts` and `/api/v2/alerts/groups` share.
+
+use std::collections::HashSet;
+
+use http::StatusCode;
+use tokio::time::Instant;
+
+use super::listed_alert::ShownAlert;
+use crate::api::http::query::{PATIENCE, Query};
+use crate::api::http::response::{self, Answer};
+use crate::config::AlertmanagerFile;
+use crate::engine::{AlertStatus, AlertView, DeliveryView};
+use crate::model::{Allowance, Fingerprint, LabelSet, MatcherMode, Matchers, Timestamp};
+
+#[derive(Debug)]
+pub(crate) struct AlertFilter {
+    active: bool,
+    silenced: bool,
+    inhibited: bool,
+    labels: Matchers,
+    /// The receivers that match `receiver`, or `None` if the parameter is absent.
+    named: Option<HashSet<String>>,
+    /// The receivers whose labels match `receiver_matchers`, or `None` if the parameter is absent.
+    labelled: Option<HashSet<String>>,
+    began: Instant,
+}
+
+fn refuse(message: &str) -> Box<Answer> {
+    Box::new(response::json_string(StatusCode::BAD_REQUEST, message))
+}
+
+impl AlertFilter {
+    /// Parses the parameters. The error is the 400 response to send.
+    pub(crate) fn read(
+        query: &Query,
+        mode: MatcherMode,
+        file: Option<&AlertmanagerFile>,
+    ) -> Result<Self, Box<Answer>> {
+        let mut allowance = Allowance::default();
+        let labels =
+            query.matchers("filter", mode, &mut allowance).map_err(|error| refuse(&error))?;
+        let receiver = query
+            .regex("receiver", &mut allowance)
+            .map_err(|error| refuse(&format!("failed to parse receiver param: {error}")))?;
+        let matchers =
+            query.matchers("receiver_matchers", mode, &mut allowance).map_err(|error| {
+                refuse(&format!("failed to parse receiver_matchers param: {error}"))
+            })?;
+        let all = file.map(|file| file.receivers.as_slice()).unwrap_or_default().iter();
+        let named = receiver.map(|receiver| {
+            let names = all.clone().map(|receiver| receiver.name.clone());
+            names.filter(|name| receiver.is_match(name)).collect()
+        });
+        let labelled = (!matchers.is_empty()).then(|| {
+            let wanted = all.filter(|receiver| {
+                matchers.passes_filter(&receiver.labels.iter().collect::<LabelSet>())
+            });
+            wanted.map(|receiver| receiver.name.clone()).collect()
+        });
+        Ok(Self {
+            active: query.switch("active", true),
+            silenced: query.switch("silenced", true),
+            inhibited: query.switch("inhibited", true),
+            labels,
+            named,
+            labelled,
+            began: Instant::now(),
+        })
+    }
+
+    /// Returns the alerts whose labels and status pass the filter.
+    pub(crate) fn select(
+        &self,
+        alerts: impl Iterator<Item = AlertView>,
+        delivery: Option<&DeliveryView>,
+        now: Timestamp,
+    ) -> Result<Vec<ShownAlert>, Box<Answer>> {
+        let mut selected = Vec::new();
+        for view in alerts {
+            if !self.labels.is_empty() && self.began.elapsed() > PATIENCE {
+                return Err(refuse("the filters take too long: write simpler expressions"));
+            }
+            if self.labels.passes_filter(&view.alert.labels)
+                && self.wants_status(|| view.status(delivery, now))
+            {
+                selected.push(view);
+            }
+        }
+        let labels: Vec<&LabelSet> = selected.iter().map(|view| &view.alert.labels).collect();
+        let all = Fingerprint::of_all(&labels).into_iter().zip(selected);
+        Ok(all.map(|(fingerprint, view)| ShownAlert { fingerprint, view }).collect())
+    }
+
+    pub(crate) fn wants_receiver(&self, name: &str) -> bool {
+        self.wants_receivers(&[name])
+    }
+
+    /// Returns true if an alert with these receivers passes the filter. `receiver` and
+    /// `receiver_matchers` may each be satisfied by a different receiver.
+    pub(crate) fn wants_receivers(&self, names: &[impl AsRef<str>]) -> bool {
+        [&self.named, &self.labelled]
+            .into_iter()
+            .flatten()
+            .all(|wanted| names.iter().any(|name| wanted.contains(name.as_ref())))
+    }
+
+    fn wants_status(&self, status: impl FnOnce() -> AlertStatus) -> bool {
+        if self.active && self.silenced && self.inhibited {
+            return true;
+        }
+        let status = status();
+        let (silenced, inhibited) =
+            (!status.silenced_by.is_empty(), !status.inhibited_by.is_empty());
+        (self.active || silenced || inhibited)
+            && (self.silenced || !silenced)
+            && (self.inhibited || !inhibited)
+    }
+}

@@ -1,0 +1,52 @@
+//! `GET /api/v2/alerts`.
+
+use std::sync::Arc;
+
+use super::alert_filter::AlertFilter;
+use super::listed_alert::ShownAlert;
+use crate::api::http::query::{Query, matching};
+use crate::api::http::response::Answer;
+use crate::api::http::stream;
+use crate::config::AlertmanagerFile;
+use crate::daemon::{Handle, clock};
+use crate::engine::{AlertView, DeliveryView};
+use crate::model::{MatcherMode, Timestamp};
+
+/// Lists the unresolved alerts that pass the filters, sorted by fingerprint. Receivers and status
+/// are computed at request time. Without an `alertmanager.yml`, no alert is silenced, inhibited or
+/// has a receiver.
+pub(crate) async fn list(daemon: &Handle, query: Option<&str>, mode: MatcherMode) -> Answer {
+    let file = daemon.alertmanager_config();
+    list_from(daemon.alerts().await, daemon.delivery().await, file, query, mode, clock::now()).await
+}
+
+/// Builds the same response from a given engine state and time.
+pub async fn list_from(
+    alerts: Vec<AlertView>,
+    delivery: Option<DeliveryView>,
+    file: Option<Arc<AlertmanagerFile>>,
+    query: Option<&str>,
+    mode: MatcherMode,
+    now: Timestamp,
+) -> Answer {
+    let query = Query::new(query);
+    let selected = matching(move || {
+        let filter = AlertFilter::read(&query, mode, file.as_deref())?;
+        let mut alerts = filter.select(alerts.into_iter(), delivery.as_ref(), now)?;
+        alerts.sort_unstable_by_key(|shown| shown.fingerprint);
+        Ok((filter, alerts, delivery))
+    });
+    let (filter, alerts, delivery) = match selected.await {
+        Ok(selected) => selected,
+        Err(refusal) => return *refusal,
+    };
+    let mut alerts = alerts.into_iter();
+    stream::list(std::iter::from_fn(move || ShownAlert::next(&mut alerts)), move |shown, json| {
+        let receivers =
+            delivery.as_ref().map(|delivery| delivery.receivers(&shown.view.alert.labels));
+        let receivers = receivers.unwrap_or_default();
+        if filter.wants_receivers(&receivers) {
+            shown.push(&shown.view.status(delivery.as_ref(), now), &receivers, &[], json);
+        }
+    })
+}

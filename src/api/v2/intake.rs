@@ -1,0 +1,202 @@
+//! `POST /api/v2/alerts`.
+//!
+//! Decodes and validates alerts as Alertmanager does, applies external labels and global
+//! relabelling as Prometheus does, and responds once the daemon reports them durable. If some
+//! alerts are invalid, the valid ones are still accepted, and the 400 response names each invalid
+//! one.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use http::header::{RETRY_AFTER, USER_AGENT};
+use http::{Request, StatusCode};
+use hyper::body::Body;
+use tokio::sync::watch;
+
+use crate::api::http::request_body::BodyLimits;
+use crate::api::http::response::{self, Answer};
+use crate::api::metrics::ApiMetrics;
+use crate::daemon::{Handle, IntakeRules, Pushed, clock};
+use crate::explain::RelabelDrops;
+use crate::forward::{leads_through, tocsin_path};
+use crate::history::Push;
+use crate::in_place::{LARGE, in_place};
+use crate::model::{
+    Alert, LabelSet, MatcherMode, RequestError, Timestamp, decode_alerts, format_label_set,
+};
+use crate::net::Peer;
+
+pub struct Intake {
+    id: Arc<str>,
+    rules: watch::Receiver<Arc<IntakeRules>>,
+    drops: RelabelDrops,
+}
+
+impl Intake {
+    /// Creates an intake that follows the daemon's rules across reloads.
+    #[must_use]
+    pub fn new(daemon: &Handle) -> Self {
+        let (id, rules) = (Arc::clone(daemon.id()), daemon.intake_rules().clone());
+        Self { id, rules, drops: RelabelDrops::default() }
+    }
+
+    pub(crate) fn drops(&self) -> &RelabelDrops {
+        &self.drops
+    }
+
+    /// The syntax of matchers and label names.
+    pub(crate) fn mode(&self) -> MatcherMode {
+        self.rules.borrow().names
+    }
+
+    /// The ID of this tocsin instance.
+    #[must_use]
+    pub fn id(&self) -> &str {
+        &self.id
+    }
+
+    pub(crate) async fn post<B>(
+        &self,
+        daemon: &Handle,
+        limits: &BodyLimits,
+        metrics: &ApiMetrics,
+        request: Request<B>,
+    ) -> Answer
+    where
+        B: Body<Data = Bytes> + Unpin + Send,
+        B::Error: std::fmt::Display,
+    {
+        if let Some(refusal) = response::refuse_content_type(request.headers()) {
+            return refusal;
+        }
+        let not_acceptable = response::refuse_accept(request.headers());
+        let path = tocsin_path(request.headers());
+        let push = Push::by(&sender(&request));
+        let looped = leads_through(&path, &self.id);
+        let body = match limits.read(request).await {
+            Ok(body) => body,
+            Err(error) => return response::json_string(error.status(), &error.to_string()),
+        };
+        // go-openapi checks `Accept` only if the request has no body.
+        if let Some(refusal) = not_acceptable.filter(|_| body.as_ref().is_empty()) {
+            return refusal;
+        }
+        if looped {
+            if metrics.looped.get() == 0 {
+                tracing::info!(component = "intake", path = %path, "Alerts came back to where they had been: this tocsin forwards to one that forwards to it. They are left out");
+            }
+            metrics.looped.inc();
+            let message = "these alerts came through this tocsin: it has them";
+            return response::json_string(StatusCode::LOOP_DETECTED, message);
+        }
+        let now = clock::now();
+        let rules = Arc::clone(&self.rules.borrow());
+        let accept = || accept(body.as_ref(), push, &rules, now, metrics, &self.drops);
+        let batch = if body.as_ref().len() >= LARGE { in_place(accept) } else { accept() };
+        let batch = match batch {
+            Ok(batch) => batch,
+            Err(error) => return response::undecodable(&error),
+        };
+        drop(body);
+        daemon.record_dropped(batch.dropped, &rules, now);
+        let pushed = if batch.alerts.is_empty() {
+            Pushed::Accepted
+        } else {
+            daemon.push(batch.alerts, path, batch.push).await
+        };
+        answer_push(pushed, &batch.invalid)
+    }
+}
+
+/// Describes the client, as in `Prometheus/3.5.3 at 127.0.0.1`.
+fn sender<B>(request: &Request<B>) -> String {
+    let agent = request
+        .headers()
+        .get(USER_AGENT)
+        .and_then(|agent| agent.to_str().ok())
+        .unwrap_or("a client");
+    // Truncate the user agent, so that the address is always visible.
+    match request.extensions().get() {
+        Some(Peer::Tcp(address)) => format!("{agent:.100} at {}", address.ip().to_canonical()),
+        Some(peer) => format!("{agent:.100} at {peer}"),
+        None => String::new(),
+    }
+}
+
+/// The alerts of one request, after validation and relabelling.
+struct Batch {
+    push: Push,
+    alerts: Vec<Alert>,
+    /// The labels of each dropped alert, with the index of the rule that dropped it.
+    dropped: Vec<(LabelSet, usize)>,
+    invalid: Vec<String>,
+}
+
+fn accept(
+    body: &[u8],
+    push: Push,
+    rules: &IntakeRules,
+    now: Timestamp,
+    metrics: &ApiMetrics,
+    drops: &RelabelDrops,
+) -> Result<Batch, RequestError> {
+    let posted = decode_alerts(body)?;
+    let alerts = Vec::with_capacity(posted.len());
+    let mut batch = Batch { push, alerts, dropped: Vec::new(), invalid: Vec::new() };
+    let (mut firing, mut resolved) = (0, 0);
+    for posted in posted {
+        if posted.is_firing_at(now) {
+            firing += 1;
+        } else {
+            resolved += 1;
+        }
+        let mut alert = match posted.validate(now, rules.resolve_timeout, rules.names) {
+            Ok(alert) => alert,
+            Err(error) => {
+                batch.invalid.push(error.to_string());
+                continue;
+            }
+        };
+        let before = alert.labels.clone();
+        match rules.relabel(&mut alert.labels) {
+            None => {
+                batch.push.relabelled(before, &alert.labels);
+                batch.alerts.push(alert);
+            }
+            Some(rule) => {
+                metrics.relabel_dropped.with_label_values(&[&rule.to_string()]).inc();
+                tracing::debug!(
+                    component = "intake",
+                    rule,
+                    labels = format_label_set(&alert.labels),
+                    "Alert dropped by alert_relabel_configs"
+                );
+                drops.record(&alert.labels, rule, rules, now);
+                batch.dropped.push((alert.labels, rule));
+            }
+        }
+    }
+    metrics.receive(firing, resolved, batch.invalid.len() as u64);
+    Ok(batch)
+}
+
+/// The response to a push. `invalid` has the error of each alert that failed validation.
+pub fn answer_push(pushed: Pushed, invalid: &[String]) -> Answer {
+    let later = |message: &str, seconds: &'static str| {
+        let answer = response::json_string(StatusCode::SERVICE_UNAVAILABLE, message);
+        response::with_header(answer, RETRY_AFTER, seconds)
+    };
+    match pushed {
+        Pushed::Full(refused) => {
+            later(&format!("the store is full: {refused} unknown alerts were not accepted"), "60")
+        }
+        Pushed::Stopping => later("tocsin is stopping: nothing was accepted", "1"),
+        Pushed::Stale => later(
+            "tocsin did not run for a while, and these alerts may be out of date: nothing was accepted, send \
+             them as they are now",
+            "1",
+        ),
+        Pushed::Accepted if invalid.is_empty() => response::empty(StatusCode::OK),
+        Pushed::Accepted => response::json_string(StatusCode::BAD_REQUEST, &invalid.join("\n")),
+    }
+}

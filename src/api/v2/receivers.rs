@@ -1,0 +1,46 @@
+//! `GET /api/v2/receivers`.
+
+use std::sync::Arc;
+
+use http::StatusCode;
+use serde_json::json;
+
+use crate::api::http::query::{Query, matching};
+use crate::api::http::response::{self, Answer};
+use crate::config::AlertmanagerFile;
+use crate::daemon::Handle;
+use crate::model::{Allowance, LabelSet, MatcherMode};
+
+/// Lists the receivers whose labels pass `receiver_matchers`, in configuration order. Receivers
+/// that no route uses are included.
+pub(crate) async fn list(daemon: &Handle, query: Option<&str>, mode: MatcherMode) -> Answer {
+    let Some(file) = daemon.alertmanager_config() else { return response::local_delivery() };
+    list_from(file, query, mode).await
+}
+
+/// Builds the same response from a given configuration.
+pub async fn list_from(
+    file: Arc<AlertmanagerFile>,
+    query: Option<&str>,
+    mode: MatcherMode,
+) -> Answer {
+    let query = Query::new(query);
+    let list = matching(move || {
+        let matchers = query
+            .matchers("receiver_matchers", mode, &mut Allowance::default())
+            .map_err(|error| {
+                let message = format!("failed to parse receiver_matchers param: {error}");
+                Box::new(response::json_string(StatusCode::BAD_REQUEST, &message))
+            })?;
+        let wanted = file.receivers.iter().filter(|receiver| {
+            matchers.passes_filter(&receiver.labels.iter().collect::<LabelSet>())
+        });
+        Ok(wanted
+            .map(|receiver| json!({ "labels": receiver.labels, "name": receiver.name }))
+            .collect::<Vec<_>>())
+    });
+    match list.await {
+        Ok(list) => response::json(StatusCode::OK, format!("{}\n", serde_json::Value::from(list))),
+        Err(refusal) => *refusal,
+    }
+}

@@ -1,0 +1,178 @@
+//! `/api/v2/silences` and `/api/v2/silence/{id}`.
+
+use bytes::Bytes;
+use http::{Request, StatusCode};
+use hyper::body::Body;
+use serde_json::json;
+use smol_str::SmolStr;
+
+use crate::api::http::query::{Query, matching};
+use crate::api::http::request_body::BodyLimits;
+use crate::api::http::response::{self, Answer};
+use crate::api::http::stream;
+use crate::daemon::{Handle, SilenceRefusal, clock};
+use crate::engine::{DeliveryView, SilenceError, SilenceQuery};
+use crate::in_place::in_place_if_large;
+use crate::model::{
+    Allowance, GettableSilence, MatcherMode, Silence, SilenceMatcher, SilenceState, Timestamp,
+    decode_silence, push_json, quote,
+};
+
+/// Lists the silences that contain every matcher of `filter` literally and are in a requested
+/// state. Active ones come first, by end time; then pending ones, by start time; then expired ones,
+/// most recent first.
+pub(crate) async fn list(daemon: &Handle, query: Option<&str>, mode: MatcherMode) -> Answer {
+    let Some(view) = daemon.delivery().await else { return response::local_delivery() };
+    list_from(view, query, mode, clock::now()).await
+}
+
+/// Builds the same response from a given engine state and time.
+pub async fn list_from(
+    view: DeliveryView,
+    query: Option<&str>,
+    mode: MatcherMode,
+    now: Timestamp,
+) -> Answer {
+    let query = Query::new(query);
+    let (query, matchers) = match matching(move || {
+        let matchers = query.matchers("filter", mode, &mut Allowance::default());
+        let refuse =
+            |error: String| Box::new(response::json_string(StatusCode::BAD_REQUEST, &error));
+        matchers.map(|matchers| (query, matchers)).map_err(refuse)
+    })
+    .await
+    {
+        Ok(read) => read,
+        Err(refusal) => return *refusal,
+    };
+    let states: Vec<SilenceState> =
+        [SilenceState::Active, SilenceState::Pending, SilenceState::Expired]
+            .into_iter()
+            .filter(|state| query.switch(state.as_str(), true))
+            .collect();
+    if states.is_empty() {
+        return response::json(StatusCode::OK, "[]\n");
+    }
+    let wanted = SilenceQuery {
+        ids: None,
+        matchers: matchers.iter().map(SilenceMatcher::from).collect(),
+        states,
+    };
+    let silences = view.silences().query(&wanted, now);
+    if let Some(refusal) = silences.iter().find_map(|silence| refuse_sets(silence)) {
+        return refusal;
+    }
+    stream::list(silences.into_iter(), move |silence, json| {
+        push_json(&GettableSilence::new(&silence, now), json)
+    })
+}
+
+/// Far above the size limit of a silence, which gives the more specific error.
+const LARGEST: usize = 8 << 20;
+
+/// Creates a silence, or updates the one with the given ID, and responds once that is durable. An
+/// update that would change what the silence muted in the past expires it and creates a new one.
+pub(crate) async fn post<B>(daemon: &Handle, limits: &BodyLimits, request: Request<B>) -> Answer
+where
+    B: Body<Data = Bytes> + Unpin + Send,
+    B::Error: std::fmt::Display,
+{
+    if let Some(refusal) = response::refuse_content_type(request.headers()) {
+        return refusal;
+    }
+    let not_acceptable = response::refuse_accept(request.headers());
+    let body = match limits.at_most(LARGEST).read(request).await {
+        Ok(body) => body,
+        Err(error) => return response::json_string(error.status(), &error.to_string()),
+    };
+    // go-openapi checks `Accept` only if the request has no body.
+    if let Some(refusal) = not_acceptable.filter(|_| body.as_ref().is_empty()) {
+        return refusal;
+    }
+    if daemon.alertmanager_config().is_none() {
+        return response::local_delivery();
+    }
+    let silence =
+        match in_place_if_large(body.as_ref().len(), async { decode_silence(body.as_ref()) }).await
+        {
+            Ok(silence) => silence,
+            Err(error) => return response::undecodable(&error),
+        };
+    answer_set(daemon.set_silence(silence).await)
+}
+
+/// The response to a request that sets a silence.
+pub fn answer_set(result: Result<SmolStr, SilenceRefusal>) -> Answer {
+    match result {
+        Ok(id) => {
+            response::json(StatusCode::OK, format!("{}\n", json!({ "silenceID": id.as_str() })))
+        }
+        Err(SilenceRefusal::Refused(error @ SilenceError::NotFound)) => {
+            response::json_string(StatusCode::NOT_FOUND, &error.to_string())
+        }
+        Err(SilenceRefusal::Refused(error)) => {
+            response::json_string(StatusCode::BAD_REQUEST, &error.to_string())
+        }
+        Err(error @ SilenceRefusal::Stopping) => {
+            response::json_string(StatusCode::SERVICE_UNAVAILABLE, &error.to_string())
+        }
+    }
+}
+
+/// Returns an error response if the silence has several matcher sets, which API v2 cannot
+/// represent.
+pub(crate) fn refuse_sets(silence: &Silence) -> Option<Answer> {
+    (silence.matcher_sets.len() > 1).then(|| {
+        let message = format!(
+            "silence '{}' has multiple matcher sets which is not supported by this API version",
+            silence.id
+        );
+        response::json_string(StatusCode::INTERNAL_SERVER_ERROR, &message)
+    })
+}
+
+/// Returns a silence in any state, until retention removes it.
+pub(crate) async fn get(daemon: &Handle, id: &str) -> Answer {
+    if let Some(refusal) = refuse_id(id) {
+        return refusal;
+    }
+    let Some(view) = daemon.delivery().await else { return response::local_delivery() };
+    let Some(silence) = view.silences().get(id) else {
+        return response::empty(StatusCode::NOT_FOUND);
+    };
+    if let Some(refusal) = refuse_sets(silence) {
+        return refusal;
+    }
+    let mut json = Vec::new();
+    push_json(&GettableSilence::new(silence, clock::now()), &mut json);
+    json.push(b'\n');
+    response::json(StatusCode::OK, json)
+}
+
+/// Expires a silence, and responds once that is durable. An expired silence is left unchanged.
+pub(crate) async fn delete(daemon: &Handle, id: &str) -> Answer {
+    if let Some(refusal) = refuse_id(id) {
+        return refusal;
+    }
+    if daemon.alertmanager_config().is_none() {
+        return response::local_delivery();
+    }
+    match daemon.expire_silence(SmolStr::new(id)).await {
+        Ok(()) => response::empty(StatusCode::OK),
+        Err(error @ SilenceRefusal::Refused(SilenceError::NotHere)) => {
+            response::json_string(StatusCode::BAD_REQUEST, &error.to_string())
+        }
+        Err(SilenceRefusal::Refused(_)) => response::empty(StatusCode::NOT_FOUND),
+        Err(error @ SilenceRefusal::Stopping) => {
+            response::json_string(StatusCode::SERVICE_UNAVAILABLE, &error.to_string())
+        }
+    }
+}
+
+/// Returns go-openapi's 422 response if `id` is not a UUID.
+fn refuse_id(id: &str) -> Option<Answer> {
+    uuid::Uuid::parse_str(id).is_err().then(|| {
+        let message = format!("silenceID in path must be of type uuid: {}", quote(id));
+        response::framework_error(StatusCode::UNPROCESSABLE_ENTITY, 601, &message)
+    })
+}

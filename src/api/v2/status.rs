@@ -1,0 +1,35 @@
+//! `GET /api/v2/status`.
+
+use http::StatusCode;
+use serde_json::{Value, json};
+
+use crate::api::http::response::{self, Answer};
+use crate::daemon::{ALERTMANAGER_VERSION, Handle};
+use crate::gossip::ClusterView;
+
+/// Returns the cluster status, configuration, start time and version.
+pub(crate) fn show(daemon: &Handle) -> Answer {
+    let body = json!({
+        "cluster": cluster(daemon.cluster()),
+        "config": { "original": daemon.configuration() },
+        "uptime": daemon.started().to_rfc3339_millis(),
+        "versionInfo": {
+            "branch": "tocsin",
+            "buildDate": "",
+            "buildUser": "",
+            "goVersion": "",
+            "revision": concat!("tocsin-", env!("CARGO_PKG_VERSION")),
+            "version": ALERTMANAGER_VERSION,
+        },
+    });
+    response::json(StatusCode::OK, format!("{body}\n"))
+}
+
+fn cluster(view: Option<ClusterView>) -> Value {
+    let Some(view) = view else { return json!({ "peers": [], "status": "disabled" }) };
+    let peers = view
+        .members
+        .iter()
+        .map(|(name, addr)| json!({ "address": addr.to_string(), "name": name }));
+    json!({ "name": view.name, "peers": peers.collect::<Vec<_>>(), "status": view.status.as_str() })
+}

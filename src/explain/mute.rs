@@ -1,0 +1,27 @@
+//! The time intervals that mute a group.
+
+use crate::engine::{Live, LiveGroup};
+use crate::model::Timestamp;
+
+/// The time intervals that mute a group, and until when.
+#[derive(Debug)]
+pub(crate) struct Muted {
+    pub(crate) names: String,
+    /// True if the names are `active_time_intervals`, and the group is muted because none is
+    /// active.
+    pub(crate) is_outside: bool,
+    pub(crate) until: Option<Timestamp>,
+}
+
+impl Muted {
+    /// Returns what currently mutes `group`.
+    pub(crate) fn of(live: &Live, group: &LiveGroup) -> Option<Self> {
+        // While the Alertmanagers notify, their own time intervals apply.
+        let delivery = live.delivery.as_ref().filter(|_| !live.is_idle)?;
+        let options = &group.options;
+        let (names, until) = delivery.muted(options, live.at)?;
+        let muting =
+            delivery.plan().time_intervals.containing(&options.mute_time_intervals, live.at);
+        Some(Self { names: names.join(", "), is_outside: muting.is_empty(), until })
+    }
+}

@@ -1,0 +1,50 @@
+//! The errors of the history.
+
+use std::path::PathBuf;
+
+use rusqlite::ErrorCode;
+
+/// Why a history query or export failed.
+#[derive(Debug, thiserror::Error)]
+pub enum HistoryError {
+    #[error("the history cannot be read: {0}")]
+    Sqlite(#[from] rusqlite::Error),
+    #[error(transparent)]
+    File(#[from] FileError),
+    #[error(transparent)]
+    Io(#[from] std::io::Error),
+    #[error("the search takes too long: ask for less")]
+    TooLong,
+    #[error(
+        "the history is that of another version of tocsin: make the copy with the program that runs there"
+    )]
+    Foreign,
+    #[error("the connection ended before all of the history had come")]
+    Cut,
+}
+
+/// Why the file cannot be written.
+#[derive(Debug, thiserror::Error)]
+pub enum FileError {
+    #[error(transparent)]
+    Sqlite(#[from] rusqlite::Error),
+    #[error("{} has schema version {version}, which this release cannot read. Restart tocsin, or upgrade it.", path.display())]
+    Unsupported { path: PathBuf, version: i64 },
+    #[error("{} is damaged and cannot be renamed: {source}", path.display())]
+    SetAside { path: PathBuf, source: std::io::Error },
+    #[error(
+        "another program has had the file open for too long: close it, and read a copy (tocsin history export)"
+    )]
+    LogFull,
+}
+
+impl FileError {
+    /// Returns true if the file is corrupt, so that retrying cannot help.
+    pub(super) fn is_damage(&self) -> bool {
+        let Self::Sqlite(error) = self else { return false };
+        matches!(
+            error.sqlite_error_code(),
+            Some(ErrorCode::DatabaseCorrupt | ErrorCode::NotADatabase)
+        )
+    }
+}

@@ -1,0 +1,372 @@
+//! The `changes` table: when alerts fired and resolved.
+//!
+//! A row per change would cost as much as receiving the alert, so each row is a block of changes,
+//! [`CHANGE_BYTES`] bytes each. The `texts` row with the same ID holds the content of the alerts
+//! that started firing, in the same order. The writer only appends; readers combine the changes
+//! into firings.
+
+use rusqlite::{Connection, params};
+
+use super::schema::{PAGE, from_nanos, millis, nanos, timestamp};
+use super::texts::{Place, TextsWriter};
+use crate::history::event::Push;
+use crate::history::types::Firing;
+use crate::model::{Alert, HashedMap, Timestamp};
+
+const CHANGE: usize = 25;
+/// The size at which a block is written immediately, as (changes, content). The changes fit in one
+/// SQLite page, and reading one alert's content means reading all of it.
+const MOST: (usize, usize) = (PAGE - CHANGE, 60 << 10);
+/// The size at which a written block is closed, because every write rewrites the whole block.
+const ENOUGH: (usize, usize) = (4 << 10, 16 << 10);
+
+/// The discriminants are stored on disk.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Kind {
+    Firing,
+    /// Repeats a firing that may already be recorded.
+    StillFiring,
+    Resolved,
+    /// Resolved because the rule engine stopped resending it.
+    TimedOut,
+}
+
+impl Kind {
+    const fn is_firing(kind: u8) -> bool {
+        kind <= Self::StillFiring as u8
+    }
+}
+
+/// An alert starts firing or resolves.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Change {
+    /// The hash of the alert's labels.
+    pub(crate) alert: u64,
+    /// The alert's `startsAt`, or its `endsAt` if it resolved.
+    pub(crate) since: Timestamp,
+    /// When tocsin received the change. Stored in nanoseconds, so that `tocsin replay` can order
+    /// changes.
+    pub(crate) heard_at: Timestamp,
+    pub(crate) kind: Kind,
+}
+
+/// The block that the writer is filling.
+#[derive(Default)]
+pub(crate) struct Block {
+    /// The block's row ID, once it has been written. `written` counts the bytes of `changes` in
+    /// that row.
+    id: Option<i64>,
+    written: usize,
+    /// The latest receive time in the block.
+    until: i64,
+    changes: Vec<u8>,
+    texts: TextsWriter,
+}
+
+impl Block {
+    /// Adds a change, and the alert's content if it starts firing.
+    pub(crate) fn push(
+        &mut self,
+        connection: &Connection,
+        change: Change,
+        alert: &Alert,
+        push: Option<&Push>,
+    ) -> rusqlite::Result<()> {
+        let mut bytes = [0; CHANGE];
+        bytes[..8].copy_from_slice(&change.alert.to_le_bytes());
+        bytes[8..16].copy_from_slice(&millis(change.since).to_le_bytes());
+        bytes[16..24].copy_from_slice(&nanos(change.heard_at).to_le_bytes());
+        bytes[CHANGE - 1] = change.kind as u8;
+        self.changes.extend_from_slice(&bytes);
+        self.until = self.until.max(millis(change.heard_at));
+        if Kind::is_firing(change.kind as u8) {
+            self.texts.push(alert, push);
+        }
+        if self.is_beyond(MOST) { self.write(connection) } else { Ok(()) }
+    }
+
+    /// Writes the block if it has changed.
+    pub(crate) fn write(&mut self, connection: &Connection) -> rusqlite::Result<()> {
+        if self.changes.len() == self.written {
+            return Ok(());
+        }
+        let mut put = connection.prepare_cached(
+            "INSERT OR REPLACE INTO changes (id, until, changes) VALUES (?, ?, ?)",
+        )?;
+        let id = put.insert(params![self.id, self.until, self.changes])?;
+        if let Some((labels, texts)) = self.texts.pack() {
+            let mut put = connection.prepare_cached(
+                "INSERT OR REPLACE INTO texts (id, labels, texts) VALUES (?, ?, ?)",
+            )?;
+            put.execute(params![id, labels, texts])?;
+        }
+        (self.id, self.written) = (Some(id), self.changes.len());
+        if self.is_beyond(ENOUGH) {
+            (self.id, self.written, self.until) = (None, 0, 0);
+            self.changes.clear();
+            self.texts.clear();
+        }
+        Ok(())
+    }
+
+    fn is_beyond(&self, (changes, texts): (usize, usize)) -> bool {
+        self.changes.len() >= changes || self.texts.len() >= texts
+    }
+}
+
+/// A decoded change. Times are in milliseconds.
+#[derive(Debug, Clone, Copy)]
+struct Packed {
+    alert: u64,
+    since: i64,
+    heard_at: i64,
+    exactly: i64,
+    is_firing: bool,
+    kind: u8,
+}
+
+impl Packed {
+    fn new(bytes: &[u8; CHANGE]) -> Self {
+        let number = |start| {
+            let bytes: &[u8; 8] = bytes[start..].first_chunk().unwrap_or(&[0; 8]);
+            i64::from_le_bytes(*bytes)
+        };
+        let (kind, exactly) = (bytes[CHANGE - 1], number(16));
+        Self {
+            alert: number(0).cast_unsigned(),
+            since: number(8),
+            heard_at: exactly.div_euclid(1_000_000),
+            exactly,
+            is_firing: Kind::is_firing(kind),
+            kind,
+        }
+    }
+
+    /// The time that users see: when a firing alert was received, or when a resolved one ended.
+    fn at(&self) -> i64 {
+        if self.is_firing { self.heard_at } else { self.since }
+    }
+}
+
+/// One firing of an alert, with the location of its content.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Span {
+    /// The hash of the alert's labels.
+    pub(crate) alert: u64,
+    pub(crate) times: Firing,
+    pub(crate) texts: Place,
+}
+
+/// Returns the firings as known at `until`, for the alert with the given label hash or for all
+/// alerts.
+pub(crate) fn firings(
+    connection: &Connection,
+    of: Option<u64>,
+    until: i64,
+) -> rusqlite::Result<Vec<Span>> {
+    let mut query = connection.prepare("SELECT id, changes FROM changes ORDER BY id")?;
+    let mut blocks = query.query([])?;
+    let (mut firings, mut last): (Vec<Span>, HashedMap<usize>) = (Vec::new(), HashedMap::default());
+    while let Some(block) = blocks.next()? {
+        let (id, mut number) = (block.get(0)?, 0);
+        for change in block.get_ref(1)?.as_blob()?.as_chunks().0.iter().map(Packed::new) {
+            number += u32::from(change.is_firing);
+            if change.at() > until || of.is_some_and(|one| one != change.alert) {
+                continue;
+            }
+            let known = last.get(&change.alert).map(|place| &mut firings[*place]);
+            if !change.is_firing {
+                if let Some(known) = known {
+                    known.times.resolved_at = Some(timestamp(change.since));
+                    known.times.timed_out = change.kind == Kind::TimedOut as u8;
+                    let heard_at = &mut known.times.heard[1];
+                    if heard_at.is_zero() {
+                        *heard_at = from_nanos(change.exactly);
+                    }
+                }
+                continue;
+            }
+            let times = Firing {
+                starts_at: timestamp(change.since),
+                accepted_at: timestamp(change.heard_at),
+                resolved_at: None,
+                timed_out: false,
+                heard: [from_nanos(change.exactly), Timestamp::ZERO],
+            };
+            let span = Span { alert: change.alert, times, texts: (id, number - 1) };
+            if let Some(known) = known {
+                let fires_on =
+                    change.kind == Kind::StillFiring as u8 || known.times.resolved_at.is_none();
+                if fires_on && span.times.starts_at <= known.times.starts_at {
+                    (known.times.resolved_at, known.times.timed_out) = (None, false);
+                    continue;
+                }
+                // No resolve was recorded, so the previous firing ends where this one starts.
+                known.times.resolved_at.get_or_insert(span.times.accepted_at);
+            }
+            last.insert(change.alert, firings.len());
+            firings.push(span);
+        }
+    }
+    Ok(firings)
+}
+
+/// A change as [`visit_back`] reports it. Times are in milliseconds.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Changed {
+    /// The hash of the alert's labels.
+    pub(crate) alert: u64,
+    /// The alert's `startsAt`, or its `endsAt` if it resolved.
+    pub(crate) since: i64,
+    /// When the alert was accepted, or when it resolved.
+    pub(crate) at: i64,
+    /// The location of the alert's content. `None` for a resolve.
+    pub(crate) texts: Option<Place>,
+}
+
+/// Visits all changes, newest first.
+pub(crate) fn visit_back<E: From<rusqlite::Error>>(
+    connection: &Connection,
+    mut visit: impl FnMut(&Changed) -> Result<(), E>,
+) -> Result<(), E> {
+    let mut query = connection.prepare("SELECT id, changes FROM changes ORDER BY id DESC")?;
+    let mut blocks = query.query([])?;
+    while let Some(block) = blocks.next()? {
+        let id = block.get(0)?;
+        let changes =
+            block.get_ref(1)?.as_blob().map_err(rusqlite::Error::from)?.as_chunks::<CHANGE>().0;
+        let is_firing = |bytes: &&[u8; CHANGE]| Kind::is_firing(bytes[CHANGE - 1]);
+        let mut number = changes.iter().filter(is_firing).count() as u32;
+        for change in changes.iter().rev().map(Packed::new) {
+            number -= u32::from(change.is_firing);
+            let texts = change.is_firing.then_some((id, number));
+            visit(&Changed { alert: change.alert, since: change.since, at: change.at(), texts })?;
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::Matchers;
+
+    fn alert(
+        labels: &[(&str, &str)],
+        annotations: &[(&str, &str)],
+        url: &str,
+        starts_at: i64,
+    ) -> Alert {
+        Alert {
+            labels: labels.iter().copied().collect(),
+            annotations: annotations.iter().copied().collect(),
+            starts_at: Timestamp::from_unix(starts_at, 0),
+            ends_at: Timestamp::ZERO,
+            updated_at: Timestamp::ZERO,
+            generator_url: url.into(),
+            timeout: false,
+        }
+    }
+
+    fn file() -> Connection {
+        let connection = Connection::open_in_memory().unwrap();
+        let tables = "CREATE TABLE changes (id INTEGER PRIMARY KEY, until INTEGER, changes BLOB); \
+                      CREATE TABLE texts (id INTEGER PRIMARY KEY, labels BLOB, texts BLOB)";
+        connection.execute_batch(tables).unwrap();
+        connection
+    }
+
+    fn push(block: &mut Block, file: &Connection, key: u64, alert: &Alert, at: i64, kind: Kind) {
+        let at = Timestamp::from_unix(at, 0);
+        let since = if Kind::is_firing(kind as u8) { alert.starts_at } else { at };
+        let change = Change { alert: key, since, heard_at: at, kind };
+        block.push(file, change, alert, None).unwrap();
+    }
+
+    #[test]
+    fn what_alerts_say_is_read_as_it_was() {
+        let long = "The disk of db1, which is in the first rack, is full".repeat(100);
+        let (file, mut block) = (file(), Block::default());
+        let alerts: Vec<Alert> = (0..1000)
+            .map(|number| match number % 4 {
+                0 => alert(
+                    &[("a", "1"), ("b", "aa")],
+                    &[("summary", &long)],
+                    "http://p/graph",
+                    number,
+                ),
+                1 => alert(&[("a", "1"), ("b", "aaa")], &[("summary", "")], "", number),
+                2 => alert(&[], &[], "http://p", number),
+                _ => alert(
+                    &[("b", "ü")],
+                    &[("description", &number.to_string())],
+                    "http://q",
+                    number,
+                ),
+            })
+            .collect();
+        for (key, alert) in (0..).zip(&alerts) {
+            push(&mut block, &file, key, alert, 5000, Kind::Firing);
+            if key % 7 == 0 {
+                block.write(&file).unwrap();
+            }
+        }
+        block.write(&file).unwrap();
+        let rows: i64 =
+            file.query_row("SELECT count(*) FROM changes", [], |row| row.get(0)).unwrap();
+        assert!((5..100).contains(&rows), "{rows}");
+        let found = firings(&file, None, i64::MAX).unwrap();
+        assert_eq!(found.len(), alerts.len());
+        let mut reader = TextsReader::new(&file);
+        for span in found.iter().chain(found.iter().rev().step_by(7)) {
+            let alert = &alerts[span.alert as usize];
+            assert_eq!(reader.get(span.texts).unwrap(), Texts::of(alert));
+            assert_eq!(span.times.starts_at, alert.starts_at);
+        }
+        file.execute_batch(
+            "UPDATE texts SET labels = x'0100ffff010000000000', texts = x'ffffff0f01020304'",
+        )
+        .unwrap();
+        assert_eq!(TextsReader::new(&file).get(found[3].texts).unwrap(), Texts::default());
+        assert_eq!(TextsReader::new(&file).get((5000, 1)).unwrap(), Texts::default());
+    }
+
+    #[test]
+    fn changes_make_firings() {
+        let (file, mut block) = (file(), Block::default());
+        let [first, second] = [100, 300].map(|starts_at| alert(&[("a", "1")], &[], "", starts_at));
+        for (alert, at, kind) in [
+            (&first, 101, Kind::Firing),
+            (&first, 200, Kind::TimedOut),
+            (&second, 301, Kind::Firing),
+            // After a restart.
+            (&second, 400, Kind::StillFiring),
+        ] {
+            push(&mut block, &file, 1, alert, at, kind);
+        }
+        push(&mut block, &file, 2, &first, 101, Kind::Firing);
+        block.write(&file).unwrap();
+        let last = |from: i64, until: i64| {
+            let mut found = Vec::new();
+            let all = Matchers::default();
+            let visited = visit(&file, (from * 1000, until * 1000), &all, |last, _, _| {
+                found.push((last.alert, last.since / 1000, last.texts.map(|(_, number)| number)));
+                Ok(())
+            });
+            visited.map(|()| found).unwrap()
+        };
+        assert_eq!(last(0, 1000), [(2, 100, Some(3)), (1, 300, Some(2))]);
+        let both = vec![(2, 100, Some(3)), (1, 100, Some(0))];
+        assert_eq!((last(201, 250), last(200, 250)), (both[..1].to_vec(), both));
+        let shown = |of, until: i64| -> Vec<_> {
+            let firings = firings(&file, of, until * 1000).unwrap();
+            let times = |span: Span| {
+                let Firing { accepted_at, resolved_at, .. } = span.times;
+                (span.alert, accepted_at.unix_seconds(), resolved_at.map(Timestamp::unix_seconds))
+            };
+            firings.into_iter().map(times).collect()
+        };
+        assert_eq!(shown(Some(1), 1000), [(1, 101, Some(200)), (1, 301, None)]);
+        assert_eq!(shown(Some(1), 150), [(1, 101, None)]);
+    }
+}

@@ -1,0 +1,11 @@
+//! The on-disk format: the SQLite file, its schema, and the encodings of its packed rows.
+
+pub(super) mod blocks;
+pub(super) mod file;
+pub(super) mod forwarded;
+pub(super) mod gaps;
+mod labels;
+pub(super) mod lists;
+pub(super) mod notified;
+pub(super) mod schema;
+pub(super) mod texts;

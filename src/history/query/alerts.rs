@@ -1,0 +1,121 @@
+//! Finds the alerts that have fired.
+
+use std::time::Duration;
+
+use rusqlite::Connection;
+use tokio::time::Instant;
+
+use super::search::Search;
+use crate::history::error::HistoryError;
+use crate::history::format::blocks::{self, Changed};
+use crate::history::format::schema::{millis, timestamp};
+use crate::history::format::texts::{Parts, TextsReader};
+use crate::history::handle::History;
+use crate::model::{Fingerprint, HashedMap, LabelSet, Matchers, Timestamp, summary};
+
+const PATIENCE: Duration = Duration::from_secs(5);
+/// How many non-matching alerts a scan remembers. Beyond that, rereading their labels is faster.
+const REMEMBERED: usize = 50_000;
+
+impl History {
+    /// Returns the matching alerts that fired before `until`, each with its latest start time.
+    /// Blocks on I/O.
+    pub fn alerts(
+        &self,
+        labels: &Matchers,
+        until: Option<Timestamp>,
+    ) -> Result<Vec<(Timestamp, LabelSet)>, HistoryError> {
+        let mut found = Vec::new();
+        visit(
+            &self.open()?,
+            (i64::MIN, until.map_or(i64::MAX, millis)),
+            labels,
+            |last, labels, _| {
+                found.push((timestamp(last.since), labels));
+                Ok(())
+            },
+        )?;
+        Ok(found)
+    }
+
+    /// Visits every alert that was firing at or after `since`. Blocks on I/O.
+    pub fn visit_since(
+        &self,
+        since: Timestamp,
+        mut visitor: impl FnMut(Fingerprint, &LabelSet),
+    ) -> Result<(), HistoryError> {
+        visit(&self.open()?, (millis(since), i64::MAX), &Matchers::default(), |_, labels, _| {
+            visitor(Fingerprint::of(&labels), &labels);
+            Ok(())
+        })
+    }
+}
+
+/// Returns the label hashes of the alerts that match a search.
+pub(super) fn searched(
+    connection: &Connection,
+    search: &Search,
+) -> Result<HashedMap<()>, HistoryError> {
+    let mut found = HashedMap::default();
+    let text = search.text.to_lowercase();
+    // An alert that fired after `until` cannot be in a notification from before it.
+    let until = search.until.filter(|_| search.hours_from.is_none()).map_or(i64::MAX, millis);
+    visit(connection, (i64::MIN, until), &search.labels, |last, labels, texts| {
+        let has_text = |value: &str| value.to_lowercase().contains(&text);
+        // Few alerts contain the text at all, so check the packed form before the individual
+        // values.
+        let is_found = text.is_empty()
+            || (has_text(labels.as_packed()) && labels.iter().any(|(_, value)| has_text(value)))
+            || match last.texts {
+                Some(place) => {
+                    let annotations =
+                        Some(texts.annotations(place)?).filter(|packed| has_text(packed));
+                    annotations
+                        .and_then(LabelSet::from_packed)
+                        .is_some_and(|found| has_text(summary(&found)))
+                }
+                None => false,
+            };
+        if is_found {
+            found.insert(last.alert, ());
+        }
+        Ok(())
+    })?;
+    Ok(found)
+}
+
+/// Visits each matching alert that fired between `from` and `until`, newest first, with its last
+/// change as of `until`. An alert with no recorded resolve counts as still firing.
+pub(crate) fn visit(
+    connection: &Connection,
+    (from, until): (i64, i64),
+    labels: &Matchers,
+    mut visitor: impl FnMut(&Changed, LabelSet, &mut TextsReader<'_>) -> Result<(), HistoryError>,
+) -> Result<(), HistoryError> {
+    let (began, mut visited) = (Instant::now(), 0_u32);
+    let mut texts = TextsReader::only(connection, Parts::of(labels));
+    let mut seen: HashedMap<()> = HashedMap::default();
+    blocks::visit_back(connection, |change| {
+        // Skip a resolve at or after `from`, so that the scan reaches the firing that it ended.
+        if change.at > until
+            || (change.texts.is_none() && change.at >= from)
+            || seen.contains_key(&change.alert)
+        {
+            return Ok(());
+        }
+        visited += 1;
+        if visited.is_multiple_of(1000) && began.elapsed() > PATIENCE {
+            return Err(HistoryError::TooLong);
+        }
+        let Some(place) = change.texts else {
+            seen.insert(change.alert, ());
+            return Ok(());
+        };
+        let found = texts.labels(place)?.and_then(LabelSet::from_packed);
+        let found = found.filter(|found| labels.passes_filter(found));
+        if found.is_some() || seen.len() < REMEMBERED {
+            seen.insert(change.alert, ());
+        }
+        found.map_or(Ok(()), |found| visitor(change, found, &mut texts))
+    })
+}

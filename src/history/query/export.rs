@@ -1,0 +1,208 @@
+//! Exports the history to plain SQL tables that users can query. The live file packs its rows for
+//! fast writes, so SQL cannot read them.
+
+use std::fs::OpenOptions;
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::Path;
+
+use rusqlite::{Connection, OpenFlags, Transaction, params};
+
+use crate::history::error::HistoryError;
+use crate::history::format::notified::{self, OUTCOMES};
+use crate::history::format::schema::{millis, nanos};
+use crate::history::format::texts::TextsReader;
+use crate::history::format::{blocks, file, forwarded, lists};
+use crate::model::{Fingerprint, LabelSet, summary};
+
+const TABLES: &str = "
+CREATE TABLE alerts (
+  id INTEGER PRIMARY KEY,
+  fingerprint TEXT NOT NULL,
+  name TEXT NOT NULL,
+  labels TEXT NOT NULL,
+  summary TEXT NOT NULL);
+CREATE TABLE firings (
+  alert INTEGER NOT NULL,
+  name TEXT NOT NULL,
+  starts_at INTEGER NOT NULL,
+  accepted_at INTEGER NOT NULL,
+  resolved_at INTEGER,
+  timed_out INTEGER NOT NULL,
+  annotations TEXT NOT NULL,
+  generator_url TEXT NOT NULL,
+  heard_at INTEGER NOT NULL,
+  heard_resolved_at INTEGER,
+  pushed_by TEXT NOT NULL,
+  pushed_labels TEXT);
+CREATE TABLE forwarded (
+  alert INTEGER NOT NULL,
+  at INTEGER NOT NULL,
+  alertmanager INTEGER NOT NULL,
+  change TEXT NOT NULL,
+  outcome TEXT NOT NULL,
+  reason TEXT NOT NULL);
+CREATE TABLE alertmanagers AS SELECT * FROM history.alertmanagers;
+CREATE TABLE silences AS SELECT * FROM history.silences;
+CREATE TABLE gaps AS SELECT * FROM history.gaps;
+CREATE TABLE configurations AS SELECT * FROM history.configurations;
+CREATE TABLE silence_versions AS SELECT * FROM history.silence_versions;
+CREATE TABLE dropped AS SELECT * FROM history.dropped;
+CREATE TABLE recorded AS SELECT * FROM history.recorded;
+CREATE TABLE notifications AS SELECT * FROM history.notifications;
+CREATE TABLE notified_alerts (
+  alert INTEGER NOT NULL,
+  notification INTEGER NOT NULL,
+  firing INTEGER NOT NULL,
+  at INTEGER NOT NULL,
+  outcome TEXT NOT NULL);
+";
+
+/// Indexes for the documented example queries and similar ones.
+const INDEXES: &str = "
+CREATE INDEX firings_by_alert ON firings (alert, starts_at);
+CREATE INDEX firings_by_name ON firings (name, starts_at, resolved_at);
+CREATE INDEX notifications_by_id ON notifications (id);
+CREATE INDEX notifications_by_time ON notifications (outcome, at);
+CREATE INDEX notifications_by_name ON notifications (outcome, name);
+CREATE INDEX notifications_by_hour ON notifications (outcome, receiver, at / 3600000);
+CREATE INDEX notifications_by_duration ON notifications (receiver, integration, duration);
+CREATE INDEX notified_alerts_by_alert ON notified_alerts (alert, outcome, at);
+CREATE INDEX notified_alerts_by_notification ON notified_alerts (notification);
+CREATE INDEX forwarded_by_alert ON forwarded (alert);
+CREATE INDEX forwarded_by_outcome ON forwarded (outcome);
+PRAGMA analysis_limit = 1000;
+ANALYZE main;
+";
+
+/// Exports `history` to `copy`, which must not exist. Removes the copy on failure.
+pub(super) fn export(history: &Path, copy: &Path) -> Result<(), HistoryError> {
+    OpenOptions::new().write(true).create_new(true).mode(0o600).open(copy)?;
+    let written = write(history, copy);
+    if written.is_err() {
+        drop(std::fs::remove_file(copy));
+    }
+    written
+}
+
+fn write(history: &Path, copy: &Path) -> Result<(), HistoryError> {
+    let mut connection = Connection::open_with_flags(
+        copy,
+        OpenFlags::SQLITE_OPEN_READ_WRITE
+            | OpenFlags::SQLITE_OPEN_NO_MUTEX
+            | OpenFlags::SQLITE_OPEN_URI,
+    )?;
+    // Durability does not matter: after a crash, the user exports again.
+    connection.pragma_update(None, "journal_mode", "OFF")?;
+    connection.pragma_update(None, "synchronous", "OFF")?;
+    file::in_memory(&connection)?;
+    connection.execute("ATTACH ? AS history", [read_only(history)?])?;
+    let transaction = connection.transaction()?;
+    transaction.execute_batch(TABLES)?;
+    copy_firings(&transaction)?;
+    copy_notified_alerts(&transaction)?;
+    copy_forwarded(&transaction)?;
+    transaction.execute_batch(INDEXES)?;
+    transaction.commit()?;
+    Ok(())
+}
+
+/// Returns the SQLite URI that opens `path` read-only.
+fn read_only(path: &Path) -> Result<String, HistoryError> {
+    let path = path.canonicalize()?;
+    let mut url = url::Url::parse("file:///").map_err(std::io::Error::other)?;
+    url.set_path(&path.to_string_lossy());
+    url.set_query(Some("mode=ro"));
+    Ok(url.into())
+}
+
+fn copy_firings(transaction: &Transaction<'_>) -> rusqlite::Result<()> {
+    let mut put_alert = transaction.prepare(
+        "INSERT INTO alerts (id, fingerprint, name, labels, summary) VALUES (?, ?, ?, ?, ?) \
+         ON CONFLICT DO UPDATE SET summary = excluded.summary",
+    )?;
+    let mut put_firing =
+        transaction.prepare("INSERT INTO firings VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)")?;
+    let mut texts = TextsReader::new(transaction);
+    for span in blocks::firings(transaction, None, i64::MAX)? {
+        let (said, times) = (texts.get(span.texts)?, span.times);
+        let alert = span.alert.cast_signed();
+        let name = said.labels.get("alertname").unwrap_or_default();
+        put_alert.execute(params![
+            alert,
+            Fingerprint::of(&said.labels).to_string(),
+            name,
+            json(&said.labels),
+            summary(&said.annotations)
+        ])?;
+        put_firing.execute(params![
+            alert,
+            name,
+            millis(times.starts_at),
+            millis(times.accepted_at),
+            times.resolved_at.map(millis),
+            times.timed_out,
+            json(&said.annotations),
+            said.generator_url,
+            nanos(times.heard[0]),
+            times.resolved_at.filter(|_| !times.heard[1].is_zero()).map(|_| nanos(times.heard[1])),
+            said.origin.sender,
+            said.origin.labels.as_ref().map(json),
+        ])?;
+    }
+    Ok(())
+}
+
+/// Writes one row per alert and notification.
+fn copy_notified_alerts(transaction: &Transaction<'_>) -> rusqlite::Result<()> {
+    let mut put = transaction.prepare("INSERT INTO notified_alerts VALUES (?, ?, ?, ?, ?)")?;
+    let mut written = Ok(0);
+    notified::visit(transaction, i64::MIN, |item, alerts| {
+        for (alert, firing) in alerts.iter() {
+            if written.is_ok() {
+                let row = params![
+                    alert.cast_signed(),
+                    item.id,
+                    firing,
+                    item.at,
+                    OUTCOMES[usize::from(item.what)]
+                ];
+                written = put.execute(row);
+            }
+        }
+    })?;
+    written.map(drop)
+}
+
+/// Writes one row per alert and forwarding outcome.
+fn copy_forwarded(transaction: &Transaction<'_>) -> rusqlite::Result<()> {
+    let refusals = forwarded::refusals(transaction)?;
+    let mut put = transaction.prepare("INSERT INTO forwarded VALUES (?, ?, ?, ?, ?, ?)")?;
+    let mut written = Ok(0);
+    lists::visit(
+        transaction,
+        &format!("history.{}", forwarded::TABLE),
+        i64::MIN,
+        |item, alerts| {
+            let Some((outcome, reason)) = forwarded::said(item, &refusals) else { return };
+            for (alert, firing) in alerts.iter() {
+                if written.is_ok() {
+                    let change = if firing { "firing" } else { "resolved" };
+                    written = put.execute(params![
+                        alert.cast_signed(),
+                        item.at,
+                        item.who,
+                        change,
+                        outcome,
+                        reason
+                    ]);
+                }
+            }
+        },
+    )?;
+    written.map(drop)
+}
+
+/// Serializes labels as JSON. A map of strings always serializes.
+fn json(labels: &LabelSet) -> String {
+    serde_json::to_string(labels).unwrap_or_default()
+}

@@ -1,0 +1,11 @@
+//! The read path. Each query opens its own read-only connection.
+
+pub(super) mod alert_history;
+pub(super) mod alerts;
+pub(super) mod dropped;
+mod export;
+mod gaps;
+pub(super) mod notification;
+pub(super) mod recorded;
+pub(super) mod search;
+pub(super) mod transfer;

@@ -1,0 +1,61 @@
+//! Loads one notification and the events that led to it.
+
+use std::collections::HashSet;
+use std::time::Duration;
+
+use super::recorded::{RecordedNotification, Recording};
+use crate::history::error::HistoryError;
+use crate::history::handle::History;
+use crate::history::types::Firing;
+use crate::model::{Fingerprint, LabelSet, Matcher, Silence, hash_labels};
+
+/// The longest expected delay between a resolve and its notification.
+const RECENT: Duration = Duration::from_hours(24);
+
+/// A notification and the history of its alerts.
+#[derive(Debug)]
+pub struct Story {
+    /// The firings of its alerts and of the alert that inhibited them, oldest first.
+    pub firings: Vec<(LabelSet, Firing)>,
+    /// All notifications since the first firing. The requested one is last.
+    pub notifications: Vec<RecordedNotification>,
+    /// The silences that matched one of the alerts.
+    pub silences: Vec<Silence>,
+}
+
+impl History {
+    /// Returns the notification, or the decision not to notify, with this ID. Blocks on I/O.
+    pub fn story(&self, id: i64) -> Result<Option<Story>, HistoryError> {
+        let recording = Recording::of(self.open()?);
+        let Some(notification) = recording.notification(id)? else { return Ok(None) };
+        let at = notification.at;
+        let mut missing: HashSet<u64> =
+            notification.alerts.iter().map(|(alert, _)| *alert).collect();
+        let mut firings = recording.firings(at - RECENT, at)?;
+        firings.reverse();
+        let mut inhibitor = notification.cause.parse::<Fingerprint>().ok();
+        firings.retain(|(labels, _)| {
+            let inhibits =
+                inhibitor.take_if(|inhibitor| *inhibitor == Fingerprint::of(labels)).is_some();
+            missing.remove(&hash_labels(labels)) || inhibits
+        });
+        firings.reverse();
+        let first = firings.first().map_or(at, |(_, times)| times.accepted_at);
+        let mut notifications = recording.notifications_since(first)?;
+        notifications.retain(|other| other.at <= at && other.id != id);
+        notifications.push(notification);
+        let mut silences = recording.silences()?;
+        silences.retain(|silence| {
+            let is_of_then = silence.starts_at <= at && silence.ends_at >= first;
+            is_of_then
+                && !silence.is_acknowledgement()
+                && firings.iter().any(|(labels, _)| holds(silence, labels))
+        });
+        Ok(Some(Story { firings, notifications, silences }))
+    }
+}
+
+fn holds(silence: &Silence, labels: &LabelSet) -> bool {
+    let matches = |set: &Vec<Matcher>| set.iter().all(|matcher| matcher.matches(labels));
+    silence.matcher_sets.compiled().sets.iter().flatten().any(matches)
+}

@@ -1,0 +1,242 @@
+//! Reads a period of history as input for `tocsin replay`.
+
+use std::collections::{BTreeMap, HashMap};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use rusqlite::{Connection, OptionalExtension as _, Row};
+
+use crate::config::FileKind;
+use crate::history::error::HistoryError;
+use crate::history::format::schema::{from_nanos, millis, timestamp};
+use crate::history::format::texts::TextsReader;
+use crate::history::format::{blocks, file, gaps, notified};
+use crate::history::types::{Firing, Gap};
+use crate::model::{LabelSet, Silence, Timestamp};
+
+/// The history of one period.
+#[derive(Debug)]
+pub struct Recorded {
+    pub since: Timestamp,
+    /// The time of the last recorded event.
+    pub until: Timestamp,
+    /// Oldest first. Some started before `since`.
+    pub firings: Vec<(LabelSet, Firing)>,
+    /// The latest version of each silence.
+    pub silences: Vec<Silence>,
+    /// Every version of every silence, with the time it was received, oldest first.
+    pub silence_versions: Vec<(Timestamp, Silence)>,
+    /// Oldest first.
+    pub notifications: Vec<RecordedNotification>,
+}
+
+/// A notification that was attempted, whether or not the service accepted it.
+#[derive(Debug)]
+pub struct RecordedNotification {
+    pub(super) id: i64,
+    pub at: Timestamp,
+    pub receiver: String,
+    /// For example, `webhook[0]`.
+    pub integration: String,
+    /// What triggered the notification.
+    pub why: String,
+    /// The service's response.
+    pub reason: String,
+    /// The alerts' [label hashes](crate::model::hash_labels), each with whether it was firing.
+    pub alerts: Vec<(u64, bool)>,
+    /// How many requests tocsin made. 0 if a peer sent the notification.
+    pub attempts: u32,
+    /// True if the last request has finished.
+    pub has_ended: bool,
+    /// The ID of the silence, or the fingerprint of the inhibiting alert.
+    pub(super) cause: String,
+}
+
+/// A history opened for reading: the live file or an export.
+#[derive(Debug)]
+pub struct Recording {
+    connection: Connection,
+    is_copy: bool,
+}
+
+impl Recording {
+    /// Opens `copy`, a file from `tocsin history export`, or else the history in `storage`.
+    pub fn open(copy: Option<&Path>, storage: &Path) -> Result<Self, HistoryError> {
+        let connection =
+            file::open_for_reading(&copy.map_or_else(|| file::path(storage), Path::to_owned))?;
+        let is_copy = connection.table_exists(None, "alerts")?;
+        Ok(Self { connection, is_copy })
+    }
+
+    /// Wraps a connection to the live file.
+    pub(super) fn of(connection: Connection) -> Self {
+        Self { connection, is_copy: false }
+    }
+
+    /// Returns the path and MD5 of the most recently loaded `alertmanager.yml`.
+    pub fn configuration(&self) -> Result<Option<(PathBuf, String)>, HistoryError> {
+        let last =
+            "SELECT file, md5 FROM configurations WHERE kind = ? ORDER BY rowid DESC LIMIT 1";
+        let read = |row: &Row<'_>| Ok((PathBuf::from(row.get::<_, String>(0)?), row.get(1)?));
+        Ok(self.connection.query_row(last, [FileKind::Alertmanager.name()], read).optional()?)
+    }
+
+    /// Returns the last `length` of history, or as much as retention has kept. Also includes the
+    /// alerts that fired up to `before` earlier.
+    pub fn last(&self, length: Duration, before: Duration) -> Result<Recorded, HistoryError> {
+        let until = "SELECT until FROM recorded";
+        let until = self.connection.query_row(until, [], |row| row.get(0).map(from_nanos))?;
+        let since =
+            gaps::read(&self.connection)?.iter().fold(until - length, |since, gap| match gap {
+                Gap::Removed(before) => since.max(*before),
+                _ => since,
+            });
+        Ok(Recorded {
+            since,
+            until,
+            firings: self.firings(since - before, until)?,
+            silences: self.silences()?,
+            silence_versions: self
+                .definitions("SELECT at, definition FROM silence_versions ORDER BY rowid")?,
+            notifications: self.notifications_since(since)?,
+        })
+    }
+
+    /// Returns the row with this ID. A decision not to notify has an empty `integration`.
+    pub(super) fn notification(
+        &self,
+        id: i64,
+    ) -> Result<Option<RecordedNotification>, HistoryError> {
+        Ok(self.notifications(i64::MIN, Some(id))?.pop())
+    }
+
+    /// Returns the notifications at or after `since`, oldest first.
+    pub fn notifications_since(
+        &self,
+        since: Timestamp,
+    ) -> Result<Vec<RecordedNotification>, HistoryError> {
+        Ok(self.notifications(millis(since), None)?)
+    }
+
+    /// Returns the firings that overlap the period, oldest first.
+    pub fn firings(
+        &self,
+        since: Timestamp,
+        until: Timestamp,
+    ) -> Result<Vec<(LabelSet, Firing)>, HistoryError> {
+        let (since, until) = (millis(since), millis(until));
+        let mut firings = if self.is_copy {
+            self.copied_firings(since, until)?
+        } else {
+            let mut spans = blocks::firings(&self.connection, None, until)?;
+            spans.retain(|span| span.times.resolved_at.is_none_or(|at| millis(at) >= since));
+            let mut texts = TextsReader::new(&self.connection);
+            let firings = spans.into_iter().map(|span| {
+                let labels = texts.labels(span.texts)?.and_then(LabelSet::from_packed);
+                Ok((labels.unwrap_or_default(), span.times))
+            });
+            firings.collect::<rusqlite::Result<_>>()?
+        };
+        firings.sort_by_key(|(_, times)| times.heard[0]);
+        Ok(firings)
+    }
+
+    fn copied_firings(&self, since: i64, until: i64) -> rusqlite::Result<Vec<(LabelSet, Firing)>> {
+        let mut query = self.connection.prepare(
+            "SELECT labels, starts_at, accepted_at, resolved_at, timed_out, heard_at, heard_resolved_at \
+             FROM firings JOIN alerts ON alerts.id = alert \
+             WHERE accepted_at <= ?2 AND (resolved_at IS NULL OR resolved_at >= ?1)",
+        )?;
+        let firings = query.query_map([since, until], |row| {
+            let labels: BTreeMap<String, String> =
+                serde_json::from_str(&row.get::<_, String>(0)?).unwrap_or_default();
+            let times = Firing {
+                starts_at: timestamp(row.get(1)?),
+                accepted_at: timestamp(row.get(2)?),
+                resolved_at: row.get::<_, Option<i64>>(3)?.map(timestamp),
+                timed_out: row.get(4)?,
+                heard: [
+                    from_nanos(row.get(5)?),
+                    row.get::<_, Option<i64>>(6)?.map_or(Timestamp::ZERO, from_nanos),
+                ],
+            };
+            Ok((labels.iter().collect(), times))
+        })?;
+        firings.collect()
+    }
+
+    /// Returns the latest version of every silence.
+    pub fn silences(&self) -> Result<Vec<Silence>, HistoryError> {
+        let silences =
+            self.definitions("SELECT starts_at, definition FROM silences ORDER BY starts_at")?;
+        Ok(silences.into_iter().map(|(_, silence)| silence).collect())
+    }
+
+    fn definitions(&self, query: &str) -> rusqlite::Result<Vec<(Timestamp, Silence)>> {
+        let mut query = self.connection.prepare(query)?;
+        let silences = query.query_map([], |row| {
+            let at = timestamp(row.get(0)?);
+            Ok(serde_json::from_str(row.get_ref(1)?.as_str()?).ok().map(|silence| (at, silence)))
+        })?;
+        silences.filter_map(Result::transpose).collect()
+    }
+
+    /// Returns the notifications at or after `since`, oldest first, or only the row with ID `id`.
+    fn notifications(
+        &self,
+        since: i64,
+        id: Option<i64>,
+    ) -> rusqlite::Result<Vec<RecordedNotification>> {
+        let mut alerts = self.alerts_notified(since, id)?;
+        let mut query = self.connection.prepare(
+            "SELECT id, at, receiver, integration, why, reason, attempts, answered_at IS NOT NULL, cause \
+             FROM notifications \
+             WHERE id >= ?1 AND id <= ?2 AND at >= ?3 \
+             AND (?4 OR integration != '') ORDER BY at, id",
+        )?;
+        let first = id.or_else(|| alerts.keys().copied().min()).unwrap_or(i64::MAX);
+        let rows =
+            query.query_map((first, id.unwrap_or(i64::MAX), since, id.is_some()), |row| {
+                Ok(RecordedNotification {
+                    id: row.get(0)?,
+                    at: timestamp(row.get(1)?),
+                    receiver: row.get(2)?,
+                    integration: row.get(3)?,
+                    why: row.get(4)?,
+                    reason: row.get(5)?,
+                    alerts: alerts.remove(&row.get(0)?).unwrap_or_default(),
+                    attempts: row.get(6)?,
+                    has_ended: row.get(7)?,
+                    cause: row.get(8)?,
+                })
+            })?;
+        rows.collect()
+    }
+
+    /// Returns the alerts of each notification by row ID, as label hashes with whether they were
+    /// firing.
+    fn alerts_notified(
+        &self,
+        since: i64,
+        id: Option<i64>,
+    ) -> rusqlite::Result<HashMap<i64, Vec<(u64, bool)>>> {
+        let mut alerts: HashMap<i64, Vec<(u64, bool)>> = HashMap::new();
+        if !self.is_copy {
+            notified::visit(&self.connection, since, |item, members| {
+                if id.is_none_or(|id| i64::from(item.id) == id) {
+                    alerts.insert(item.id.into(), members.iter().collect());
+                }
+            })?;
+            return Ok(alerts);
+        }
+        let mut query = self.connection.prepare(
+            "SELECT notification, alert, firing FROM notified_alerts WHERE at >= ?1 AND ifnull(notification = ?2, TRUE)",
+        )?;
+        let mut rows = query.query((since, id))?;
+        while let Some(row) = rows.next()? {
+            let alert = (row.get::<_, i64>(1)?.cast_unsigned(), row.get(2)?);
+            alerts.entry(row.get(0)?).or_default().push(alert);
+        }
+        Ok(alerts)
+    }
+}

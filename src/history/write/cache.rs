@@ -1,0 +1,89 @@
+//! What the writer remembers about existing rows, to avoid lookups and duplicates.
+
+use std::collections::HashMap;
+
+use rusqlite::Connection;
+
+use crate::engine::Report;
+use crate::history::event::Fact;
+use crate::history::format::blocks::Block;
+use crate::history::format::lists::List;
+use crate::history::format::schema::millis;
+use crate::history::format::{forwarded, notified};
+use crate::history::rules::Rule;
+use crate::model::{HashedMap, hash_labels};
+
+/// What the writer remembers about the rows that it has written, to avoid lookups.
+pub(super) struct Known {
+    pub(super) alertmanagers: HashMap<String, i64>,
+    /// The `refusals` row of each relabelling rule that has dropped an alert.
+    pub(super) relabelling: HashMap<Rule, i64>,
+    /// The rows of unfinished notifications, by delivery ID.
+    pub(super) open: HashedMap<i64>,
+    /// The label hashes of the alerts that are in `changes`.
+    pub(super) alerts: HashedMap<()>,
+    /// When a peer last sent a notification, by the combined hash of alert and integration.
+    pub(super) by_peers: HashedMap<i64>,
+    pub(super) block: Block,
+    pub(super) notified: List,
+    pub(super) forwarded: List,
+}
+
+impl Known {
+    pub(super) fn new(open: HashedMap<i64>) -> Self {
+        Self {
+            alertmanagers: HashMap::new(),
+            relabelling: HashMap::new(),
+            open,
+            alerts: HashedMap::default(),
+            by_peers: HashedMap::default(),
+            block: Block::default(),
+            notified: List::new(notified::TABLE),
+            forwarded: List::new(forwarded::TABLE),
+        }
+    }
+}
+
+/// The last `notifications` row of each alert that is muted in the current batch, by the combined
+/// hash of alert and receiver.
+#[derive(Default)]
+pub(super) struct LastKnown(HashedMap<Option<u32>>);
+
+impl LastKnown {
+    /// Looks up the rows that were written before `events`.
+    pub(super) fn before(connection: &Connection, facts: &[Vec<Fact>]) -> rusqlite::Result<Self> {
+        let (mut last, mut since) = (HashedMap::default(), i64::MAX);
+        for fact in facts.iter().flatten() {
+            let Report::Muted { group, alerts, .. } = &fact.report else { continue };
+            let receiver = u64::from(notified::receiver(&group.receiver));
+            for muted in alerts.iter().filter(|muted| muted.is_new) {
+                last.insert(hash_labels(&muted.alert.labels) ^ receiver, None);
+                since = since.min(millis(muted.alert.starts_at));
+            }
+        }
+        if !last.is_empty() {
+            notified::visit(connection, since, |item, alerts| {
+                for (alert, _) in alerts.iter() {
+                    if let Some(known) = last.get_mut(&(alert ^ u64::from(item.who))) {
+                        known.get_or_insert(item.id);
+                    }
+                }
+            })?;
+        }
+        Ok(Self(last))
+    }
+
+    pub(super) fn of(&self, alert: u64, receiver: &str) -> Option<u32> {
+        self.0.get(&(alert ^ u64::from(notified::receiver(receiver)))).copied().flatten()
+    }
+
+    /// Forgets these alerts, because a newer row has been written for them.
+    pub(super) fn forget(&mut self, alerts: &[(u64, bool)], receiver: &str) {
+        if !self.0.is_empty() {
+            let receiver = u64::from(notified::receiver(receiver));
+            for (alert, _) in alerts {
+                self.0.remove(&(alert ^ receiver));
+            }
+        }
+    }
+}

@@ -1,0 +1,11 @@
+//! The write path: events pass through a queue to the writer thread, which turns them into rows.
+
+mod batch;
+mod cache;
+mod forwarded;
+mod insert;
+pub(super) mod muted;
+mod peers;
+pub(super) mod queue;
+pub(super) mod retention;
+pub(super) mod writer;

@@ -1,0 +1,107 @@
+//! Records why a notification was suppressed: the silence, inhibition rule or time interval, with
+//! its file and line.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+
+use rusqlite::params;
+
+use super::insert::{Row, Tables, matchers};
+use crate::engine::{GroupOrigin, MutedAlert, MutedBy};
+use crate::history::event::Fact;
+use crate::history::format::schema::millis;
+use crate::history::rules::{Rule, Rules};
+use crate::model::{Alert, Suppression, hash_labels, short};
+
+/// Alerts, each with whether it is firing.
+type Members<'a> = Vec<(&'a Alert, bool)>;
+
+/// Returns the reason that the history records for a muted alert, and the rule responsible.
+#[must_use]
+pub fn held_back(
+    rules: &Rules,
+    group: &GroupOrigin,
+    reason: Suppression,
+    by: &MutedBy,
+) -> (String, Rule) {
+    let row = row(rules, group, reason, by);
+    (row.reason, row.rule.into_owned())
+}
+
+impl Tables<'_> {
+    /// Writes one row for each silence, rule or interval that has muted alerts of the group since
+    /// the last flush.
+    pub(super) fn muted(
+        &mut self,
+        fact: &Fact,
+        group: &GroupOrigin,
+        reason: Suppression,
+        alerts: &[MutedAlert],
+    ) -> rusqlite::Result<()> {
+        let mut by_cause: BTreeMap<String, (Row<'_>, Members<'_>)> = BTreeMap::new();
+        for muted in alerts.iter().filter(|muted| muted.is_new) {
+            let row = row(&fact.rules, group, reason, &muted.by);
+            let key = format!("{} {}", row.rule.line, row.rule.text);
+            let (_, alerts) = by_cause.entry(key).or_insert_with(|| (row, Vec::new()));
+            alerts.push((&*muted.alert, !muted.alert.is_resolved_at(fact.at)));
+        }
+        for (row, alerts) in by_cause.into_values() {
+            let mut new = Vec::new();
+            for (alert, firing) in alerts {
+                if !self.is_known_as(&row, alert)? {
+                    new.push((alert, firing));
+                }
+            }
+            if !new.is_empty() {
+                self.insert(fact.at, &row, &new)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns true if `row` repeats the last row of the alert's current firing. The engine reports
+    /// muted alerts again after a restart.
+    fn is_known_as(&self, row: &Row<'_>, alert: &Alert) -> rusqlite::Result<bool> {
+        let Some(last) = self.last.of(hash_labels(&alert.labels), row.receiver) else {
+            return Ok(false);
+        };
+        let mut is_same = self.transaction.prepare_cached(
+            "SELECT outcome = ? AND reason = ? AND cause = ? AND at >= ? FROM notifications WHERE id = ?",
+        )?;
+        let parameters = params![row.outcome, row.reason, row.cause, millis(alert.starts_at), last];
+        is_same.query_row(parameters, |row| row.get(0))
+    }
+}
+
+fn row<'a>(rules: &Rules, group: &'a GroupOrigin, reason: Suppression, by: &MutedBy) -> Row<'a> {
+    let row = Row { receiver: &group.receiver, ..Row::default() };
+    match by {
+        MutedBy::Silence(silence) => Row {
+            outcome: "silenced",
+            reason: format!("silenced by {}", short(&silence.created_by)),
+            cause: silence.id.to_string(),
+            rule: Cow::Owned(Rule {
+                text: short(&matchers(silence)).into_owned(),
+                ..Rule::default()
+            }),
+            ..row
+        },
+        MutedBy::Inhibition { rule, source } => Row {
+            outcome: "inhibited",
+            reason: format!("inhibited by {}", short(source.name())),
+            cause: source.fingerprint().to_string(),
+            rule: Cow::Owned(rules.inhibit_rule(*rule)),
+            ..row
+        },
+        MutedBy::Time(names) => Row {
+            outcome: "muted",
+            reason: if reason == Suppression::ActiveTime {
+                format!("muted outside of {}", names.join(", "))
+            } else {
+                format!("muted by {}", names.join(", "))
+            },
+            rule: Cow::Owned(rules.time_interval(group.route, names)),
+            ..row
+        },
+    }
+}

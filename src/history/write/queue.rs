@@ -1,0 +1,191 @@
+//! The in-memory queue between the engine's task and the writer thread.
+
+use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use crate::history::event::Fact;
+use crate::model::Timestamp;
+
+/// The queue fills up only while the file cannot be written. Further events are dropped.
+const MOST: usize = 64 << 20;
+/// The writer counts as late once an event has waited this long.
+const LATE: Duration = Duration::from_secs(2);
+/// Events are collected for this long, or until there are this many, and written in one
+/// transaction.
+const GATHERED: (Duration, usize) = (Duration::from_millis(500), 2_000);
+/// How long a reader waits for the writer to recreate a deleted file.
+const REMADE: Duration = Duration::from_secs(2);
+
+/// The status of the writer.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Health {
+    /// How many events were dropped because the queue was full.
+    pub dropped: u64,
+    /// Why the last write failed, or `None` if it succeeded.
+    pub error: Option<String>,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Shared {
+    state: Mutex<State>,
+    changed: Condvar,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    /// The batches as they were recorded, to avoid copying.
+    waiting: Vec<Vec<Fact>>,
+    /// The number of waiting events. `bytes` is their size, and `since` is when the first was
+    /// queued.
+    count: usize,
+    bytes: usize,
+    since: Option<Instant>,
+    /// When the oldest event that the writer is currently writing was queued.
+    taken: Option<Instant>,
+    /// Events dropped since the writer last took a batch. `health` has the total.
+    dropped: u64,
+    health: Health,
+    is_stopping: bool,
+    /// Set by a reader that found the file missing, to make the writer recreate it.
+    is_missed: bool,
+    has_stopped: bool,
+}
+
+impl Shared {
+    /// Adds events, and drops those that do not fit.
+    pub(crate) fn push(&self, mut facts: Vec<Fact>) {
+        let mut state = self.lock();
+        let before = state.count;
+        let is_late = state.since.is_some_and(|since| since.elapsed() > LATE);
+        let mut room = 0;
+        while room < facts.len() && state.bytes < MOST {
+            state.bytes += facts[room].bytes(is_late);
+            room += 1;
+        }
+        let dropped = facts.len().saturating_sub(room) as u64;
+        facts.truncate(room);
+        state.dropped += dropped;
+        state.health.dropped += dropped;
+        state.count += facts.len();
+        if !facts.is_empty() {
+            state.since.get_or_insert_with(Instant::now);
+            state.waiting.push(facts);
+        }
+        if [1, GATHERED.1].iter().any(|count| before < *count && *count <= state.count) {
+            self.changed.notify_all();
+        }
+    }
+
+    pub(crate) fn health(&self) -> Health {
+        self.lock().health.clone()
+    }
+
+    /// Returns why the writer is late, or `None` if it is not.
+    pub(crate) fn delay(&self) -> Option<String> {
+        let state = self.lock();
+        let is_late = state.taken.or(state.since).is_some_and(|since| since.elapsed() > LATE);
+        state.health.error.clone().or_else(|| is_late.then(|| "its writer is behind".to_owned()))
+    }
+
+    pub(crate) fn stop_within(&self, timeout: Duration) {
+        let deadline = Instant::now() + timeout;
+        let mut state = self.lock();
+        state.is_stopping = true;
+        self.changed.notify_all();
+        while !state.has_stopped && Instant::now() < deadline {
+            let left = deadline.saturating_duration_since(Instant::now());
+            state =
+                self.changed.wait_timeout(state, left).unwrap_or_else(PoisonError::into_inner).0;
+        }
+        if !state.has_stopped {
+            tracing::warn!(
+                component = "history",
+                "The history was not closed in time; a backup must include the -wal file"
+            );
+        }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Waits up to `timeout` for events, and returns a batch with the number of dropped events.
+    /// Returns `None` at shutdown, once the queue is empty.
+    pub(crate) fn next(&self, patience: Duration) -> Option<(Vec<Vec<Fact>>, u64)> {
+        let mut state = self.lock();
+        if state.count == 0 && !state.is_stopping && !state.is_missed {
+            state = self
+                .changed
+                .wait_timeout(state, patience)
+                .unwrap_or_else(PoisonError::into_inner)
+                .0;
+        }
+        let deadline = Instant::now() + GATHERED.0;
+        while (1..GATHERED.1).contains(&state.count) && !state.is_stopping && !state.is_missed {
+            let left = deadline.saturating_duration_since(Instant::now());
+            if left.is_zero() {
+                break;
+            }
+            state =
+                self.changed.wait_timeout(state, left).unwrap_or_else(PoisonError::into_inner).0;
+        }
+        if state.count == 0 && state.is_stopping {
+            return None;
+        }
+        state.taken = state.since;
+        (state.count, state.bytes, state.since) = (0, 0, None);
+        Some((std::mem::take(&mut state.waiting), std::mem::take(&mut state.dropped)))
+    }
+
+    /// Returns the time of the oldest queued event.
+    pub(crate) fn first_waiting(&self) -> Option<Timestamp> {
+        self.lock().waiting.iter().flatten().next().map(|fact| fact.at)
+    }
+
+    /// Sleeps for `length` or until shutdown. Returns true at shutdown.
+    pub(crate) fn pause(&self, length: Duration) -> bool {
+        let deadline = Instant::now() + length;
+        let mut state = self.lock();
+        while !state.is_stopping {
+            let left = deadline.saturating_duration_since(Instant::now());
+            if left.is_zero() {
+                break;
+            }
+            state =
+                self.changed.wait_timeout(state, left).unwrap_or_else(PoisonError::into_inner).0;
+        }
+        state.is_stopping
+    }
+
+    /// Asks the writer to recreate the file, and waits for it.
+    pub(crate) fn miss(&self) {
+        let deadline = Instant::now() + REMADE;
+        let mut state = self.lock();
+        state.is_missed = true;
+        self.changed.notify_all();
+        while state.is_missed && !state.has_stopped && Instant::now() < deadline {
+            let left = deadline.saturating_duration_since(Instant::now());
+            state =
+                self.changed.wait_timeout(state, left).unwrap_or_else(PoisonError::into_inner).0;
+        }
+    }
+
+    /// Records the result of a write. Returns true if writing started to fail or recovered.
+    pub(crate) fn set_error(&self, error: Option<String>) -> bool {
+        let mut state = self.lock();
+        if error.is_none() {
+            state.taken = None;
+        }
+        if std::mem::take(&mut state.is_missed) {
+            self.changed.notify_all();
+        }
+        std::mem::replace(&mut state.health.error, error.clone()).is_some() != error.is_some()
+    }
+
+    pub(crate) fn set_stopped(&self) {
+        self.lock().has_stopped = true;
+        self.changed.notify_all();
+    }
+}

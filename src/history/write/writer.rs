@@ -1,0 +1,282 @@
+//! The writer thread. It writes each batch of queued events in one transaction.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use rusqlite::{Connection, TransactionBehavior};
+use tokio::time::Instant;
+
+use super::cache::Known;
+use super::insert::Tables;
+use super::queue::Shared;
+use super::retention::Retention;
+use crate::engine::Report;
+use crate::history::error::FileError;
+use crate::history::event::Fact;
+use crate::history::format::file::{self, FILE, beside, identity};
+use crate::history::format::gaps;
+use crate::history::format::schema::{self, millis};
+use crate::history::rebuild::replay_journal;
+use crate::history::rules::Rules;
+use crate::history::types::Settings;
+use crate::model::{HashedMap, Timestamp};
+
+const UPKEEP: Duration = Duration::from_mins(1);
+const PAUSE: Duration = Duration::from_secs(1);
+/// The write-ahead log grows while another program reads the file. Writing pauses beyond this size.
+const LONGEST_LOG: u64 = 64 << 20;
+
+/// How many events recovered from the journal are written per transaction.
+const AT_ONCE: usize = 1000;
+/// Beyond this, the set of recorded alerts is cleared. Alerts that are still active are then
+/// recorded again.
+const MOST_KNOWN: usize = 1_500_000;
+/// Beyond this, the times of peer notifications are cleared.
+const MOST_BY_PEERS: usize = 50_000;
+
+pub(crate) struct Writer {
+    path: Arc<Path>,
+    retention: Retention,
+    settings: Settings,
+    /// The rules of the most recently loaded configuration.
+    rules: Rules,
+    shared: Arc<Shared>,
+    connection: Option<Connection>,
+    /// The identity of the open file, or `None` if it was deleted right after opening.
+    file: Option<[u64; 2]>,
+    known: Known,
+    /// True if events must be recovered from the journal before the next write.
+    is_behind: bool,
+}
+
+impl Writer {
+    pub(crate) fn new(
+        path: Arc<Path>,
+        settings: Settings,
+        rules: Rules,
+        is_behind: bool,
+        shared: Arc<Shared>,
+    ) -> Self {
+        let retention = Retention { time: settings.time, bytes: settings.bytes, looked_at: 0 };
+        Self {
+            path,
+            retention,
+            settings,
+            rules,
+            shared,
+            connection: None,
+            file: None,
+            known: Known::new(HashedMap::default()),
+            is_behind,
+        }
+    }
+
+    /// Writes queued events until shutdown.
+    pub(crate) fn run(mut self) {
+        if !self.path.ends_with(FILE) {
+            tracing::error!(
+                component = "history",
+                file = %self.path.display(),
+                "{FILE} was written by a newer release and is left untouched; recording to a separate file until tocsin is upgraded"
+            );
+        }
+        // Create the tables at once, so that early queries find them.
+        self.write_until_done(&[], 0);
+        let mut kept_at = Instant::now();
+        while let Some((facts, dropped)) = self.shared.next(UPKEEP) {
+            self.write_until_done(&facts, dropped);
+            if kept_at.elapsed() >= UPKEEP {
+                kept_at = Instant::now();
+                self.upkeep();
+            }
+        }
+        self.close();
+        self.shared.set_stopped();
+    }
+
+    /// Leaves everything in the database file, so that it is a complete backup without its
+    /// write-ahead log.
+    fn close(&mut self) {
+        let err = match self.connection.take().as_ref().map(file::checkpoint) {
+            None | Some(Ok(true)) => return,
+            Some(Ok(false)) => "another program is reading the file".to_owned(),
+            Some(Err(error)) => error.to_string(),
+        };
+        tracing::warn!(
+            component = "history",
+            err,
+            "History checkpoint failed; a backup must include the -wal file"
+        );
+    }
+
+    /// Retries until the write succeeds or tocsin shuts down. New events wait in the queue
+    /// meanwhile.
+    fn write_until_done(&mut self, facts: &[Vec<Fact>], dropped: u64) {
+        loop {
+            let error = match self.write(facts, dropped) {
+                Ok(()) => None,
+                Err(error) => Some(error.to_string()),
+            };
+            if self.shared.set_error(error.clone()) {
+                match &error {
+                    Some(err) => tracing::error!(
+                        component = "history",
+                        err,
+                        "The history cannot be written: tocsin explain and history will not know what happens now"
+                    ),
+                    None => tracing::info!(component = "history", "The history is written again"),
+                }
+            }
+            if error.is_none() || self.shared.pause(PAUSE) {
+                return;
+            }
+        }
+    }
+
+    fn write(&mut self, facts: &[Vec<Fact>], dropped: u64) -> Result<(), FileError> {
+        match self.write_or_reset(facts, dropped) {
+            Err(error) if error.is_damage() => {
+                self.connection = None;
+                self.known = Known::new(HashedMap::default());
+                let aside = file::set_aside(&self.path)?;
+                tracing::error!(
+                    component = "history",
+                    file = %aside.display(),
+                    err = %error,
+                    "The history file is damaged; renamed it and rebuilding the history from the journal"
+                );
+                self.write_or_reset(facts, dropped)
+            }
+            result => result,
+        }
+    }
+
+    /// After an error, forgets the rows that were rolled back.
+    fn write_or_reset(&mut self, facts: &[Vec<Fact>], dropped: u64) -> Result<(), FileError> {
+        let open = self.known.open.clone();
+        self.write_once(facts, dropped).inspect_err(|_| self.known = Known::new(open))
+    }
+
+    fn write_once(&mut self, facts: &[Vec<Fact>], dropped: u64) -> Result<(), FileError> {
+        self.open()?;
+        if let Some(fact) =
+            facts.iter().flatten().rfind(|fact| matches!(fact.report, Report::Configured))
+        {
+            self.rules = fact.rules.clone();
+        }
+        if let Some(connection) = self.connection.as_ref().filter(|_| self.is_behind) {
+            let (since, now) =
+                (schema::until(connection)?.unwrap_or_default(), (self.settings.clock)());
+            let first = facts.iter().flatten().next().map(|fact| fact.at);
+            self.recover(since, first.or_else(|| self.shared.first_waiting()).unwrap_or(now))?;
+            self.is_behind = false;
+        }
+        self.commit(facts, dropped)
+    }
+
+    /// Recovers the events between two times from the journal. Records a gap if the journal does
+    /// not reach back to `since`.
+    fn recover(&mut self, since: Timestamp, until: Timestamp) -> Result<(), FileError> {
+        let Settings { directory, time, memory, .. } = self.settings.clone();
+        let (mut facts, mut written) = (Vec::new(), Ok(()));
+        // If the journal is unreadable, the history starts empty.
+        let replayed = replay_journal(&directory, since.max(until - time), memory, |engine| {
+            let reports = engine.take_reports();
+            if !reports.is_empty() {
+                let rules = self.rules.under(engine.delivery().plan());
+                facts.extend(
+                    reports
+                        .into_iter()
+                        .filter(|(at, _)| since < *at && *at < until)
+                        .map(|(at, report)| Fact::new(at, report, &rules)),
+                );
+            }
+            if facts.len() >= AT_ONCE {
+                written = self.commit(&[std::mem::take(&mut facts)], 0);
+            }
+            written.is_ok() && !self.shared.pause(Duration::ZERO)
+        });
+        written?;
+        let found = replayed.ok().and_then(|times| Some(*times.first()?.start())).unwrap_or(until);
+        if let Some(connection) =
+            self.connection.as_ref().filter(|_| !since.is_zero() && since < found)
+        {
+            gaps::write(connection, gaps::DROPPED, [since, found].map(millis), 0)?;
+        }
+        self.commit(&[facts], 0)
+    }
+
+    fn open(&mut self) -> Result<(), FileError> {
+        if self.connection.is_some() && (self.file.is_none() || self.file != identity(&self.path)) {
+            // SQLite would keep writing to the deleted file.
+            tracing::warn!(component = "history", file = %self.path.display(), "The history was deleted: it is made anew from the journal");
+            let is_emptied = std::fs::metadata(&self.path).is_ok_and(|file| file.len() == 0);
+            self.connection = None;
+            if is_emptied {
+                // Closing the connection wrote some pages to the truncated file.
+                drop(std::fs::remove_file(&self.path));
+            }
+            self.known = Known::new(HashedMap::default());
+        }
+        if self.connection.is_none() {
+            let connection = file::open(&self.path)?;
+            self.is_behind |= schema::until(&connection)?.is_none();
+            self.connection = Some(connection);
+            self.file = identity(&self.path);
+        }
+        Ok(())
+    }
+
+    fn commit(&mut self, facts: &[Vec<Fact>], dropped: u64) -> Result<(), FileError> {
+        let Some(connection) = &mut self.connection else { return Ok(()) };
+        check_log(connection, &self.path)?;
+        if facts.iter().all(Vec::is_empty) && dropped == 0 {
+            return Ok(());
+        }
+        let transaction = connection.transaction_with_behavior(TransactionBehavior::Immediate)?;
+        if dropped > 0 {
+            // The dropped events came after all the queued ones.
+            let now = (self.settings.clock)();
+            let since = facts.iter().flatten().next_back().map_or(now, |fact| fact.at);
+            gaps::write(&transaction, gaps::DROPPED, [since, now].map(millis), dropped)?;
+        }
+        Tables::new(&transaction, &mut self.known).put(facts)?;
+        transaction.commit()?;
+        if self.known.alerts.len() > MOST_KNOWN {
+            self.known.alerts.clear();
+        }
+        if self.known.by_peers.len() > MOST_BY_PEERS {
+            self.known.by_peers.clear();
+        }
+        Ok(())
+    }
+
+    fn upkeep(&mut self) {
+        let Some(connection) = &self.connection else { return };
+        match self.retention.enforce(connection, millis((self.settings.clock)())) {
+            // Retention may have removed rows that are still needed. Forget them, so that they are
+            // written again.
+            Ok(true) => {
+                self.known.alerts.clear();
+                self.known.relabelling.clear();
+            }
+            Ok(false) => {}
+            Err(error) => {
+                tracing::warn!(component = "history", err = %error, "Old history cannot be removed");
+            }
+        }
+    }
+}
+
+fn check_log(connection: &Connection, path: &Path) -> Result<(), FileError> {
+    let log = beside(path, "-wal");
+    let length = || std::fs::metadata(&log).map_or(0, |file| file.len());
+    if length() > LONGEST_LOG {
+        file::checkpoint(connection)?;
+        if length() > LONGEST_LOG {
+            return Err(FileError::LogFull);
+        }
+    }
+    Ok(())
+}
