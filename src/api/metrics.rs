@@ -8,7 +8,7 @@ use prometheus::{
     IntGauge, Opts, Registry, TextEncoder, exponential_buckets,
 };
 
-use super::http::response::{self, Answer};
+use super::http::response::{self, Response};
 use super::http::route::Route;
 use crate::metrics::register;
 
@@ -161,7 +161,7 @@ impl ApiMetrics {
         })
     }
 
-    pub(super) fn receive(&self, firing: u64, resolved: u64, invalid: u64) {
+    pub(super) fn count_received(&self, firing: u64, resolved: u64, invalid: u64) {
         for received in [&self.received, &self.alertmanager.received] {
             received.with_label_values(&["firing"]).inc_by(firing);
             received.with_label_values(&["resolved"]).inc_by(resolved);
@@ -202,12 +202,14 @@ impl ApiMetrics {
 }
 
 /// Renders all registered metrics in the text exposition format.
-pub(super) fn page(registry: &Registry) -> Answer {
+pub(super) fn render(registry: &Registry) -> Response {
     let mut body = Vec::with_capacity(16 << 10);
     match TextEncoder::new().encode(&registry.gather(), &mut body) {
-        Ok(()) => {
-            response::whole(StatusCode::OK, Some("text/plain; version=0.0.4; charset=utf-8"), body)
-        }
+        Ok(()) => response::with_body(
+            StatusCode::OK,
+            Some("text/plain; version=0.0.4; charset=utf-8"),
+            body,
+        ),
         Err(error) => response::text(
             StatusCode::INTERNAL_SERVER_ERROR,
             format!("cannot encode the metrics: {error}\n"),

@@ -17,12 +17,3 @@ pub use metrics::ApiMetrics;
 pub use server::{Api, ApiConfig, serve};
 pub use ui_files::PageFiles;
 pub use v2::intake::Intake;
-
-// The paths that `tests/it/differential` imports.
-#[cfg(feature = "internals")]
-pub use {
-    self::http::response as answer,
-    self::http::route::{Route, route},
-    v1::operations,
-    v2::{alerts, groups, intake, receivers, silences},
-};

@@ -18,18 +18,18 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use super::http::cache::Lists;
+use super::http::cache::ListCache;
 use super::http::compress;
 use super::http::cors::{self, Origins};
 use super::http::get_limit::{self, GetLimit};
-use super::http::min_rate::Outflow;
+use super::http::min_rate::SendMonitor;
 use super::http::request_body::BodyLimits;
-use super::http::response::{self, Answer};
-use super::http::route::{NoRoute, Route, below_prefix, route};
+use super::http::response::{self, Response};
+use super::http::route::{NoRoute, Route, route, strip_route_prefix};
 use super::http::web_config::Web;
 use super::metrics::{self, ApiMetrics};
 use super::ui_files::PageFiles;
-use super::v1::alert_table::Boards;
+use super::v1::alert_table::AlertTableCache;
 use super::v1::{self, operations};
 use super::v2::intake::Intake;
 use super::v2::{alerts, groups, openapi, receivers, silences, status};
@@ -39,13 +39,13 @@ use crate::net::{Activity, Connection, Listener};
 
 /// How long a client may take to send the headers of its first request. Also the HTTP/2 ping
 /// interval.
-const HEADER_PATIENCE: Duration = Duration::from_secs(30);
+const HEADER_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// How long an idle connection stays open. Prometheus closes its side after 5m, and the client
 /// should close first: a server that does may cut off a request that is just being sent.
-const IDLE_PATIENCE: Duration = Duration::from_secs(6 * 60);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(6 * 60);
 /// Limits the concurrent HTTP/2 requests per connection, because each may hold an unread response.
-const STREAMS: u32 = 16;
+const MAX_HTTP2_STREAMS: u32 = 16;
 
 /// The server's settings and dependencies.
 pub struct ApiConfig {
@@ -68,8 +68,8 @@ pub struct ApiConfig {
 pub struct Api {
     config: ApiConfig,
     id: HeaderValue,
-    boards: Arc<Boards>,
-    lists: Lists,
+    tables: Arc<AlertTableCache>,
+    lists: ListCache,
 }
 
 impl Api {
@@ -77,38 +77,39 @@ impl Api {
     pub fn new(config: ApiConfig) -> Self {
         let id =
             HeaderValue::from_str(config.intake.id()).unwrap_or(HeaderValue::from_static("tocsin"));
-        Self { config, id, boards: Arc::default(), lists: Lists::default() }
+        Self { config, id, tables: Arc::default(), lists: ListCache::default() }
     }
 
-    pub async fn handle<B>(&self, request: Request<B>) -> Answer
+    pub async fn handle<B>(&self, request: Request<B>) -> Response
     where
         B: Body<Data = Bytes> + Unpin + Send,
         B::Error: std::fmt::Display,
     {
-        let began = Instant::now();
+        let started = Instant::now();
         let method = request.method().clone();
         let path = request.uri().path().to_owned();
-        let below = below_prefix(&self.config.route_prefix, &path);
+        let below = strip_route_prefix(&self.config.route_prefix, &path);
         let found = below.map_or(Err(NoRoute::NotFound), |below| route(&method, below));
         let in_api_v2 = below.is_some_and(|below| below.starts_with("/api/v2/"));
         if in_api_v2 && cors::is_preflight(&method, request.headers()) {
             return self.config.origins.preflight(request.headers());
         }
         let origin = request.headers().get(ORIGIN).cloned();
-        let came_through = tocsin_path(request.headers());
-        let takes_gzip = takes_gzip(&request);
-        let refusal = found.ok().and_then(|_route| self.config.origins.refuse(&request));
-        let mut answer = match found {
-            Ok(_) if refusal.is_some() => {
-                response::json_string(StatusCode::FORBIDDEN, &refusal.unwrap_or_default())
+        let forwarding_path = tocsin_path(request.headers());
+        let accepts_gzip = accepts_gzip(&request);
+        let rejection = found.ok().and_then(|_route| self.config.origins.check(&request));
+        let mut response = match found {
+            Ok(_) if rejection.is_some() => {
+                response::json_string(StatusCode::FORBIDDEN, &rejection.unwrap_or_default())
             }
-            Ok(route) => self.answer(route, request).await,
+            Ok(route) => self.run_handler(route, request).await,
             Err(NoRoute::Method(allowed)) if in_api_v2 => {
                 response::method_not_allowed(&method, allowed)
             }
             Err(NoRoute::Method(allowed)) => {
-                let answer = response::text(StatusCode::METHOD_NOT_ALLOWED, "Method Not Allowed\n");
-                response::with_header(answer, ALLOW, allowed)
+                let response =
+                    response::text(StatusCode::METHOD_NOT_ALLOWED, "Method Not Allowed\n");
+                response::with_header(response, ALLOW, allowed)
             }
             Err(NoRoute::NotFound) if in_api_v2 => response::framework_error(
                 StatusCode::NOT_FOUND,
@@ -118,60 +119,66 @@ impl Api {
             Err(NoRoute::NotFound) => response::text(StatusCode::NOT_FOUND, "404 page not found\n"),
         };
         if in_api_v2 {
-            answer = self.config.origins.allow(response::no_store(answer), origin.as_ref());
-            answer.headers_mut().insert(HeaderName::from_static(TOCSIN_ID), self.id.clone());
-            let sender = came_through.rsplit(',').next().filter(|id| !id.is_empty());
+            response = self.config.origins.allow(response::no_store(response), origin.as_ref());
+            response.headers_mut().insert(HeaderName::from_static(TOCSIN_ID), self.id.clone());
+            let sender = forwarding_path.rsplit(',').next().filter(|id| !id.is_empty());
             if let Some(path) = sender.and_then(|sender| self.config.daemon.path_to_people(sender))
                 && let Ok(path) = HeaderValue::try_from(path)
             {
-                answer.headers_mut().insert(HeaderName::from_static(TOCSIN_PATH), path);
+                response.headers_mut().insert(HeaderName::from_static(TOCSIN_PATH), path);
             }
         }
-        let size = if in_api_v2 { None } else { answer.body().size_hint().exact() };
-        self.config.metrics.observe(found.ok(), &method, answer.status(), began.elapsed(), size);
-        if takes_gzip { compress::gzip(answer) } else { answer }
+        let size = if in_api_v2 { None } else { response.body().size_hint().exact() };
+        self.config.metrics.observe(
+            found.ok(),
+            &method,
+            response.status(),
+            started.elapsed(),
+            size,
+        );
+        if accepts_gzip { compress::gzip(response) } else { response }
     }
 
     /// Runs the handler, subject to the GET concurrency limit and the request timeout.
-    async fn answer<B>(&self, route: Route, request: Request<B>) -> Answer
+    async fn run_handler<B>(&self, route: Route, request: Request<B>) -> Response
     where
         B: Body<Data = Bytes> + Unpin + Send,
         B::Error: std::fmt::Display,
     {
         let ApiConfig { get_limit, metrics, timeout, .. } = &self.config;
-        let place = if matches!(*request.method(), Method::GET | Method::HEAD)
-            && !route.is_always_answered()
+        let permit = if matches!(*request.method(), Method::GET | Method::HEAD)
+            && !route.is_exempt_from_get_limit()
         {
-            let Some(place) = get_limit.enter(&metrics.in_flight) else {
+            let Some(permit) = get_limit.try_acquire(&metrics.in_flight) else {
                 metrics.over_limit.inc();
-                return get_limit.refusal();
+                return get_limit.rejection();
             };
-            Some(place)
+            Some(permit)
         } else {
             None
         };
         let handled = self.dispatch(route, request);
-        let answer = if timeout.is_zero() {
+        let response = if timeout.is_zero() {
             handled.await
         } else {
             match tokio::time::timeout(*timeout, handled).await {
-                Ok(answer) => answer,
+                Ok(response) => response,
                 Err(_elapsed) => get_limit::timed_out(*timeout),
             }
         };
-        match place {
-            Some(place) => response::holding(answer, place),
-            None => answer,
+        match permit {
+            Some(permit) => response::with_guard(response, permit),
+            None => response,
         }
     }
 
-    async fn dispatch<B>(&self, route: Route, request: Request<B>) -> Answer
+    async fn dispatch<B>(&self, route: Route, request: Request<B>) -> Response
     where
         B: Body<Data = Bytes> + Unpin + Send,
         B::Error: std::fmt::Display,
     {
         let daemon = &self.config.daemon;
-        let asks_api_v2 = matches!(
+        let checks_accept = matches!(
             route,
             Route::Status
                 | Route::Receivers
@@ -181,31 +188,31 @@ impl Api {
                 | Route::GetSilence
                 | Route::DeleteSilence
         );
-        if asks_api_v2 && let Some(refusal) = response::refuse_accept(request.headers()) {
-            return refusal;
+        if checks_accept && let Some(rejection) = response::check_accept(request.headers()) {
+            return rejection;
         }
         let mode = self.config.intake.mode();
         match route {
-            Route::Root if takes_html(request.headers()) => {
+            Route::Root if accepts_html(request.headers()) => {
                 let has = [
                     (daemon.alertmanager_config().is_none(), "forwards-only"),
                     (daemon.history().is_some(), "history"),
                 ];
                 let settings: Vec<&str> =
-                    has.into_iter().filter(|(is_so, _)| *is_so).map(|(_, word)| word).collect();
+                    has.into_iter().filter(|(enabled, _)| *enabled).map(|(_, word)| word).collect();
                 self.config
                     .page
                     .page(request.uri().path(), request.headers(), &settings.join(" "))
                     .await
             }
             Route::Root => operations::root(),
-            Route::PageFile => self.config.page.file(request.uri().path(), request.headers()).await,
+            Route::UiFile => self.config.page.file(request.uri().path(), request.headers()).await,
             Route::Healthy => operations::healthy(),
             Route::Ready => operations::ready(daemon, request.uri().query()).await,
             Route::Reload => operations::reload(daemon).await,
             Route::Metrics => {
                 daemon.publish().await;
-                metrics::page(&self.config.registry)
+                metrics::render(&self.config.registry)
             }
             Route::Alertmanagers => operations::alertmanagers(daemon),
             Route::Queues => operations::queues(daemon, self.config.intake.drops()).await,
@@ -229,10 +236,10 @@ impl Api {
                 )
                 .await
             }
-            Route::PageGroups => {
+            Route::UiGroups => {
                 v1::groups::list(
                     daemon,
-                    &self.boards,
+                    &self.tables,
                     request.uri().query(),
                     request.headers(),
                     mode,
@@ -240,12 +247,12 @@ impl Api {
                 .await
             }
             Route::Silenced => {
-                v1::silences::silenced(daemon, &self.boards, request.headers()).await
+                v1::silences::silenced(daemon, &self.tables, request.headers()).await
             }
             Route::PreviewSilence => {
                 v1::silences::preview(
                     daemon,
-                    &self.boards,
+                    &self.tables,
                     request.uri().query(),
                     request.headers(),
                     mode,
@@ -262,11 +269,11 @@ impl Api {
             Route::Receivers => receivers::list(daemon, request.uri().query(), mode).await,
             Route::GetAlerts => {
                 let list = alerts::list(daemon, request.uri().query(), mode);
-                self.lists.answer(daemon, request.uri(), takes_gzip(&request), list).await
+                self.lists.get_or_build(daemon, request.uri(), accepts_gzip(&request), list).await
             }
             Route::Groups => {
                 let list = groups::list(daemon, request.uri().query(), mode);
-                self.lists.answer(daemon, request.uri(), takes_gzip(&request), list).await
+                self.lists.get_or_build(daemon, request.uri(), accepts_gzip(&request), list).await
             }
             Route::GetSilences => silences::list(daemon, request.uri().query(), mode).await,
             Route::PostSilences => silences::post(daemon, &self.config.limits, request).await,
@@ -286,12 +293,12 @@ impl Api {
     }
 }
 
-fn takes_gzip<B>(request: &Request<B>) -> bool {
+fn accepts_gzip<B>(request: &Request<B>) -> bool {
     request.method() == Method::GET && compress::is_accepted(request.headers())
 }
 
 /// Returns true for a browser's navigation request.
-fn takes_html(headers: &HeaderMap) -> bool {
+fn accepts_html(headers: &HeaderMap) -> bool {
     let accepted = headers.get_all(ACCEPT).iter().filter_map(|value| value.to_str().ok());
     accepted.into_iter().any(|types| types.contains("text/html"))
 }
@@ -307,14 +314,16 @@ pub async fn serve(mut listener: Listener, api: Arc<Api>, web: Arc<Web>, stop: C
     let mut connections = JoinSet::new();
     loop {
         tokio::select! {
-            () = stop.cancelled() => break,
-            connection = listener.accept() => {
-                let (api, web, stop) = (Arc::clone(&api), Arc::clone(&web), stop.clone());
-                connections.spawn(serve_connection(connection, api, web, stop));
-            }
-            // Reap finished tasks.
-            Some(_ended) = connections.join_next() => {}
-        }
+                    () = stop.cancelled() => break,
+                    connection = listener.accept() => {
+                        let api = Arc::clone(&api);
+        let web = Arc::clone(&web);
+        let stop = stop.clone();
+                        connections.spawn(serve_connection(connection, api, web, stop));
+                    }
+                    // Reap finished tasks.
+                    Some(_ended) = connections.join_next() => {}
+                }
     }
     drop(listener);
     while connections.join_next().await.is_some() {}
@@ -327,10 +336,13 @@ async fn serve_connection(
     web: Arc<Web>,
     stop: CancellationToken,
 ) {
-    let (peer, activity, outflow) = (connection.peer(), connection.activity(), Outflow::default());
-    let (metrics, get_limit) = (api.config.metrics.clone(), api.config.get_limit.clone());
-    let silent = async {
-        tokio::time::sleep(HEADER_PATIENCE).await;
+    let peer = connection.peer();
+    let activity = connection.activity();
+    let monitor = SendMonitor::default();
+    let metrics = api.config.metrics.clone();
+    let get_limit = api.config.get_limit.clone();
+    let header_timeout = async {
+        tokio::time::sleep(HEADER_TIMEOUT).await;
         if activity.has_asked() {
             std::future::pending::<()>().await;
         }
@@ -339,13 +351,13 @@ async fn serve_connection(
     // Poll requests first, so that one that has just arrived is seen before any timeout.
     let ended = tokio::select! {
         biased;
-        ended = serve_requests(connection, &activity, &outflow, api, web, stop) => ended,
+        ended = serve_requests(connection, &activity, &monitor, api, web, stop) => ended,
         () = activity.displaced() => {
             metrics.displaced.inc();
             Err("it made room for a new connection".into())
         }
-        () = outflow.too_slow(|| get_limit.is_reached()) => Err("the client does not take its answer".into()),
-        () = silent => Err("no request came".into()),
+        () = monitor.too_slow(|| get_limit.is_reached()) => Err("the client does not take its answer".into()),
+        () = header_timeout => Err("no request came".into()),
     };
     metrics.connections.dec();
     if let Err(error) = ended {
@@ -358,7 +370,7 @@ async fn serve_connection(
 async fn serve_requests(
     connection: Connection,
     activity: &Activity,
-    outflow: &Outflow,
+    monitor: &SendMonitor,
     api: Arc<Api>,
     web: Arc<Web>,
     stop: CancellationToken,
@@ -367,8 +379,10 @@ async fn serve_requests(
     connection.first_bytes().await?;
     let connection = web.handshake(connection).await?;
     let service = service_fn(|mut request: Request<Incoming>| {
-        let (api, web, activity, outflow) =
-            (Arc::clone(&api), Arc::clone(&web), activity.clone(), outflow.clone());
+        let api = Arc::clone(&api);
+        let web = Arc::clone(&web);
+        let activity = activity.clone();
+        let monitor = monitor.clone();
         async move {
             let exchange = activity.request();
             if request.body().is_end_stream() {
@@ -377,21 +391,21 @@ async fn serve_requests(
             request.extensions_mut().insert(Arc::clone(&exchange));
             request.extensions_mut().insert(peer);
             let is_http1 = request.version() <= Version::HTTP_11;
-            let mut answer = web.guard(request, peer, |request| api.handle(request)).await;
+            let mut response = web.guard(request, peer, |request| api.handle(request)).await;
             if is_http1 && activity.is_crowded() {
-                answer.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
+                response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
             }
-            Ok::<_, Infallible>(response::holding(answer, outflow.answer()))
+            Ok::<_, Infallible>(response::with_guard(response, monitor.track_response()))
         }
     });
     let mut builder = auto::Builder::new(TokioExecutor::new());
-    builder.http1().timer(TokioTimer::new()).header_read_timeout(IDLE_PATIENCE);
+    builder.http1().timer(TokioTimer::new()).header_read_timeout(IDLE_TIMEOUT);
     let http2 = &mut builder.http2();
     http2
         .timer(TokioTimer::new())
-        .keep_alive_interval(Some(HEADER_PATIENCE))
-        .max_concurrent_streams(STREAMS);
-    let serving = builder.serve_connection(TokioIo::new(outflow.over(connection)), service);
+        .keep_alive_interval(Some(HEADER_TIMEOUT))
+        .max_concurrent_streams(MAX_HTTP2_STREAMS);
+    let serving = builder.serve_connection(TokioIo::new(monitor.wrap(connection)), service);
     let mut serving = pin!(serving);
     tokio::select! {
         ended = serving.as_mut() => ended,

@@ -11,12 +11,12 @@ use http::header::{CACHE_CONTROL, HeaderMap, HeaderValue, LOCATION, VARY};
 use http::{HeaderName, StatusCode};
 use xxhash_rust::xxh64::Xxh64;
 
-use super::http::etag::tagged;
-use super::http::response::{self, Answer};
+use super::http::etag::with_etag;
+use super::http::response::{self, Response};
 use crate::daemon::{PageMode, page_folder};
 
 /// Security headers for the HTML page: no inline scripts, no external resources and no framing.
-const OF_PAGE: [(&str, &str); 3] = [
+const PAGE_HEADERS: [(&str, &str); 3] = [
     (
         "content-security-policy",
         "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self'; \
@@ -27,16 +27,16 @@ const OF_PAGE: [(&str, &str); 3] = [
     ("cross-origin-opener-policy", "same-origin"),
 ];
 /// Security headers for the HTML page and every other file.
-const OF_ALL: [(&str, &str); 2] =
+const COMMON_HEADERS: [(&str, &str); 2] =
     [("x-content-type-options", "nosniff"), ("cross-origin-resource-policy", "same-origin")];
-const FOR_GOOD: &str = "public, max-age=31536000, immutable";
+const CACHE_FOREVER: &str = "public, max-age=31536000, immutable";
 
-macro_rules! carried {
+macro_rules! embedded {
     ($($name:literal)*) => { [$(($name, include_bytes!(concat!("ui/", $name)).as_slice())),*] };
 }
 
 /// Every file in `src/api/ui`. A test checks that the list is complete.
-const CARRIED: [(&str, &[u8]); 31] = carried!(
+const EMBEDDED: [(&str, &[u8]); 31] = embedded!(
     "actions.js" "address.js" "alert.js" "alert_list.js" "alerts.css" "alerts.js" "app.js" "base.css" "delivery.js" "feed.js"
     "filters.css" "history.js" "html.js" "icon.svg" "icons.js" "index.html" "layout.css" "matchers.js" "panel.css" "parts.js"
     "routes.js" "screen.js" "search.js" "settings.js" "silence_form.js" "silence_preview.js" "silences.css" "silences.js" "time.js"
@@ -49,12 +49,12 @@ pub struct PageFiles {
     mode: PageMode,
     /// For UI development: a folder that is read on every request instead of the embedded files.
     folder: Option<PathBuf>,
-    carried: Arc<Version>,
+    embedded: Arc<Bundle>,
 }
 
 /// One version of all files.
 #[derive(Debug)]
-struct Version {
+struct Bundle {
     hash: String,
     files: Vec<(String, Bytes)>,
 }
@@ -64,26 +64,26 @@ impl PageFiles {
     #[must_use]
     pub fn new(mode: PageMode, folder: Option<PathBuf>) -> Self {
         let files =
-            CARRIED.iter().map(|(name, text)| ((*name).to_owned(), Bytes::from_static(text)));
-        Self { mode, folder, carried: Arc::new(Version::new(files.collect())) }
+            EMBEDDED.iter().map(|(name, text)| ((*name).to_owned(), Bytes::from_static(text)));
+        Self { mode, folder, embedded: Arc::new(Bundle::new(files.collect())) }
     }
 
-    async fn version(&self) -> Arc<Version> {
-        let Some(folder) = self.folder.clone() else { return Arc::clone(&self.carried) };
+    async fn version(&self) -> Arc<Bundle> {
+        let Some(folder) = self.folder.clone() else { return Arc::clone(&self.embedded) };
         let read = tokio::task::spawn_blocking(move || page_folder(&folder));
-        Arc::new(Version::new(read.await.unwrap_or_default()))
+        Arc::new(Bundle::new(read.await.unwrap_or_default()))
     }
 
     /// `GET /` from a browser. Redirects if `path` lacks the trailing slash, which the page's
     /// relative URLs need. `settings` holds the words that `settings.js` reads.
-    pub(crate) async fn page(&self, path: &str, headers: &HeaderMap, settings: &str) -> Answer {
+    pub(crate) async fn page(&self, path: &str, headers: &HeaderMap, settings: &str) -> Response {
         if !path.ends_with('/') {
             let last = path.rsplit('/').next().unwrap_or_default();
-            let mut answer = response::empty(StatusCode::FOUND);
+            let mut response = response::empty(StatusCode::FOUND);
             if let Ok(location) = HeaderValue::from_str(&format!("{last}/")) {
-                answer.headers_mut().insert(LOCATION, location);
+                response.headers_mut().insert(LOCATION, location);
             }
-            return answer;
+            return response;
         }
         let version = self.version().await;
         let Some(page) = version.get("index.html") else { return not_found() };
@@ -96,17 +96,18 @@ impl PageFiles {
             .replace("/VERSION/", &format!("/{}/", version.hash))
             .replace("SETTINGS", &format!("{settings}{mode}"))
             .replace("PRELOAD", &modules.map(preload).collect::<Vec<_>>().join("\n"));
-        let answer = tagged(headers, "text/html; charset=utf-8", page.into());
-        let mut answer = with_headers(with_headers(answer, &OF_ALL), &OF_PAGE);
-        answer.headers_mut().append(VARY, HeaderValue::from_static("Accept"));
-        answer
+        let response = with_etag(headers, "text/html; charset=utf-8", page.into());
+        let mut response = with_headers(with_headers(response, &COMMON_HEADERS), &PAGE_HEADERS);
+        response.headers_mut().append(VARY, HeaderValue::from_static("Accept"));
+        response
     }
 
     /// `GET /ui/HASH/NAME`. A page from another version gets the current file, but may not cache it
     /// forever.
-    pub(crate) async fn file(&self, path: &str, headers: &HeaderMap) -> Answer {
+    pub(crate) async fn file(&self, path: &str, headers: &HeaderMap) -> Response {
         let mut parts = path.rsplit('/');
-        let (name, hash) = (parts.next().unwrap_or_default(), parts.next().unwrap_or_default());
+        let name = parts.next().unwrap_or_default();
+        let hash = parts.next().unwrap_or_default();
         let version = self.version().await;
         let Some(file) = version.get(name) else { return not_found() };
         let content_type =
@@ -116,13 +117,18 @@ impl PageFiles {
                 Some("svg") => "image/svg+xml",
                 _ => return not_found(),
             };
-        let answer = with_headers(tagged(headers, content_type, file.clone()), &OF_ALL);
-        let is_this = hash == version.hash;
-        if is_this { response::with_header(answer, CACHE_CONTROL, FOR_GOOD) } else { answer }
+        let response =
+            with_headers(with_etag(headers, content_type, file.clone()), &COMMON_HEADERS);
+        let is_current = hash == version.hash;
+        if is_current {
+            response::with_header(response, CACHE_CONTROL, CACHE_FOREVER)
+        } else {
+            response
+        }
     }
 }
 
-impl Version {
+impl Bundle {
     fn new(files: Vec<(String, Bytes)>) -> Self {
         let mut hash = Xxh64::new(0);
         for (name, text) in &files {
@@ -137,15 +143,17 @@ impl Version {
     }
 }
 
-fn not_found() -> Answer {
+fn not_found() -> Response {
     response::text(StatusCode::NOT_FOUND, "404 page not found\n")
 }
 
-fn with_headers(mut answer: Answer, headers: &[(&'static str, &'static str)]) -> Answer {
+fn with_headers(mut response: Response, headers: &[(&'static str, &'static str)]) -> Response {
     for (name, value) in headers {
-        answer.headers_mut().insert(HeaderName::from_static(name), HeaderValue::from_static(value));
+        response
+            .headers_mut()
+            .insert(HeaderName::from_static(name), HeaderValue::from_static(value));
     }
-    answer
+    response
 }
 
 #[cfg(test)]
@@ -153,35 +161,35 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_program_carries_the_whole_folder() {
+    fn embeds_every_file_of_the_folder() {
         let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/api/ui");
-        let mut there: Vec<String> =
+        let mut on_disk: Vec<String> =
             page_folder(&folder).into_iter().map(|(name, _)| name).collect();
-        there.sort();
-        assert_eq!(there, CARRIED.map(|(name, _)| name));
+        on_disk.sort();
+        assert_eq!(on_disk, EMBEDDED.map(|(name, _)| name));
     }
 
     #[tokio::test]
-    async fn files_are_kept_for_good_under_their_own_hash_only() {
+    async fn files_are_immutable_only_under_the_current_hash() {
         let files = PageFiles::new(PageMode::Full, None);
-        let kept = async |hash: &str| {
-            let answer = files.file(&format!("/ui/{hash}/app.js"), &HeaderMap::new()).await;
-            answer.headers()[CACHE_CONTROL].clone()
+        let cache_control = async |hash: &str| {
+            let response = files.file(&format!("/ui/{hash}/app.js"), &HeaderMap::new()).await;
+            response.headers()[CACHE_CONTROL].clone()
         };
-        assert_eq!(kept(&files.carried.hash).await, FOR_GOOD);
-        assert_eq!(kept("0123").await, "no-cache");
+        assert_eq!(cache_control(&files.embedded.hash).await, CACHE_FOREVER);
+        assert_eq!(cache_control("0123").await, "no-cache");
         assert_eq!(files.file("/ui/0123/../index.html", &HeaderMap::new()).await.status(), 404);
     }
 
     #[tokio::test]
-    async fn below_a_prefix_the_page_has_a_slash_at_its_end() {
+    async fn redirects_a_route_prefix_to_a_trailing_slash() {
         let files = PageFiles::new(PageMode::ReadOnly, None);
-        let answer = files.page("/some/path", &HeaderMap::new(), "").await;
-        assert_eq!(answer.headers()[LOCATION], "path/");
-        let answer = files.page("/some/path/", &HeaderMap::new(), "").await;
-        assert_eq!(answer.status(), StatusCode::OK);
+        let response = files.page("/some/path", &HeaderMap::new(), "").await;
+        assert_eq!(response.headers()[LOCATION], "path/");
+        let response = files.page("/some/path/", &HeaderMap::new(), "").await;
+        assert_eq!(response.status(), StatusCode::OK);
         assert!(
-            answer.headers()["content-security-policy"]
+            response.headers()["content-security-policy"]
                 .to_str()
                 .unwrap()
                 .contains("default-src 'none'")

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use serde_json::{Value, json};
 
-use super::mute::Muted;
+use super::mute::GroupMute;
 use crate::engine::{AtAlertmanager, Held, Live, LiveAlert, Standing, muted_in_all};
 use crate::model::{Alert, LabelSet, Timestamp};
 
@@ -12,9 +12,9 @@ use crate::model::{Alert, LabelSet, Timestamp};
 const MUTED: &str = "muted";
 
 /// An alert that fires.
-pub(super) struct Now {
+pub(super) struct CurrentState {
     pub(super) alert: Arc<Alert>,
-    pub(super) hindrance: Option<Hindrance>,
+    pub(super) mute_cause: Option<MuteCause>,
     /// Whether nobody is ever notified from here.
     pub(super) is_shadow: bool,
     /// Whether tocsin is a fallback, and leaves the alert to the Alertmanagers.
@@ -29,7 +29,7 @@ pub(super) struct Now {
     /// The receivers that have no integrations.
     pub(super) nobody: Vec<Arc<str>>,
     /// By receiver: what mutes each group.
-    muted: Vec<(Arc<str>, Option<Muted>)>,
+    muted: Vec<(Arc<str>, Option<GroupMute>)>,
     /// The Alertmanagers that have acknowledged that it fires.
     pub(super) alertmanagers: Vec<Arc<str>>,
     /// Those that are still to be sent that.
@@ -39,7 +39,7 @@ pub(super) struct Now {
 }
 
 /// What holds an alert back from everybody.
-pub(super) struct Hindrance {
+pub(super) struct MuteCause {
     /// The alert's state, and the outcome of its notifications.
     pub(super) state: &'static str,
     /// Why nobody is notified.
@@ -48,14 +48,14 @@ pub(super) struct Hindrance {
     pub(super) silence: Option<String>,
 }
 
-impl Now {
+impl CurrentState {
     /// How the alert with these labels stands; `None` if it does not fire.
     pub(super) fn of(live: &Live, is_it: impl Fn(&LiveAlert) -> bool) -> Option<Self> {
         let found = live.alerts.iter().find(|alert| is_it(alert))?;
         let (mut standings, mut nobody, mut muted) = (Vec::new(), Vec::new(), Vec::new());
         for (group, member) in live.groups_of(found.id) {
             let receiver = &group.options.receiver;
-            let muted_by = Muted::of(live, group).filter(|_| !found.is_covered);
+            let muted_by = GroupMute::of(live, group).filter(|_| !found.is_covered);
             if group.has_integrations() {
                 let stands = |standing| {
                     if muted_by.is_none() { Some(standing) } else { while_muted(standing) }
@@ -68,7 +68,7 @@ impl Now {
             }
             muted.push((Arc::clone(receiver), muted_by));
         }
-        let hindrance = Hindrance::of(live, found).or_else(|| Hindrance::by_time(&muted));
+        let mute_cause = MuteCause::of(live, found).or_else(|| MuteCause::by_time(&muted));
         let acknowledgement = live.acknowledgement(found);
         let acknowledged_by = acknowledgement.map(|silence| silence.created_by.clone());
         let urls = |wanted: AtAlertmanager<'_>| {
@@ -81,7 +81,7 @@ impl Now {
         });
         Some(Self {
             alert: Arc::clone(&found.alert),
-            hindrance,
+            mute_cause,
             is_shadow: live
                 .delivery
                 .as_ref()
@@ -103,8 +103,8 @@ impl Now {
         self.standings.retain(|(name, _)| **name == *receiver);
         self.nobody.retain(|name| **name == *receiver);
         self.muted.retain(|(name, _)| **name == *receiver);
-        if self.hindrance.as_ref().is_none_or(|hindrance| hindrance.state == MUTED) {
-            self.hindrance = Hindrance::by_time(&self.muted);
+        if self.mute_cause.as_ref().is_none_or(|mute_cause| mute_cause.state == MUTED) {
+            self.mute_cause = MuteCause::by_time(&self.muted);
         }
     }
 
@@ -122,7 +122,7 @@ impl Now {
 
     /// What will happen if nothing changes.
     pub(super) fn next(&self) -> Vec<Value> {
-        if self.hindrance.is_some() || self.is_shadow {
+        if self.mute_cause.is_some() || self.is_shadow {
             return Vec::new();
         }
         let over = "Count it as resolved: nothing was heard of it since tocsin started";
@@ -150,7 +150,7 @@ impl Now {
     }
 }
 
-impl Hindrance {
+impl MuteCause {
     fn of(live: &Live, found: &LiveAlert) -> Option<Self> {
         match live.held(found) {
             Some(Held::Silenced(silence)) => Some(Self {
@@ -169,8 +169,8 @@ impl Hindrance {
         }
     }
 
-    fn by_time(groups: &[(Arc<str>, Option<Muted>)]) -> Option<Self> {
-        let Muted { names, is_outside, until } =
+    fn by_time(groups: &[(Arc<str>, Option<GroupMute>)]) -> Option<Self> {
+        let GroupMute { names, is_outside, until } =
             muted_in_all(groups.iter().map(|(_, by)| by.as_ref()))?;
         let by = if *is_outside { "outside of" } else { "by" };
         let sentence = format!("the route is muted {by} {names}");

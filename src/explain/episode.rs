@@ -1,8 +1,8 @@
 //! An alert fires many times. What is said of one of them must not come from another.
 
-use super::current::Now;
+use super::current::CurrentState;
 use crate::engine::{Live, Standing};
-use crate::history::{Event, Firing};
+use crate::history::{AlertEvent, Firing};
 use crate::model::LabelSet;
 
 /// The history hears later than the engine that an alert fires, or is over; much later while it
@@ -10,9 +10,9 @@ use crate::model::LabelSet;
 pub(super) fn catch_up(
     live: &Live,
     labels: &LabelSet,
-    now: Option<&mut Now>,
+    now: Option<&mut CurrentState>,
     firings: &mut Vec<Firing>,
-    events: &mut Vec<Event>,
+    events: &mut Vec<AlertEvent>,
 ) {
     let Some(last) = firings.first_mut() else { return };
     let Some(now) = now else {
@@ -51,15 +51,16 @@ pub(super) fn interrupted(firings: &[Firing]) -> Option<&Firing> {
 
 /// Takes out what happened here before such an end. Who was notified then and never heard of the
 /// end still knows.
-pub(super) fn take_earlier(firings: &[Firing], events: &mut Vec<Event>) -> Vec<Event> {
+pub(super) fn take_earlier(firings: &[Firing], events: &mut Vec<AlertEvent>) -> Vec<AlertEvent> {
     let Some(back) =
         interrupted(firings).and_then(|_| firings.first()).map(|last| last.accepted_at)
     else {
         return Vec::new();
     };
-    let is_before = |event: &Event| !event.is_forwarded && event.flushed_at < back;
-    let is_heard = |event: &Event| matches!(&*event.outcome, "notified" | "resolved" | "withheld");
-    let is_over = |event: &Event| {
+    let is_before = |event: &AlertEvent| !event.is_forwarded && event.flushed_at < back;
+    let is_heard =
+        |event: &AlertEvent| matches!(&*event.outcome, "notified" | "resolved" | "withheld");
+    let is_over = |event: &AlertEvent| {
         events.iter().any(|end| {
             (&end.to, &end.integration) == (&event.to, &event.integration)
                 && is_before(end)
@@ -68,7 +69,7 @@ pub(super) fn take_earlier(firings: &[Firing], events: &mut Vec<Event>) -> Vec<E
                 && end.at >= event.at
         })
     };
-    let counts = |event: &Event| !is_before(event) || (is_heard(event) && !is_over(event));
+    let counts = |event: &AlertEvent| !is_before(event) || (is_heard(event) && !is_over(event));
     let (kept, earlier) = events.iter().cloned().partition(counts);
     *events = kept;
     earlier

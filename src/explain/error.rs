@@ -2,7 +2,7 @@
 
 use crate::daemon::clock;
 use crate::engine::Live;
-use crate::history::{Dropped, History, HistoryError};
+use crate::history::{History, HistoryError};
 use crate::model::Timestamp;
 
 /// Why an alert cannot be explained. Each string is a complete message for the user.
@@ -21,7 +21,7 @@ pub(crate) enum ExplainError {
 }
 
 /// Whoever misspells a receiver hears which there are.
-pub(crate) fn no_such_receiver(live: &Live, receiver: &str) -> Result<(), ExplainError> {
+pub(crate) fn check_receiver(live: &Live, receiver: &str) -> Result<(), ExplainError> {
     let plan = live.delivery.as_ref().map(|delivery| delivery.plan().definition());
     let names =
         plan.into_iter().flat_map(|plan| plan.receivers.iter().map(|receiver| &*receiver.name));

@@ -2,19 +2,18 @@
 
 use std::sync::Arc;
 
-use super::caveats::failing;
-use super::current::{Now, receivers};
+use super::current::{CurrentState, receivers};
 use super::episode::{catch_up, interrupted, take_earlier};
-use super::error::{ExplainError, no_such_receiver, unknown};
+use super::error::{ExplainError, check_receiver, unknown};
 use crate::daemon::clock;
 use crate::engine::{Live, LiveAlert};
-use crate::history::{Event, Firing, Gap, History, HistoryError, Past, Texts};
+use crate::history::{AlertContent, AlertEvent, AlertHistory, Firing, Gap, History, HistoryError};
 use crate::model::{Fingerprint, LabelSet, Silence, Timestamp};
 
 /// All that is known of an alert.
-pub(super) struct Story {
+pub(super) struct Evidence {
     /// How it stands now; `None` if it does not fire, or if another time was asked about.
-    pub(super) now: Option<Now>,
+    pub(super) now: Option<CurrentState>,
     /// Whether the Alertmanagers notify of it, and this is the fallback.
     pub(super) is_theirs: bool,
     /// Whether people are notified from here only in place of the Alertmanagers.
@@ -34,7 +33,7 @@ pub(super) struct Story {
     /// The receivers that were failing at the time, if that is past.
     pub(super) failing: Vec<String>,
     /// What it says, or has said.
-    pub(super) texts: Texts,
+    pub(super) texts: AlertContent,
     /// Where it goes by the configuration in use.
     pub(super) receivers: Vec<Arc<str>>,
     /// One of them, if none has integrations.
@@ -45,14 +44,14 @@ pub(super) struct Story {
     pub(super) not_to: Option<String>,
     pub(super) firings: Vec<Firing>,
     /// The newest first.
-    pub(super) events: Vec<Event>,
+    pub(super) events: Vec<AlertEvent>,
     /// Those from before it timed out and came back: they do not say who knows that it fires.
-    pub(super) earlier: Vec<Event>,
+    pub(super) earlier: Vec<AlertEvent>,
     /// Who has worked on it since it fires, as long as silences are kept.
     pub(super) acknowledgements: Vec<Arc<Silence>>,
 }
 
-impl Story {
+impl Evidence {
     /// What the engine and the history know. Reads the disk.
     pub(super) fn read(
         live: &Live,
@@ -62,7 +61,7 @@ impl Story {
         receiver: Option<&str>,
     ) -> Result<Self, ExplainError> {
         let read = |history: &History| -> Result<_, HistoryError> {
-            let (gaps, past) = (history.gaps()?, history.past(labels, at)?);
+            let (gaps, past) = (history.gaps()?, history.alert_history(labels, at)?);
             Ok((gaps, past, at.map(|at| history.failing(at)).transpose()?.unwrap_or_default()))
         };
         let known = history.map(read).transpose()?;
@@ -70,28 +69,29 @@ impl Story {
         if let Some(receiver) =
             receiver.filter(|name| !past.events.iter().any(|event| event.to == *name))
         {
-            no_such_receiver(live, receiver)?;
+            check_receiver(live, receiver)?;
         }
-        let story = Self::new(live, past, labels, at, receiver)
+        let evidence = Self::new(live, past, labels, at, receiver)
             .ok_or_else(|| unknown(&Fingerprint::of(labels).to_string(), history, at))?;
         // The copy of the engine's state may be some seconds old.
-        Ok(Self { at: at.unwrap_or_else(clock::now), gaps, failing, ..story })
+        Ok(Self { at: at.unwrap_or_else(clock::now), gaps, failing, ..evidence })
     }
 
     /// What concerns `receiver`, or all.
     pub(super) fn new(
         live: &Live,
-        past: Past,
+        past: AlertHistory,
         labels: &LabelSet,
         at: Option<Timestamp>,
         receiver: Option<&str>,
     ) -> Option<Self> {
         let is_it = |live: &LiveAlert| live.alert.labels == *labels;
-        let mut now = Now::of(live, is_it).filter(|_| at.is_none());
+        let mut now = CurrentState::of(live, is_it).filter(|_| at.is_none());
         let texts = match &now {
-            Some(now) => {
-                Texts { origin: past.alert.unwrap_or_default().origin, ..Texts::of(&now.alert) }
-            }
+            Some(now) => AlertContent {
+                origin: past.alert.unwrap_or_default().origin,
+                ..AlertContent::of(&now.alert)
+            },
             None => past.alert?,
         };
         let (mut receivers, mut events, mut firings) =
@@ -190,7 +190,7 @@ impl Story {
 
     /// What held it back last, if nobody was notified that it fires since. Of an alert that fires
     /// now the engine says it.
-    pub(super) fn held_last(&self) -> Option<&Event> {
+    pub(super) fn held_last(&self) -> Option<&AlertEvent> {
         let last = self.events.iter().find(|event| !event.is_forwarded && event.firing)?;
         (self.now.is_none() && matches!(&*last.outcome, "silenced" | "inhibited" | "muted"))
             .then_some(last)
@@ -238,16 +238,16 @@ fn awaited(live: &Live) -> &'static str {
 
 /// What became of it at Alertmanagers while it fired.
 pub(super) fn at_alertmanagers<'a>(
-    story: &'a Story,
+    evidence: &'a Evidence,
     outcome: &'static str,
-) -> impl Iterator<Item = &'a Event> {
-    story
+) -> impl Iterator<Item = &'a AlertEvent> {
+    evidence
         .events
         .iter()
         .filter(move |event| event.is_forwarded && event.firing && event.outcome == outcome)
 }
 
 /// What happened to our own notifications, the newest first.
-pub(super) fn own(story: &Story) -> impl DoubleEndedIterator<Item = &Event> {
-    story.events.iter().filter(|event| !event.is_forwarded)
+pub(super) fn local_events(evidence: &Evidence) -> impl DoubleEndedIterator<Item = &AlertEvent> {
+    evidence.events.iter().filter(|event| !event.is_forwarded)
 }

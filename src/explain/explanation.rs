@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use serde_json::{Value, json};
 
-use super::current::Now;
+use super::current::CurrentState;
 use super::decide::verdict;
 use super::error::ExplainError;
-use super::evidence::Story;
+use super::evidence::Evidence;
 use super::lookup::{choose, dropped_too, find};
 use super::relabel_drops::RelabelDrop;
 use super::route_trace::{path, unmatched};
@@ -59,14 +59,14 @@ pub(crate) fn explain(
         Some(text) => (find(live, history, text)?, 0),
         None => choose(live, history, &question.matchers, question.at, drops)?,
     };
-    let mut story = Story::read(live, history, &labels, question.at, question.receiver)?;
-    story.lacks_alertmanagers = sources.lacks_alertmanagers;
-    story.has_peers = sources.has_peers;
-    let mut notes = story.notes();
+    let mut evidence = Evidence::read(live, history, &labels, question.at, question.receiver)?;
+    evidence.lacks_alertmanagers = sources.lacks_alertmanagers;
+    evidence.has_peers = sources.has_peers;
+    let mut notes = evidence.notes();
     if question.fingerprint.is_none() {
-        notes.extend(dropped_too(&story, history, &question.matchers, drops)?);
+        notes.extend(dropped_too(&evidence, history, &question.matchers, drops)?);
     }
-    let mut json = story.show(live, rules);
+    let mut json = evidence.show(live, rules);
     json["others"] = json!(others);
     json["notes"] = json!(notes);
     if question.verbose {
@@ -74,9 +74,9 @@ pub(crate) fn explain(
     }
     Ok(Explanation {
         json,
-        alertmanagers: story.alertmanagers(),
-        fired_at: story.starts_at(),
-        labels: story.texts.labels,
+        alertmanagers: evidence.alertmanagers(),
+        fired_at: evidence.starts_at(),
+        labels: evidence.texts.labels,
     })
 }
 
@@ -97,7 +97,7 @@ impl Explanation {
     }
 }
 
-impl Story {
+impl Evidence {
     pub(super) fn show(&self, live: &Live, rules: &Rules) -> Value {
         let firings = self.firings.iter().map(|firing| {
             let to = firing.resolved_at.map(Timestamp::to_rfc3339_millis);
@@ -123,7 +123,7 @@ impl Story {
             "verdict": verdict,
             "receivers": self.receivers,
             "route": path(live, rules, &self.texts.labels),
-            "next": self.now.as_ref().map(Now::next).unwrap_or_default(),
+            "next": self.now.as_ref().map(CurrentState::next).unwrap_or_default(),
             "events": self.shown_events(),
             "firings": firings.collect::<Vec<_>>(),
         })
@@ -132,7 +132,7 @@ impl Story {
     fn state(&self) -> &'static str {
         let fired = self.firings.first().is_some_and(|firing| firing.resolved_at.is_none());
         match &self.now {
-            Some(now) => now.hindrance.as_ref().map_or("firing", |hindrance| hindrance.state),
+            Some(now) => now.mute_cause.as_ref().map_or("firing", |mute_cause| mute_cause.state),
             // As of another time.
             None if fired && self.was_silenced() => "silenced",
             None if fired => "firing",

@@ -3,7 +3,7 @@
 use std::collections::{HashMap, HashSet};
 
 use super::error::{ExplainError, unknown};
-use super::evidence::Story;
+use super::evidence::Evidence;
 use super::relabel_drops::RelabelDrop;
 use crate::engine::{Live, LiveAlert};
 use crate::history::{Dropped, History};
@@ -36,15 +36,15 @@ fn said(Dropped { labels, by, at, times }: &Dropped) -> String {
 /// What else matches, and was dropped since the alert of the story began. It is the answer itself
 /// if that was over by then.
 pub(super) fn dropped_too(
-    story: &Story,
+    evidence: &Evidence,
     history: Option<&History>,
     matchers: &Matchers,
     drops: &[RelabelDrop],
 ) -> Result<Option<String>, ExplainError> {
-    let Some(dropped) = last_dropped(history, matchers, drops, story.began()) else {
+    let Some(dropped) = last_dropped(history, matchers, drops, evidence.began()) else {
         return Ok(None);
     };
-    match story.ended().filter(|end| (*end..=story.at).contains(&dropped.at)) {
+    match evidence.ended().filter(|end| (*end..=evidence.at).contains(&dropped.at)) {
         Some(end) => Err(ExplainError::Dropped(format!(
             "{} One that came in before fired until {}: ask about that time.",
             said(&dropped),

@@ -22,11 +22,11 @@ mod upstream;
 mod verdict;
 
 pub(crate) use coverage::gap_notes;
-pub(crate) use error::{ExplainError, no_such_receiver};
+pub(crate) use error::{ExplainError, check_receiver};
 pub(crate) use explanation::{Question, Sources, explain};
-pub(crate) use mute::Muted;
+pub(crate) use mute::GroupMute;
 pub(crate) use relabel_drops::{RelabelDrop, RelabelDrops};
-pub(crate) use text::{add_rule, host, page_of};
+pub(crate) use text::{add_rule, host, ui_url};
 
 #[cfg(test)]
 mod tests;

@@ -5,7 +5,7 @@ use crate::model::Timestamp;
 
 /// The time intervals that mute a group, and until when.
 #[derive(Debug)]
-pub(crate) struct Muted {
+pub(crate) struct GroupMute {
     pub(crate) names: String,
     /// True if the names are `active_time_intervals`, and the group is muted because none is
     /// active.
@@ -13,7 +13,7 @@ pub(crate) struct Muted {
     pub(crate) until: Option<Timestamp>,
 }
 
-impl Muted {
+impl GroupMute {
     /// Returns what currently mutes `group`.
     pub(crate) fn of(live: &Live, group: &LiveGroup) -> Option<Self> {
         // While the Alertmanagers notify, their own time intervals apply.

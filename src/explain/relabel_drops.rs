@@ -9,7 +9,7 @@ use crate::daemon::IntakeRules;
 use crate::model::{Fingerprint, LabelSet, Matchers, Timestamp, format_label_set};
 
 /// How many dropped label sets are remembered.
-const DROPS_KEPT: usize = 1000;
+const MAX_DROPS: usize = 1000;
 
 /// A label set that the global `alert_relabel_configs` dropped.
 #[derive(Debug, Clone, Serialize)]
@@ -49,7 +49,7 @@ impl RelabelDrops {
             known.count += 1;
             return;
         }
-        if drops.len() == DROPS_KEPT {
+        if drops.len() == MAX_DROPS {
             drops.pop_front();
         }
         let (labels, by) = (format_label_set(&labels.shortened()), rules.name(rule));

@@ -4,11 +4,11 @@ use serde_json::{Value, json};
 
 use super::text::add_rule;
 use crate::engine::Live;
-use crate::history::{Origin, Rule, Rules, Texts};
+use crate::history::{AlertContent, Origin, Rule, Rules};
 use crate::model::{LabelSet, Matcher, quote};
 
 /// `Saved on disk; from Prometheus/3.5.3 at 127.0.0.1; cluster="eu1" added`
-pub(super) fn arrival(texts: &Texts) -> String {
+pub(super) fn arrival(texts: &AlertContent) -> String {
     let Origin { sender, labels } = &texts.origin;
     let mut parts = vec!["Saved on disk".to_owned()];
     parts.extend((!sender.is_empty()).then(|| format!("from {sender}")));

@@ -7,14 +7,14 @@ use serde_json::{Value, json};
 
 use super::decide::verdict;
 use super::error::ExplainError;
-use super::evidence::Story;
+use super::evidence::Evidence;
 use super::lookup::choose;
 use super::upstream::add_statuses;
 use crate::daemon::StatusThere;
 use crate::engine::{
     self, Engine, Integration, Plan, PlanDefinition, Receiver, RouteDefinition, StoreLimits,
 };
-use crate::history::{Event, Firing, Past, Texts};
+use crate::history::{AlertContent, AlertEvent, AlertHistory, Firing};
 use crate::model::{
     Accepted, Alert, AlertStatus, Destination, ForwardOutcome, LabelSet, MatchType, Matcher,
     Matchers, Outcome, Silence, SilenceMatcher, Suppression, Timestamp,
@@ -45,16 +45,16 @@ fn silence(author: &str, starts_at: Timestamp) -> Silence {
 }
 
 /// An engine with these Alertmanagers.
-struct Rig {
+struct Fixture {
     engine: Engine,
     now: Timestamp,
 }
 
-impl Rig {
+impl Fixture {
     fn new(hosts: &[&str]) -> Self {
-        let mut rig = Self { engine: Engine::new(StoreLimits::default()), now: START };
-        rig.handle(engine::Event::Destinations(hosts.iter().map(|host| to(host)).collect()));
-        rig
+        let mut fixture = Self { engine: Engine::new(StoreLimits::default()), now: START };
+        fixture.handle(engine::Event::Destinations(hosts.iter().map(|host| to(host)).collect()));
+        fixture
     }
 
     /// People are notified from here too.
@@ -108,11 +108,11 @@ impl Rig {
         });
     }
 
-    fn verdict(&self, name: &str, past: Past) -> Value {
+    fn verdict(&self, name: &str, past: AlertHistory) -> Value {
         let live = self.engine.live(self.now);
-        let mut story = Story::new(&live, past, &labels(name), None, None).unwrap();
-        story.lacks_alertmanagers = live.alertmanagers.is_empty() && live.delivery.is_none();
-        verdict(&story)
+        let mut evidence = Evidence::new(&live, past, &labels(name), None, None).unwrap();
+        evidence.lacks_alertmanagers = live.alertmanagers.is_empty() && live.delivery.is_none();
+        verdict(&evidence)
     }
 }
 
@@ -123,47 +123,55 @@ fn says(verdict: &Value, answer: &str, text: &str) {
 
 #[test]
 fn an_alertmanager_that_may_still_take_it_counts_before_one_that_never_gets_it() {
-    let mut rig = Rig::new(&["down", "picky"]);
-    let state = rig.fire("a");
-    rig.report("picky", &state, Outcome::Suppressed(Suppression::Relabel));
-    says(&rig.verdict("a", Past::default()), "pending", "down has not acknowledged this alert");
+    let mut fixture = Fixture::new(&["down", "picky"]);
+    let state = fixture.fire("a");
+    fixture.report("picky", &state, Outcome::Suppressed(Suppression::Relabel));
+    says(
+        &fixture.verdict("a", AlertHistory::default()),
+        "pending",
+        "down has not acknowledged this alert",
+    );
 }
 
 #[test]
 fn a_refusal_is_known_without_a_history() {
-    let mut rig = Rig::new(&["strict"]);
-    let state = rig.fire("a");
-    rig.report("strict", &state, Outcome::Rejected);
-    rig.handle(engine::Event::Rejected {
+    let mut fixture = Fixture::new(&["strict"]);
+    let state = fixture.fire("a");
+    fixture.report("strict", &state, Outcome::Rejected);
+    fixture.handle(engine::Event::Rejected {
         destination: to("strict"),
         id: state.id,
         reason: "400: no".to_owned(),
     });
-    says(&rig.verdict("a", Past::default()), "failed", "strict refuses this alert: 400: no");
+    says(
+        &fixture.verdict("a", AlertHistory::default()),
+        "failed",
+        "strict refuses this alert: 400: no",
+    );
 }
 
 #[test]
 fn without_any_alertmanager_nobody_is_notified() {
-    let mut rig = Rig::new(&[]);
-    rig.fire("a");
-    says(&rig.verdict("a", Past::default()), "failed", "no Alertmanager is discovered");
+    let mut fixture = Fixture::new(&[]);
+    fixture.fire("a");
+    says(&fixture.verdict("a", AlertHistory::default()), "failed", "no Alertmanager is discovered");
 }
 
 #[test]
 fn what_is_held_back_here_only_may_be_notified_by_an_alertmanager() {
-    let mut rig = Rig::new(&["am"]).notifies();
-    rig.handle(engine::Event::SilenceSet {
+    let mut fixture = Fixture::new(&["am"]).notifies();
+    fixture.handle(engine::Event::SilenceSet {
         silence: Box::new(silence("bob", START)),
         new_id: "1".into(),
     });
-    let state = rig.fire("a");
+    let state = fixture.fire("a");
     says(
-        &rig.verdict("a", Past::default()),
+        &fixture.verdict("a", AlertHistory::default()),
         "silenced",
         "Nobody was notified: bob has silenced this alert",
     );
-    rig.report("am", &state, Outcome::Delivered);
-    let verdict = rig.verdict("a", Past::default());
+    fixture.report("am", &state, Outcome::Delivered);
+    let verdict = fixture.verdict("a", AlertHistory::default());
     says(&verdict, "forwarded", "am has acknowledged this alert");
     says(&verdict, "forwarded", "From here: nobody was notified: bob has silenced this alert");
 }
@@ -197,46 +205,48 @@ fn whether_somebody_was_notified_before_a_silence_elsewhere_is_known_there() {
 
 #[test]
 fn of_several_alerts_the_one_is_meant_of_which_nobody_knows() {
-    let mut rig = Rig::new(&["am"]);
-    rig.fire("unknown");
+    let mut fixture = Fixture::new(&["am"]);
+    fixture.fire("unknown");
     for name in ["known", "over"] {
-        rig.now = rig.now + Duration::from_mins(1);
-        let state = rig.fire(name);
-        rig.report("am", &state, Outcome::Delivered);
+        fixture.now = fixture.now + Duration::from_mins(1);
+        let state = fixture.fire(name);
+        fixture.report("am", &state, Outcome::Delivered);
     }
-    rig.push("over", rig.now, rig.now);
-    let choose = |rig: &Rig| {
-        choose(&rig.engine.live(rig.now), None, &Matchers::default(), None, &[])
+    fixture.push("over", fixture.now, fixture.now);
+    let choose = |fixture: &Fixture| {
+        choose(&fixture.engine.live(fixture.now), None, &Matchers::default(), None, &[])
             .map(|(labels, _)| labels)
             .ok()
     };
-    assert_eq!(choose(&rig), Some(labels("unknown")));
-    rig.push("unknown", START, rig.now);
-    assert_eq!(choose(&rig), Some(labels("known")));
+    assert_eq!(choose(&fixture), Some(labels("unknown")));
+    fixture.push("unknown", START, fixture.now);
+    assert_eq!(choose(&fixture), Some(labels("known")));
 }
 
 #[test]
 fn an_alert_that_was_heard_of_late_fired_all_the_time() {
-    let rig = Rig::new(&["am"]);
+    let fixture = Fixture::new(&["am"]);
     let firing = Firing {
         starts_at: START - Duration::from_hours(2),
         accepted_at: START,
         resolved_at: Some(START - Duration::from_mins(5)),
         ..Firing::default()
     };
-    let alert = Some(Texts { labels: labels("a"), ..Texts::default() });
-    let verdict = rig.verdict("a", Past { alert, firings: vec![firing], events: Vec::new() });
+    let alert = Some(AlertContent { labels: labels("a"), ..AlertContent::default() });
+    let verdict =
+        fixture.verdict("a", AlertHistory { alert, firings: vec![firing], events: Vec::new() });
     says(&verdict, "resolved", "resolved after 1h55m");
     says(&verdict, "resolved", "tocsin heard of it 2h after it began.");
 }
 
 #[test]
 fn whoever_asks_by_other_labels_hears_which_there_are() {
-    let mut rig = Rig::new(&["am"]);
-    rig.fire("a");
+    let mut fixture = Fixture::new(&["am"]);
+    fixture.fire("a");
     let matcher = |name, value| Matcher::new(MatchType::Equal, name, value).unwrap();
     let matchers = Matchers::from(vec![matcher("alertname", "a"), matcher("replica", "x")]);
-    let refused = choose(&rig.engine.live(rig.now), None, &matchers, None, &[]).unwrap_err();
+    let refused =
+        choose(&fixture.engine.live(fixture.now), None, &matchers, None, &[]).unwrap_err();
     assert!(
         matches!(&refused, ExplainError::NotFound(why) if why.contains(r#"but {alertname="a"} fires."#)),
         "{refused:?}"
@@ -245,14 +255,14 @@ fn whoever_asks_by_other_labels_hears_which_there_are() {
 
 #[test]
 fn a_resolve_that_nobody_takes_is_said_first() {
-    let rig = Rig::new(&[]).notifies();
-    let event = |outcome: &str, firing| Event {
+    let fixture = Fixture::new(&[]).notifies();
+    let event = |outcome: &str, firing| AlertEvent {
         at: START,
         outcome: outcome.to_owned(),
         to: "team".to_owned(),
         firing,
         attempts: 1,
-        ..Event::default()
+        ..AlertEvent::default()
     };
     let firing = Firing {
         starts_at: START,
@@ -260,22 +270,24 @@ fn a_resolve_that_nobody_takes_is_said_first() {
         resolved_at: Some(START),
         ..Firing::default()
     };
-    let alert = Texts { labels: labels("a"), ..Texts::default() };
-    let refused = Event { reason: "503 Service Unavailable".to_owned(), ..event("failed", false) };
+    let alert = AlertContent { labels: labels("a"), ..AlertContent::default() };
+    let refused =
+        AlertEvent { reason: "503 Service Unavailable".to_owned(), ..event("failed", false) };
     let events = vec![refused, event("notified", true)];
-    let past = |events| Past { alert: Some(alert.clone()), firings: vec![firing], events };
-    let verdict = rig.verdict("a", past(events));
+    let past = |events| AlertHistory { alert: Some(alert.clone()), firings: vec![firing], events };
+    let verdict = fixture.verdict("a", past(events));
     let text = "team could not be notified that it is resolved: 503 Service Unavailable. team was notified after 0 s.";
     says(&verdict, "failed", text);
     assert_eq!(verdict["notified"], true, "that it fired");
-    let verdict = rig.verdict("a", past(vec![event("notified", false)]));
+    let verdict = fixture.verdict("a", past(vec![event("notified", false)]));
     says(
         &verdict,
         "notified",
         "team was notified that it is resolved, and that it fires before the history began.",
     );
     let firings = vec![Firing { resolved_at: Some(START + Duration::from_secs(40)), ..firing }];
-    let verdict = rig.verdict("a", Past { firings, ..past(vec![event("notified", false)]) });
+    let verdict =
+        fixture.verdict("a", AlertHistory { firings, ..past(vec![event("notified", false)]) });
     says(
         &verdict,
         "resolved",
@@ -285,10 +297,10 @@ fn a_resolve_that_nobody_takes_is_said_first() {
 
 #[test]
 fn a_receiver_that_goes_on_failing_does_not_fill_the_page() {
-    let rig = Rig::new(&[]).notifies();
+    let fixture = Fixture::new(&[]).notifies();
     let failed = |minute| {
         let at = START + Duration::from_mins(minute);
-        Event {
+        AlertEvent {
             at,
             flushed_at: at,
             outcome: "failed".to_owned(),
@@ -296,18 +308,19 @@ fn a_receiver_that_goes_on_failing_does_not_fill_the_page() {
             integration: "webhook[0]".to_owned(),
             firing: true,
             reason: "503".to_owned(),
-            ..Event::default()
+            ..AlertEvent::default()
         }
     };
-    let alert = Texts { labels: labels("a"), ..Texts::default() };
+    let alert = AlertContent { labels: labels("a"), ..AlertContent::default() };
     let firing = Firing { starts_at: START, accepted_at: START, ..Firing::default() };
-    let past = Past {
+    let past = AlertHistory {
         alert: Some(alert),
         firings: vec![firing],
         events: (0..12).rev().map(failed).collect(),
     };
-    let story = Story::new(&rig.engine.live(rig.now), past, &labels("a"), None, None).unwrap();
-    let shown = story.shown_events();
+    let evidence =
+        Evidence::new(&fixture.engine.live(fixture.now), past, &labels("a"), None, None).unwrap();
+    let shown = evidence.shown_events();
     let failures = shown.iter().filter(|event| event["kind"] == "failed");
     let failures: Vec<_> = failures.map(|event| [&event["at"], &event["detail"]]).collect();
     let time = |minute| (START + Duration::from_mins(minute)).to_rfc3339_millis();
@@ -322,21 +335,25 @@ fn a_receiver_that_goes_on_failing_does_not_fill_the_page() {
 
 #[test]
 fn a_notification_without_an_answer_may_have_arrived() {
-    let rig = Rig::new(&[]).notifies();
-    let event =
-        Event { outcome: "failed".to_owned(), firing: true, unconfirmed: true, ..Event::default() };
-    let alert = Some(Texts { labels: labels("a"), ..Texts::default() });
-    let past = Past { alert, firings: vec![Firing::default()], events: vec![event] };
-    says(&rig.verdict("a", past), "failed", "may have arrived or not");
+    let fixture = Fixture::new(&[]).notifies();
+    let event = AlertEvent {
+        outcome: "failed".to_owned(),
+        firing: true,
+        unconfirmed: true,
+        ..AlertEvent::default()
+    };
+    let alert = Some(AlertContent { labels: labels("a"), ..AlertContent::default() });
+    let past = AlertHistory { alert, firings: vec![Firing::default()], events: vec![event] };
+    says(&fixture.verdict("a", past), "failed", "may have arrived or not");
 }
 
 #[test]
 fn no_page_is_promised_for_what_timed_out_while_we_were_away() {
-    let mut rig = Rig::new(&[]).notifies();
-    rig.fire("a");
-    rig.now = START + Duration::from_hours(2);
-    rig.handle(engine::Event::Delivery(engine::DeliveryEvent::Gap(Duration::from_hours(2))));
-    rig.engine.poll(rig.now + Duration::from_secs(1));
-    let past = Past { firings: vec![Firing::default()], ..Past::default() };
-    says(&rig.verdict("a", past), "resolved", "it timed out while tocsin was away");
+    let mut fixture = Fixture::new(&[]).notifies();
+    fixture.fire("a");
+    fixture.now = START + Duration::from_hours(2);
+    fixture.handle(engine::Event::Delivery(engine::DeliveryEvent::Gap(Duration::from_hours(2))));
+    fixture.engine.poll(fixture.now + Duration::from_secs(1));
+    let past = AlertHistory { firings: vec![Firing::default()], ..AlertHistory::default() };
+    says(&fixture.verdict("a", past), "resolved", "it timed out while tocsin was away");
 }

@@ -37,7 +37,7 @@ pub(crate) fn host(url: &str) -> &str {
 }
 
 /// Returns the URL of the web UI of the Alertmanager with this push URL.
-pub(crate) fn page_of(url: &str) -> &str {
+pub(crate) fn ui_url(url: &str) -> &str {
     url.trim_end_matches("/api/v2/alerts")
 }
 
@@ -55,7 +55,7 @@ pub(super) fn fired_for(firing: &Firing, at: Timestamp) -> String {
 }
 
 /// `a`, `a and b`, `a and 2 others`
-pub(super) fn some(names: &[&str]) -> String {
+pub(super) fn join_names(names: &[&str]) -> String {
     match names {
         [] => String::new(),
         [one] => (*one).to_owned(),

@@ -2,22 +2,22 @@
 
 use serde_json::{Value, json};
 
-use super::evidence::Story;
+use super::evidence::Evidence;
 use super::route_trace::arrival;
 use super::text::{add_rule, capitalised, host};
-use crate::history::{Event, Firing};
+use crate::history::{AlertEvent, Firing};
 use crate::model::Timestamp;
 
 /// The same that happened to more receivers than this is one event.
-const EACH: usize = 5;
+const MAX_SEPARATE_RECEIVERS: usize = 5;
 
-impl Story {
+impl Evidence {
     /// The events, the newest first. Of failures that repeat themselves only the last and the first
     /// are there; the last says how many are not.
-    fn without_repeats(&self) -> Vec<(&Event, usize)> {
-        let mut shown: Vec<(&Event, usize)> = Vec::new();
+    fn without_repeats(&self) -> Vec<(&AlertEvent, usize)> {
+        let mut shown: Vec<(&AlertEvent, usize)> = Vec::new();
         for event in self.events.iter().chain(&self.earlier) {
-            let is_of_it = |(_, (other, _)): &(usize, &(&Event, usize))| {
+            let is_of_it = |(_, (other, _)): &(usize, &(&AlertEvent, usize))| {
                 (&other.to, &other.integration) == (&event.to, &event.integration)
             };
             let is_like = |place: usize| {
@@ -43,7 +43,7 @@ impl Story {
         let mut events: Vec<(Timestamp, Value)> = Vec::new();
         let all = self.without_repeats();
         for (event, repeats) in &all {
-            let same = |(other, _): &&(&Event, usize)| {
+            let same = |(other, _): &&(&AlertEvent, usize)| {
                 !other.is_forwarded
                     && (&other.outcome, other.firing, other.flushed_at)
                         == (&event.outcome, event.firing, event.flushed_at)
@@ -51,7 +51,7 @@ impl Story {
             let count = all.iter().filter(same).count();
             let is_first =
                 || all.iter().find(same).is_some_and(|(first, _)| std::ptr::eq(*first, *event));
-            let many = (!event.is_forwarded && count > EACH).then_some(count);
+            let many = (!event.is_forwarded && count > MAX_SEPARATE_RECEIVERS).then_some(count);
             if many.is_none() || is_first() {
                 let mut shown = shown(event, many);
                 if *repeats > 0 {
@@ -115,7 +115,7 @@ fn entry(at: Timestamp, kind: &str, text: &str, detail: &str) -> Value {
 }
 
 /// An event; one that `many` receivers have in common names none of them.
-fn shown(event: &Event, many: Option<usize>) -> Value {
+fn shown(event: &AlertEvent, many: Option<usize>) -> Value {
     if event.is_forwarded {
         return forwarded(event);
     }
@@ -161,7 +161,7 @@ fn shown(event: &Event, many: Option<usize>) -> Value {
 }
 
 /// What became of a change at an Alertmanager.
-fn forwarded(event: &Event) -> Value {
+fn forwarded(event: &AlertEvent) -> Value {
     let to = host(&event.to);
     let change = if event.firing { "" } else { " that it is resolved" };
     let (kind, text, detail) = match event.outcome.as_str() {

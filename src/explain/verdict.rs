@@ -2,12 +2,12 @@
 
 use serde::Serialize;
 
-use crate::history::Event;
+use crate::history::AlertEvent;
 
 /// The answer in a word.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
-pub(super) enum Word {
+pub(super) enum VerdictKind {
     Notified,
     /// This is a shadow: somebody would have been.
     Withheld,
@@ -27,16 +27,16 @@ pub(super) enum Word {
 }
 
 /// What was found: the answer, and the event that decided.
-pub(super) struct Found<'a> {
-    pub(super) word: Word,
+pub(super) struct Verdict<'a> {
+    pub(super) kind: VerdictKind,
     /// Whether somebody was notified that the alert fires.
     pub(super) notified: bool,
     pub(super) text: String,
-    pub(super) event: Option<&'a Event>,
+    pub(super) event: Option<&'a AlertEvent>,
 }
 
-impl<'a> Found<'a> {
-    pub(super) fn new(word: Word, text: String, event: Option<&'a Event>) -> Self {
-        Self { word, notified: word == Word::Notified, text, event }
+impl<'a> Verdict<'a> {
+    pub(super) fn new(kind: VerdictKind, text: String, event: Option<&'a AlertEvent>) -> Self {
+        Self { kind, notified: kind == VerdictKind::Notified, text, event }
     }
 }

@@ -14,13 +14,13 @@ pub enum HistoryError {
     #[error(transparent)]
     Io(#[from] std::io::Error),
     #[error("the search takes too long: ask for less")]
-    TooLong,
+    Timeout,
     #[error(
         "the history is that of another version of tocsin: make the copy with the program that runs there"
     )]
-    Foreign,
+    IncompatibleVersion,
     #[error("the connection ended before all of the history had come")]
-    Cut,
+    Truncated,
 }
 
 /// Why the file cannot be written.
@@ -35,7 +35,7 @@ pub enum FileError {
     #[error(
         "another program has had the file open for too long: close it, and read a copy (tocsin history export)"
     )]
-    LogFull,
+    WalTooLarge,
 }
 
 impl FileError {

@@ -10,16 +10,16 @@ use super::event::Fact;
 use super::format::file;
 use super::rules::Rules;
 use super::types::Settings;
-use super::write::queue::{Health, Shared};
+use super::write::queue::{Health, Queue};
 use super::write::writer::Writer;
 
 /// How long shutdown waits for the queued events to be written.
-const LAST: Duration = Duration::from_secs(3);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The handle for recording and querying the history. Cloning is cheap.
 #[derive(Debug, Clone)]
 pub struct History {
-    shared: Arc<Shared>,
+    queue: Arc<Queue>,
     path: Arc<Path>,
 }
 
@@ -30,41 +30,41 @@ impl History {
     /// file's last event and the first new one.
     pub fn start(settings: &Settings, rules: Rules, is_behind: bool) -> std::io::Result<Self> {
         let path: Arc<Path> = file::path(&settings.directory).into();
-        let shared = Arc::new(Shared::default());
+        let queue = Arc::new(Queue::default());
         let writer =
-            Writer::new(Arc::clone(&path), settings.clone(), rules, is_behind, Arc::clone(&shared));
+            Writer::new(Arc::clone(&path), settings.clone(), rules, is_behind, Arc::clone(&queue));
         std::thread::Builder::new().name("history".to_owned()).spawn(move || writer.run())?;
-        Ok(Self { shared, path })
+        Ok(Self { queue, path })
     }
 
     /// Queues events for writing. Never waits for the disk.
-    pub fn record(&self, facts: impl IntoIterator<Item = Fact>) {
-        self.shared.push(facts.into_iter().collect());
+    pub fn record(&self, events: impl IntoIterator<Item = Fact>) {
+        self.queue.push(events.into_iter().collect());
     }
 
     #[must_use]
     pub fn health(&self) -> Health {
-        self.shared.health()
+        self.queue.health()
     }
 
     /// Returns why the writer is late, or `None` if it is not.
     pub(super) fn delay(&self) -> Option<String> {
-        self.shared.delay()
+        self.queue.delay()
     }
 
     /// Writes the queued events and stops the writer. Gives up after a timeout if the disk hangs.
     pub fn stop(&self) {
-        self.stop_within(LAST);
+        self.stop_within(SHUTDOWN_TIMEOUT);
     }
 
     pub(super) fn stop_within(&self, timeout: Duration) {
-        self.shared.stop_within(timeout);
+        self.queue.stop_within(timeout);
     }
 
     /// Opens a read-only connection.
     pub(super) fn open(&self) -> rusqlite::Result<Connection> {
         if file::identity(&self.path).is_none() && self.health().error.is_none() {
-            self.shared.miss();
+            self.queue.request_recreate();
         }
         file::open_for_reading(&self.path)
     }

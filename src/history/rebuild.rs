@@ -11,7 +11,7 @@ use crate::journal::{Disk, Stretch};
 use crate::model::Timestamp;
 
 /// How much larger alerts are in memory than in a snapshot.
-const COMPRESSION: u64 = 16;
+const SNAPSHOT_EXPANSION: u64 = 16;
 
 /// Replays the journal in `storage`, starting at or before `since`, and returns the replayed
 /// periods.
@@ -21,17 +21,19 @@ const COMPRESSION: u64 = 16;
 pub fn replay_journal(
     storage: &Path,
     since: Timestamp,
-    most_bytes: usize,
-    mut decided: impl FnMut(&mut Engine) -> bool,
+    max_bytes: usize,
+    mut on_record: impl FnMut(&mut Engine) -> bool,
 ) -> io::Result<Vec<RangeInclusive<Timestamp>>> {
     let since =
         SystemTime::UNIX_EPOCH + Duration::from_secs(since.unix_seconds().try_into().unwrap_or(0));
-    let (disk, mut replayed, mut wants_more) = (Disk::in_storage(storage), Vec::new(), true);
+    let disk = Disk::in_storage(storage);
+    let mut replayed = Vec::new();
+    let mut wants_more = true;
     for stretch in Stretch::all(&disk)?.iter().filter(|stretch| stretch.written >= since) {
         if !wants_more {
             break;
         }
-        let Some(mut engine) = restore(stretch, most_bytes) else { continue };
+        let Some(mut engine) = restore(stretch, max_bytes) else { continue };
         engine.report(Detail::Changes);
         let mut from = engine.ran_until();
         // A running tocsin may delete a file in the meantime. Replay then skips the rest of it.
@@ -42,8 +44,8 @@ pub fn replay_journal(
             if from.is_zero() {
                 from = engine.ran_until();
             }
-            wants_more = decided(&mut engine);
-            wants_more && engine.alerts().bytes() <= most_bytes
+            wants_more = on_record(&mut engine);
+            wants_more && engine.alerts().bytes() <= max_bytes
         }));
         // Version 1 records cannot be replayed, because this engine decides differently from the
         // one that wrote them.
@@ -54,10 +56,10 @@ pub fn replay_journal(
     Ok(replayed)
 }
 
-fn restore(stretch: &Stretch<'_>, most_bytes: usize) -> Option<Engine> {
+fn restore(stretch: &Stretch<'_>, max_bytes: usize) -> Option<Engine> {
     match stretch.snapshot().ok()? {
         None => Some(Engine::new(StoreLimits::default())),
-        Some(_) if stretch.snapshot_bytes > most_bytes as u64 / COMPRESSION => None,
+        Some(_) if stretch.snapshot_bytes > max_bytes as u64 / SNAPSHOT_EXPANSION => None,
         Some(snapshot) => Engine::restore(StoreLimits::default(), BufReader::new(snapshot)).ok(),
     }
 }

@@ -29,10 +29,10 @@ impl Rule {
 
 /// The rules of one configuration. Cloning is cheap.
 #[derive(Debug, Clone, Default)]
-pub struct Rules(Arc<Lists>);
+pub struct Rules(Arc<RuleTables>);
 
 #[derive(Debug, Default)]
-struct Lists {
+struct RuleTables {
     /// Each route with its parent's index and the time intervals that it refers to.
     routes: Vec<(usize, Rule, Vec<Located<String>>)>,
     inhibit_rules: Vec<Rule>,
@@ -47,10 +47,10 @@ impl Rules {
     /// Collects the rules of all configuration files.
     #[must_use]
     pub fn of(config: &Config, plan: Option<Arc<Plan>>) -> Self {
-        let mut lists = config.alertmanager.as_deref().map(Lists::new).unwrap_or_default();
+        let mut tables = config.alertmanager.as_deref().map(RuleTables::new).unwrap_or_default();
         let alertmanagers = config.prometheus.iter().flat_map(|file| &file.alerting.alertmanagers);
-        lists.alertmanagers = alertmanagers.map(|entry| (entry.hash(), entry.clone())).collect();
-        Self(Arc::new(Lists { files: config.files.clone(), plan, ..lists }))
+        tables.alertmanagers = alertmanagers.map(|entry| (entry.hash(), entry.clone())).collect();
+        Self(Arc::new(RuleTables { files: config.files.clone(), plan, ..tables }))
     }
 
     /// Returns these rules if they belong to `plan`. Otherwise returns empty rules, because the
@@ -66,38 +66,38 @@ impl Rules {
 
     #[must_use]
     pub fn new(file: &AlertmanagerFile) -> Self {
-        Self(Arc::new(Lists::new(file)))
+        Self(Arc::new(RuleTables::new(file)))
     }
 
     /// Returns the route at `index`, or an empty rule if it is unknown.
     #[must_use]
-    pub fn route(&self, place: Option<usize>) -> &Rule {
-        place.and_then(|place| self.0.routes.get(place)).map_or(&UNKNOWN, |(_, rule, _)| rule)
+    pub fn route(&self, index: Option<usize>) -> &Rule {
+        index.and_then(|index| self.0.routes.get(index)).map_or(&UNKNOWN, |(_, rule, _)| rule)
     }
 
     /// Returns the description of each route from the root to the one at `index`.
     #[must_use]
-    pub fn path(&self, place: usize) -> Vec<String> {
+    pub fn path(&self, index: usize) -> Vec<String> {
         let mut path: Vec<_> = self
-            .ancestors(place)
-            .filter_map(|place| Some(self.0.routes.get(place)?.1.text.clone()))
+            .ancestors(index)
+            .filter_map(|index| Some(self.0.routes.get(index)?.1.text.clone()))
             .collect();
         path.reverse();
         path
     }
 
     /// Iterates over the route indexes from `index` up to the root.
-    pub fn ancestors(&self, place: usize) -> impl Iterator<Item = usize> {
-        std::iter::successors(Some(place), |place| {
-            self.0.routes.get(*place).filter(|_| *place > 0).map(|(parent, ..)| *parent)
+    pub fn ancestors(&self, index: usize) -> impl Iterator<Item = usize> {
+        std::iter::successors(Some(index), |index| {
+            self.0.routes.get(*index).filter(|_| *index > 0).map(|(parent, ..)| *parent)
         })
     }
 
     /// Returns where the route at `index` refers to one of these time intervals.
     #[must_use]
-    pub fn time_interval(&self, place: Option<usize>, names: &[Arc<str>]) -> Rule {
+    pub fn time_interval(&self, index: Option<usize>, names: &[Arc<str>]) -> Rule {
         let text = names.join(", ");
-        let route = place.and_then(|place| self.0.routes.get(place));
+        let route = index.and_then(|index| self.0.routes.get(index));
         let named = route.and_then(|(_, _, intervals)| {
             intervals.iter().find(|interval| names.iter().any(|name| **name == *interval.value))
         });
@@ -117,20 +117,21 @@ impl Rules {
     }
 
     #[must_use]
-    pub fn inhibit_rule(&self, place: usize) -> Rule {
-        self.0.inhibit_rules.get(place).cloned().unwrap_or_default()
+    pub fn inhibit_rule(&self, index: usize) -> Rule {
+        self.0.inhibit_rules.get(index).cloned().unwrap_or_default()
     }
 }
 
-impl Lists {
+impl RuleTables {
     fn new(file: &AlertmanagerFile) -> Self {
-        let mut lists = Self::default();
-        push_route(&mut lists, 0, &file.route);
-        lists.inhibit_rules = file
+        let mut tables = Self::default();
+        push_route(&mut tables, 0, &file.route);
+        tables.inhibit_rules = file
             .inhibit_rules
             .iter()
             .map(|rule| {
-                let (source, target) = (&rule.source_matchers, &rule.target_matchers);
+                let source = &rule.source_matchers;
+                let target = &rule.target_matchers;
                 let text = if rule.name.is_empty() {
                     format!("{source} inhibits {target}")
                 } else {
@@ -139,18 +140,18 @@ impl Lists {
                 Rule::new(text, &rule.position)
             })
             .collect();
-        lists
+        tables
     }
 }
 
 /// Adds routes in the plan's order: parents before children, siblings in file order.
-fn push_route(lists: &mut Lists, parent: usize, config: &RouteConfig) {
-    let place = lists.routes.len();
+fn push_route(tables: &mut RuleTables, parent: usize, config: &RouteConfig) {
+    let index = tables.routes.len();
     let intervals = config.mute_time_intervals.iter().chain(&config.active_time_intervals);
-    let text = if place == 0 { "default".to_owned() } else { short(&config.matchers) };
-    lists.routes.push((parent, Rule::new(text, &config.position), intervals.cloned().collect()));
+    let text = if index == 0 { "default".to_owned() } else { short(&config.matchers) };
+    tables.routes.push((parent, Rule::new(text, &config.position), intervals.cloned().collect()));
     for child in &config.routes {
-        push_route(lists, place, child);
+        push_route(tables, index, child);
     }
 }
 

@@ -8,7 +8,7 @@ use rusqlite::Connection;
 use rusqlite::config::DbConfig;
 use tokio::time::Instant;
 
-use super::format::file::{self, FILE};
+use super::format::file::{self, FILE_NAME};
 use super::format::gaps;
 use super::format::schema::{self, millis};
 use super::write::retention::Retention;
@@ -56,13 +56,13 @@ fn alert(name: &str, ends_at: Timestamp) -> Arc<Alert> {
     })
 }
 
-fn fact(seconds: u64, report: Report) -> Fact {
+fn event(seconds: u64, report: Report) -> Fact {
     Fact::new(later(seconds), report, &Rules::default())
 }
 
 fn fired(name: &str) -> Fact {
     let alert = alert(name, later(600));
-    fact(0, Report::Changed { hash: hash_labels(&alert.labels), alert, change: Change::Firing })
+    event(0, Report::Changed { hash: hash_labels(&alert.labels), alert, change: Change::Firing })
 }
 
 fn group() -> GroupOrigin {
@@ -88,7 +88,7 @@ fn notified(delivery: u64, seconds: u64, name: &str, answer: NotifyAnswer) -> Fa
         muted: Vec::new(),
     };
     let report = Report::Notify { request: Box::new(request), answer };
-    Fact { receipt: Some(Box::new(receipt)), ..fact(seconds, report) }
+    Fact { receipt: Some(Box::new(receipt)), ..event(seconds, report) }
 }
 
 /// Waits until a search finds `count` entries. Returns their outcomes and reasons, newest first.
@@ -109,7 +109,7 @@ fn entry(outcome: &str, reason: &str) -> (String, String) {
 }
 
 #[test]
-fn tells_who_was_notified_and_who_was_not() {
+fn records_notifications_and_suppressions() {
     let directory = tempfile::tempdir().unwrap();
     let history = start(directory.path());
     let matcher = |name: &str, value: &str| SilenceMatcher {
@@ -134,8 +134,8 @@ fn tells_who_was_notified_and_who_was_not() {
     history.record([
         fired("Disk"),
         fired("Quiet"),
-        fact(1, Report::Silence(silence)),
-        fact(
+        event(1, Report::Silence(silence)),
+        event(
             2,
             Report::Forwarded {
                 to: Destination { set: [1; 16], url: "http://am-1:9093/api/v2/alerts".into() },
@@ -144,11 +144,11 @@ fn tells_who_was_notified_and_who_was_not() {
         ),
         notified(1, 30, "Disk", NotifyAnswer::Awaited),
         notified(1, 31, "Disk", NotifyAnswer::Accepted),
-        fact(
+        event(
             32,
             Report::Muted { group: group(), reason: Suppression::Silence, alerts: vec![muted] },
         ),
-        fact(
+        event(
             100,
             Report::Changed {
                 hash: hash_labels(&resolved.labels),
@@ -172,7 +172,7 @@ fn tells_who_was_notified_and_who_was_not() {
     assert_eq!(
         (found.entries.len(), found.hours),
         (1, [(2, 2)].into()),
-        "the hours are of the whole day"
+        "hourly counts ignore `until`"
     );
     let mut since = Vec::new();
     history.visit_since(later(101), |_, labels| since.push(labels.clone())).unwrap();
@@ -181,23 +181,28 @@ fn tells_who_was_notified_and_who_was_not() {
         history.search(&Search { text: "QUIET is".to_owned(), ..Search::default() }).unwrap();
     assert_eq!(found.counts, [("silenced", 1)].into());
 
-    let past = history.past(&alert("Disk", NOW).labels, None).unwrap();
-    assert_eq!(past.alert.unwrap().labels, alert("Disk", NOW).labels);
-    assert_eq!(past.firings[0].resolved_at, Some(later(100)));
-    let events: Vec<&str> = past.events.iter().map(|event| event.outcome.as_str()).collect();
+    let alert_history = history.alert_history(&alert("Disk", NOW).labels, None).unwrap();
+    assert_eq!(alert_history.alert.unwrap().labels, alert("Disk", NOW).labels);
+    assert_eq!(alert_history.firings[0].resolved_at, Some(later(100)));
+    let events: Vec<&str> =
+        alert_history.events.iter().map(|event| event.outcome.as_str()).collect();
     assert_eq!(events, ["notified", "delivered"]);
-    let past = history.past(&alert("Quiet", NOW).labels, None).unwrap();
+    let alert_history = history.alert_history(&alert("Quiet", NOW).labels, None).unwrap();
     assert_eq!(
-        (&*past.events[0].comment, past.events[0].until),
+        (&*alert_history.events[0].comment, alert_history.events[0].until),
         ("moving disks", Some(later(7200)))
     );
-    let past = history.past(&alert("Disk", NOW).labels, Some(later(10))).unwrap();
-    assert_eq!((past.firings[0].resolved_at, past.events.len()), (None, 1), "as of then");
-    assert!(history.past(&alert("Other", NOW).labels, None).unwrap().alert.is_none());
+    let alert_history = history.alert_history(&alert("Disk", NOW).labels, Some(later(10))).unwrap();
+    assert_eq!(
+        (alert_history.firings[0].resolved_at, alert_history.events.len()),
+        (None, 1),
+        "as of then"
+    );
+    assert!(history.alert_history(&alert("Other", NOW).labels, None).unwrap().alert.is_none());
 }
 
 #[test]
-fn a_request_without_an_answer_stays_visible() {
+fn an_in_flight_request_is_pending_and_fails_at_restart() {
     let directory = tempfile::tempdir().unwrap();
     let history = start(directory.path());
     history.record([notified(1, 30, "Disk", NotifyAnswer::Awaited)]);
@@ -213,7 +218,7 @@ fn a_request_without_an_answer_stays_visible() {
     );
     history.stop();
     let history = start(directory.path());
-    history.record([fact(40, Report::Started)]);
+    history.record([event(40, Report::Started)]);
     let deadline = Instant::now() + Duration::from_secs(60);
     while outcomes(&history, &Search::default(), 2)[0].0 != "failed" {
         assert!(Instant::now() < deadline);
@@ -224,14 +229,14 @@ fn a_request_without_an_answer_stays_visible() {
 
 /// A month of annotations is too much to decompress during a query.
 #[test]
-fn alerts_are_found_by_their_labels_alone() {
+fn label_searches_do_not_read_annotations() {
     let directory = tempfile::tempdir().unwrap();
     let history = start(directory.path());
     history.record((0..1000).map(|number| fired(&format!("Alert{number}"))));
     history.record([fired("Disk"), notified(1, 30, "Disk", NotifyAnswer::Accepted)]);
     outcomes(&history, &Search::default(), 1);
     history.stop();
-    let connection = Connection::open(directory.path().join(FILE)).unwrap();
+    let connection = Connection::open(directory.path().join(FILE_NAME)).unwrap();
     connection.execute_batch("UPDATE texts SET texts = x''").unwrap();
     for text in ["{alertname=\"Disk\"}", "{team=~\"d.\",alertname=~\"Di.*\"}"] {
         let labels = MatcherMode::default().parse_list(text).unwrap().value;
@@ -247,35 +252,35 @@ fn alerts_are_found_by_their_labels_alone() {
 }
 
 #[test]
-fn what_the_fallback_sent_is_marked() {
+fn marks_fallback_notifications() {
     let directory = tempfile::tempdir().unwrap();
     let history = start(directory.path());
     history.record(["Fallback", "Usual"].map(|name| notified(1, 30, name, NotifyAnswer::Accepted)));
     outcomes(&history, &Search::default(), 2);
     let found = history.search(&Search::default()).unwrap().entries;
     assert_eq!(found.iter().map(|entry| entry.fallback).collect::<Vec<_>>(), [false, true]);
-    assert!(history.past(&alert("Fallback", NOW).labels, None).unwrap().events[0].fallback);
+    assert!(
+        history.alert_history(&alert("Fallback", NOW).labels, None).unwrap().events[0].fallback
+    );
 }
 
 #[test]
-fn a_locked_file_holds_up_nobody_and_loses_nothing() {
+fn a_locked_file_neither_blocks_nor_loses_events() {
     let directory = tempfile::tempdir().unwrap();
     let history = start(directory.path());
     history.record([notified(1, 30, "First", NotifyAnswer::Accepted)]);
     outcomes(&history, &Search::default(), 1);
-    let other = Connection::open(directory.path().join(FILE)).unwrap();
+    let other = Connection::open(directory.path().join(FILE_NAME)).unwrap();
     other.execute_batch("BEGIN IMMEDIATE").unwrap();
     for number in 2..100 {
         history.record([notified(number, 30, "Next", NotifyAnswer::Accepted)]);
     }
     let deadline = Instant::now() + Duration::from_secs(60);
     while history.health().error.is_none() {
-        assert!(Instant::now() < deadline, "the fault is said");
+        assert!(Instant::now() < deadline, "the error is never reported");
         std::thread::sleep(Duration::from_millis(20));
     }
-    assert!(
-        matches!(history.gaps().unwrap()[..], [Gap::Unwritten(since, _)] if since == later(30))
-    );
+    assert!(matches!(history.gaps().unwrap()[..], [Gap::Queued(since, _)] if since == later(30)));
     other.execute_batch("ROLLBACK").unwrap();
     while history.search(&Search::default()).unwrap().counts["notified"] < 99
         || history.health().error.is_some()
@@ -307,7 +312,7 @@ fn damaged_files_are_kept_and_never_overwritten() {
     let contents =
         ["first", "second"].map(|name| format!("{name} file that is no database").repeat(100));
     for content in &contents {
-        std::fs::write(directory.path().join(FILE), content).unwrap();
+        std::fs::write(directory.path().join(FILE_NAME), content).unwrap();
         assert_eq!(run_once(directory.path(), 30, "Disk"), ["Disk"]);
     }
     let kept = unreadable_files(directory.path());
@@ -324,7 +329,7 @@ fn damaged_files_are_kept_and_never_overwritten() {
 #[test]
 fn the_number_of_damaged_files_is_limited() {
     let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join(FILE);
+    let path = directory.path().join(FILE_NAME);
     let renamed = (0..11).map(|_| {
         std::fs::write(&path, "damaged").unwrap();
         file::set_aside(&path).is_ok()
@@ -336,14 +341,15 @@ fn the_number_of_damaged_files_is_limited() {
 #[test]
 fn a_newer_file_is_untouched_and_opens_after_the_next_upgrade() {
     let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join(FILE);
+    let path = directory.path().join(FILE_NAME);
     let set_version = |version: i64| {
         let connection = Connection::open(&path).unwrap();
         // As after a kill, the version is only in the write-ahead log.
         connection.set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, true).unwrap();
         connection.pragma_update(None, "user_version", version).unwrap();
     };
-    let bytes = || ["", "-wal"].map(|suffix| std::fs::read(file::beside(&path, suffix)).unwrap());
+    let bytes =
+        || ["", "-wal"].map(|suffix| std::fs::read(file::with_suffix(&path, suffix)).unwrap());
     run_once(directory.path(), 30, "BeforeRollback");
     set_version(schema::VERSION + 1);
     let before = bytes();
@@ -360,24 +366,25 @@ fn a_newer_file_is_untouched_and_opens_after_the_next_upgrade() {
 
 #[test]
 fn the_file_alone_is_a_backup_after_a_clean_stop() {
-    let (directory, backup) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let directory = tempfile::tempdir().unwrap();
+    let backup = tempfile::tempdir().unwrap();
     let history = start(directory.path());
     history.record([notified(1, 30, "Saved", NotifyAnswer::Accepted)]);
     outcomes(&history, &Search::default(), 1);
     // With another connection open, SQLite does not checkpoint on close.
     let _reader = history.open().unwrap();
     history.stop_within(Duration::from_mins(1));
-    std::fs::copy(directory.path().join(FILE), backup.path().join(FILE)).unwrap();
+    std::fs::copy(directory.path().join(FILE_NAME), backup.path().join(FILE_NAME)).unwrap();
     assert_eq!(run_once(backup.path(), 40, "Restored"), ["Restored", "Saved"]);
 }
 
 #[test]
-fn a_deleted_file_is_made_anew() {
+fn recreates_a_deleted_file() {
     let directory = tempfile::tempdir().unwrap();
     let history = start(directory.path());
     history.record([notified(1, 30, "Before", NotifyAnswer::Accepted)]);
     outcomes(&history, &Search::default(), 1);
-    std::fs::remove_file(directory.path().join(FILE)).unwrap();
+    std::fs::remove_file(directory.path().join(FILE_NAME)).unwrap();
     assert!(history.search(&Search::default()).unwrap().entries.is_empty());
     history.record([notified(2, 30, "After", NotifyAnswer::Accepted)]);
     outcomes(&history, &Search::default(), 1);
@@ -385,7 +392,7 @@ fn a_deleted_file_is_made_anew() {
 }
 
 #[test]
-fn what_the_journal_has_is_recorded_after_a_kill() {
+fn recovered_events_complete_rows_after_a_crash() {
     let directory = tempfile::tempdir().unwrap();
     let history = start(directory.path());
     history.record([notified(1, 30, "Disk", NotifyAnswer::Awaited)]);
@@ -398,20 +405,20 @@ fn what_the_journal_has_is_recorded_after_a_kill() {
         notified(1, 31, "Disk", NotifyAnswer::Accepted),
         fired("Late"),
         notified(2, 32, "Late", NotifyAnswer::Awaited),
-        fact(40, Report::Started),
+        event(40, Report::Started),
     ];
-    history.record(reports.map(|fact| Fact { receipt: None, ..fact }));
+    history.record(reports.map(|event| Fact { receipt: None, ..event }));
     let found = outcomes(&history, &Search::default(), 2);
     let lost = "sent; tocsin was stopped before the answer came";
     assert_eq!(
         found,
         [entry("failed", lost), entry("notified", "accepted; the answer was not kept")]
     );
-    assert_eq!(history.past(&alert("Late", NOW).labels, None).unwrap().firings.len(), 1);
+    assert_eq!(history.alert_history(&alert("Late", NOW).labels, None).unwrap().firings.len(), 1);
 }
 
 #[test]
-fn old_history_goes_and_the_disk_gets_its_room_back() {
+fn retention_removes_old_rows_and_frees_disk_space() {
     let directory = tempfile::tempdir().unwrap();
     let history = start(directory.path());
     history.record(
@@ -420,7 +427,7 @@ fn old_history_goes_and_the_disk_gets_its_room_back() {
     );
     outcomes(&history, &Search::default(), 100);
     history.stop();
-    let connection = Connection::open(directory.path().join(FILE)).unwrap();
+    let connection = Connection::open(directory.path().join(FILE_NAME)).unwrap();
     let count = |table| {
         connection
             .query_row(&format!("SELECT count(*) FROM {table}"), [], |row| row.get::<_, i64>(0))
@@ -428,34 +435,35 @@ fn old_history_goes_and_the_disk_gets_its_room_back() {
     };
     let pages =
         || connection.pragma_query_value(None, "page_count", |row| row.get::<_, i64>(0)).unwrap();
-    let (before, hour) = (pages(), Duration::from_hours(1));
-    Retention { time: hour, bytes: u64::MAX, looked_at: 0 }
+    let before = pages();
+    let hour = Duration::from_hours(1);
+    Retention { time: hour, bytes: u64::MAX, checked_at: 0 }
         .enforce(&connection, millis(later(60)))
         .unwrap();
     assert_eq!(count("notifications"), 5000);
     assert_eq!(gaps::read(&connection).unwrap(), []);
     let later = millis(later(2 * 86_400));
-    Retention { time: hour, bytes: u64::MAX, looked_at: 0 }.enforce(&connection, later).unwrap();
+    Retention { time: hour, bytes: u64::MAX, checked_at: 0 }.enforce(&connection, later).unwrap();
     assert_eq!([count("changes"), count("texts"), count("notified")], [0; 3]);
-    assert_eq!(count("notifications"), 1, "the last");
+    assert_eq!(count("notifications"), 1, "the last row is always kept");
     let cutoff = schema::timestamp(later) - hour;
     assert_eq!(gaps::read(&connection).unwrap(), [Gap::Removed(cutoff)]);
     let recorded = Recording::open(None, directory.path()).unwrap().last(hour, hour).unwrap();
-    assert_eq!(recorded.since, cutoff, "a replay does not miss what has expired");
+    assert_eq!(recorded.since, cutoff, "a replay starts after the expired period");
     assert!(pages() < before / 8, "{} of {before}", pages());
 }
 
 #[test]
-fn long_texts_fill_neither_the_file_nor_the_memory() {
+fn long_labels_are_limited_on_disk_and_in_memory() {
     let directory = tempfile::tempdir().unwrap();
     let history = start(directory.path());
     let long: String = (0..30_000).map(|_| fastrand::alphanumeric()).collect();
     history.record((0..100).map(|number| notified(number, 30, &long, NotifyAnswer::Accepted)));
     history.stop();
-    let connection = Connection::open(directory.path().join(FILE)).unwrap();
+    let connection = Connection::open(directory.path().join(FILE_NAME)).unwrap();
     let pages: i64 = connection.pragma_query_value(None, "page_count", |row| row.get(0)).unwrap();
     assert!(pages < 60, "{pages}");
-    Retention { time: Duration::MAX, bytes: 0, looked_at: 0 }
+    Retention { time: Duration::MAX, bytes: 0, checked_at: 0 }
         .enforce(&connection, millis(later(60)))
         .unwrap();
     assert_eq!(connection.query_row("SELECT count(*) FROM texts", [], |row| row.get(0)), Ok(0));
@@ -465,7 +473,7 @@ fn long_texts_fill_neither_the_file_nor_the_memory() {
 }
 
 #[test]
-fn a_rule_names_its_line() {
+fn rules_have_their_file_and_line() {
     let yaml = "\
 route:
   receiver: a
@@ -535,7 +543,7 @@ fn the_documented_queries_run() {
 #[test]
 fn an_empty_file_is_an_empty_history() {
     let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join(FILE);
+    let path = directory.path().join(FILE_NAME);
     std::fs::write(&path, "").unwrap();
     let connection = file::open_for_reading(&path).unwrap();
     let rows: i64 =
@@ -544,7 +552,7 @@ fn an_empty_file_is_an_empty_history() {
 }
 
 #[test]
-fn failures_of_one_moment_each_keep_their_reason() {
+fn simultaneous_failures_keep_separate_reasons() {
     let directory = tempfile::tempdir().unwrap();
     let history = start(directory.path());
     let failed = |delivery, error: &str| {
@@ -563,7 +571,7 @@ fn failures_of_one_moment_each_keep_their_reason() {
 }
 
 #[test]
-fn what_a_peer_notified_before_it_fired_here_belongs_to_it() {
+fn an_early_peer_notification_belongs_to_the_local_firing() {
     let directory = tempfile::tempdir().unwrap();
     let history = start(directory.path());
     let disk = alert("Disk", later(600));
@@ -574,14 +582,14 @@ fn what_a_peer_notified_before_it_fired_here_belongs_to_it() {
         integration: IntegrationId { receiver: "team".into(), kind: "webhook".into(), index: 0 },
         alerts: vec![Arc::clone(&disk)],
     };
-    history.record([fired("Disk"), fact(30, Report::NotifiedByPeer(Box::new(notification)))]);
+    history.record([fired("Disk"), event(30, Report::NotifiedByPeer(Box::new(notification)))]);
     outcomes(&history, &Search::default(), 1);
-    let events = history.past(&disk.labels, Some(later(60))).unwrap().events;
+    let events = history.alert_history(&disk.labels, Some(later(60))).unwrap().events;
     assert_eq!(events[0].reason, "by a peer of the cluster: mon-2, before it fired here");
 }
 
 #[test]
-fn what_a_peer_notified_is_there_once_although_the_alert_fires_again() {
+fn a_peer_notification_is_recorded_once_if_the_alert_fires_again() {
     let directory = tempfile::tempdir().unwrap();
     let history = start(directory.path());
     let by_peer = |starts_at| {
@@ -596,22 +604,22 @@ fn what_a_peer_notified_is_there_once_although_the_alert_fires_again() {
             },
             alerts: vec![Arc::new(Alert { starts_at, ..Alert::clone(&alert("Disk", later(600))) })],
         };
-        fact(30, Report::NotifiedByPeer(Box::new(notification)))
+        event(30, Report::NotifiedByPeer(Box::new(notification)))
     };
     history.record([fired("Disk"), by_peer(NOW), by_peer(later(5))]);
     assert_eq!(outcomes(&history, &Search::default(), 1).len(), 1);
 }
 
 #[test]
-fn a_notification_is_on_its_way_once_it_has_left() {
+fn a_notification_is_pending_only_once_it_is_sent() {
     let directory = tempfile::tempdir().unwrap();
     let history = start(directory.path());
     // The group is flushed at 30s, but the request is queued until 45s.
-    let away = fact(20, Report::Away(later(10)));
+    let away = event(20, Report::Away(later(10)));
     history.record([fired("Disk"), away, notified(1, 45, "Disk", NotifyAnswer::Accepted)]);
     outcomes(&history, &Search::default(), 1);
-    let events = |at| history.past(&alert("Disk", NOW).labels, Some(at)).unwrap().events;
+    let events = |at| history.alert_history(&alert("Disk", NOW).labels, Some(at)).unwrap().events;
     assert!(events(later(40)).is_empty());
     assert_eq!(events(later(45) - Duration::from_millis(3))[0].outcome, "pending");
-    assert!(history.gaps().unwrap().contains(&Gap::Away(later(10), later(20))));
+    assert!(history.gaps().unwrap().contains(&Gap::Downtime(later(10), later(20))));
 }

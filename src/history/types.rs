@@ -37,7 +37,7 @@ pub struct Firing {
 
 /// A notification, a decision not to notify, or a forwarding outcome.
 #[derive(Debug, Clone, Default)]
-pub struct Event {
+pub struct AlertEvent {
     pub at: Timestamp,
     /// `notified`, `resolved`, `withheld`, `failed`, `pending`, `silenced`, `inhibited` or `muted`.
     /// For an Alertmanager, an `outcome` label of `tocsin_changes_total`.
@@ -68,13 +68,13 @@ pub struct Event {
 
 /// The reason of a notification that was in flight when tocsin was killed. It is stored and
 /// compared, so it must not change.
-pub(super) const UNANSWERED: &str = "sent; tocsin was stopped before the answer came";
+pub(super) const INTERRUPTED_REASON: &str = "sent; tocsin was stopped before the answer came";
 
-impl Event {
+impl AlertEvent {
     /// Returns true if the notification failed only because tocsin was stopped.
     #[must_use]
-    pub fn is_cut_off(&self) -> bool {
-        self.reason == UNANSWERED
+    pub fn was_interrupted(&self) -> bool {
+        self.reason == INTERRUPTED_REASON
     }
 }
 
@@ -87,9 +87,9 @@ pub enum Gap {
     /// The queue overflowed while the file could not be written.
     Dropped(Timestamp, Timestamp),
     /// tocsin was down for all of this period, or for the last part of it.
-    Away(Timestamp, Timestamp),
+    Downtime(Timestamp, Timestamp),
     /// Events after this time are still queued, for the given reason.
-    Unwritten(Timestamp, String),
+    Queued(Timestamp, String),
 }
 
 impl Gap {
@@ -98,8 +98,8 @@ impl Gap {
     pub fn touches(&self, from: Timestamp, until: Timestamp) -> bool {
         match self {
             Self::Removed(before) => from < *before,
-            Self::Dropped(since, end) | Self::Away(since, end) => from < *end && *since < until,
-            Self::Unwritten(since, _) => *since < until,
+            Self::Dropped(since, end) | Self::Downtime(since, end) => from < *end && *since < until,
+            Self::Queued(since, _) => *since < until,
         }
     }
 }
@@ -123,7 +123,7 @@ impl fmt::Display for Gap {
                     shown(end)
                 )
             }
-            Self::Away(since, end) => {
+            Self::Downtime(since, end) => {
                 write!(
                     f,
                     "tocsin stopped at {} or later, and was back at {}",
@@ -131,10 +131,10 @@ impl fmt::Display for Gap {
                     shown(end)
                 )
             }
-            Self::Unwritten(since, why) if since.is_zero() => {
+            Self::Queued(since, why) if since.is_zero() => {
                 write!(f, "the history is not written yet ({why})")
             }
-            Self::Unwritten(since, why) => {
+            Self::Queued(since, why) => {
                 write!(f, "the history has nothing after {} ({why})", shown(since))
             }
         }

@@ -12,12 +12,12 @@ use http::header::{
 use hyper::body::Body as _;
 
 use super::body::{self, Body};
-use super::response::{self, Answer};
+use super::response::Response;
 
 /// Smaller responses gain little from compression.
-const SMALLEST: u64 = 1 << 10;
+const MIN_BYTES: u64 = 1 << 10;
 /// How many bytes are compressed and sent at a time.
-const PIECE: usize = 32 << 10;
+const CHUNK_BYTES: usize = 32 << 10;
 
 /// Returns true if the client accepts gzip.
 pub(crate) fn is_accepted(headers: &HeaderMap) -> bool {
@@ -31,33 +31,33 @@ pub(crate) fn is_accepted(headers: &HeaderMap) -> bool {
 }
 
 /// Compresses the response, unless it is small or already compressed.
-pub(crate) fn gzip(answer: Answer) -> Answer {
-    let headers = answer.headers();
-    let size = answer.body().size_hint().upper();
-    if size.is_some_and(|size| size < SMALLEST) || headers.contains_key(CONTENT_ENCODING) {
-        return answer;
+pub(crate) fn gzip(response: Response) -> Response {
+    let headers = response.headers();
+    let size = response.body().size_hint().upper();
+    if size.is_some_and(|size| size < MIN_BYTES) || headers.contains_key(CONTENT_ENCODING) {
+        return response;
     }
     // Browsers cache immutable files, so the best compression is worth its CPU time.
-    let is_kept =
+    let is_immutable =
         headers.get(CACHE_CONTROL).is_some_and(|how| how.as_bytes().ends_with(b"immutable"));
-    let level = if is_kept { Compression::best() } else { Compression::fast() };
+    let level = if is_immutable { Compression::best() } else { Compression::fast() };
     let encoder = GzEncoder::new(Vec::new(), level);
-    marked(answer).map(|body| {
-        let mut compressed = Compressed { body, encoder: Some(encoder), rest: Bytes::new() };
+    with_gzip_headers(response).map(|body| {
+        let mut compressed = GzipStream { body, encoder: Some(encoder), rest: Bytes::new() };
         body::from_fn(move |context| compressed.poll_chunk(context))
     })
 }
 
 /// Sets the headers of a gzip response.
-pub(crate) fn marked(mut answer: Answer) -> Answer {
-    let headers = answer.headers_mut();
+pub(crate) fn with_gzip_headers(mut response: Response) -> Response {
+    let headers = response.headers_mut();
     headers.remove(CONTENT_LENGTH);
     headers.insert(CONTENT_ENCODING, HeaderValue::from_static("gzip"));
     headers.append(VARY, HeaderValue::from_static("Accept-Encoding"));
-    answer
+    response
 }
 
-struct Compressed {
+struct GzipStream {
     body: Body,
     /// `None` once the last chunk has been sent.
     encoder: Option<GzEncoder<Vec<u8>>>,
@@ -65,7 +65,7 @@ struct Compressed {
     rest: Bytes,
 }
 
-impl Compressed {
+impl GzipStream {
     fn poll_chunk(&mut self, context: &mut Context<'_>) -> Poll<Option<Bytes>> {
         while let Some(encoder) = &mut self.encoder {
             if self.rest.is_empty() {
@@ -77,10 +77,10 @@ impl Compressed {
                 self.rest = chunk;
                 continue;
             }
-            let piece = self.rest.split_to(self.rest.len().min(PIECE));
-            if encoder.write_all(&piece).is_err() {
+            let chunk = self.rest.split_to(self.rest.len().min(CHUNK_BYTES));
+            if encoder.write_all(&chunk).is_err() {
                 self.encoder = None;
-            } else if encoder.get_ref().len() >= PIECE {
+            } else if encoder.get_ref().len() >= CHUNK_BYTES {
                 return Poll::Ready(Some(std::mem::take(encoder.get_mut()).into()));
             }
         }
@@ -93,26 +93,28 @@ mod tests {
     use std::io::Read as _;
 
     use http::StatusCode;
+    use http_body_util::BodyExt as _;
 
     use super::*;
+    use crate::api::http::response;
 
     #[tokio::test]
-    async fn long_answers_come_back_whole() {
+    async fn compresses_only_large_responses() {
         let text: String = (0..20_000).map(|number| format!("alert {number} fires,")).collect();
-        let answer = gzip(response::text(StatusCode::OK, text.clone()));
-        assert_eq!(answer.headers()[CONTENT_ENCODING], "gzip");
-        let packed = answer.into_body().collect().await.unwrap().to_bytes();
-        assert!(packed.len() < text.len() / 2);
-        let mut unpacked = String::new();
-        flate2::read::GzDecoder::new(&packed[..]).read_to_string(&mut unpacked).unwrap();
-        assert_eq!(unpacked, text);
+        let response = gzip(response::text(StatusCode::OK, text.clone()));
+        assert_eq!(response.headers()[CONTENT_ENCODING], "gzip");
+        let compressed = response.into_body().collect().await.unwrap().to_bytes();
+        assert!(compressed.len() < text.len() / 2);
+        let mut decompressed = String::new();
+        flate2::read::GzDecoder::new(&compressed[..]).read_to_string(&mut decompressed).unwrap();
+        assert_eq!(decompressed, text);
         assert!(
             !gzip(response::text(StatusCode::OK, "OK")).headers().contains_key(CONTENT_ENCODING)
         );
     }
 
     #[test]
-    fn the_client_says_what_it_takes() {
+    fn parses_accept_encoding() {
         for (codings, accepted) in [
             ("gzip", true),
             ("deflate, GZIP;q=0.5", true),

@@ -16,7 +16,7 @@ use http::header::{
 };
 use http::{Method, Request, StatusCode};
 
-use super::response::{self, Answer};
+use super::response::{self, Response};
 use crate::daemon::PageMode;
 use crate::model::Regex;
 
@@ -28,7 +28,7 @@ pub struct Origins {
     /// The hostname, and the host of the external URL.
     own_names: Vec<String>,
     /// `--web.page=read-only`
-    is_page_read_only: bool,
+    is_ui_read_only: bool,
 }
 
 impl Origins {
@@ -36,7 +36,7 @@ impl Origins {
     /// reached by one of `own_names`, an IP address, or a name without a dot.
     #[must_use]
     pub fn new(allowed: Option<Regex>, own_names: Vec<String>, page: PageMode) -> Self {
-        Self { allowed, own_names, is_page_read_only: page == PageMode::ReadOnly }
+        Self { allowed, own_names, is_ui_read_only: page == PageMode::ReadOnly }
     }
 
     fn allows(&self, origin: Option<&HeaderValue>) -> bool {
@@ -46,18 +46,19 @@ impl Origins {
     }
 
     /// Returns the reason to reject a state-changing browser request, or `None` if it is allowed.
-    pub(crate) fn refuse<B>(&self, request: &Request<B>) -> Option<String> {
+    pub(crate) fn check<B>(&self, request: &Request<B>) -> Option<String> {
         let headers = request.headers();
         let text =
             |name| headers.get(name).map(|value: &HeaderValue| value.to_str().unwrap_or("?"));
         let is_read = matches!(*request.method(), Method::GET | Method::HEAD | Method::OPTIONS);
-        let (site, origin) = (text("sec-fetch-site"), text(ORIGIN.as_str()));
+        let site = text("sec-fetch-site");
+        let origin = text(ORIGIN.as_str());
         if is_read || (site.is_none() && origin.is_none()) || self.allows(headers.get(ORIGIN)) {
             return None;
         }
         let origin = origin.unwrap_or("another site");
         match site {
-            Some("same-origin" | "none") => return self.refuse_own_page(),
+            Some("same-origin" | "none") => return self.check_own_ui(),
             Some(_) => {}
             None => {
                 let host = request
@@ -68,11 +69,11 @@ impl Origins {
                 let host = host.unwrap_or_default();
                 let page = origin.split_once("://").map_or("", |(_, page)| page);
                 if !page.eq_ignore_ascii_case(host) {
-                    if came_by_proxy(request) {
+                    if is_proxied(request) {
                         return None;
                     }
-                } else if self.is_ours(host) {
-                    return self.refuse_own_page();
+                } else if self.is_trusted_host(host) {
+                    return self.check_own_ui();
                 } else {
                     return Some(format!(
                         "{host:?} is not known as a name of this tocsin: give it in --web.external-url, or allow \
@@ -86,13 +87,13 @@ impl Origins {
         ))
     }
 
-    fn refuse_own_page(&self) -> Option<String> {
+    fn check_own_ui(&self) -> Option<String> {
         let why = "this page changes nothing here (--web.page=read-only): use amtool or the API";
-        self.is_page_read_only.then(|| why.to_owned())
+        self.is_ui_read_only.then(|| why.to_owned())
     }
 
     /// Returns true if `host`, from the `Host` header, cannot be the result of DNS rebinding.
-    fn is_ours(&self, host: &str) -> bool {
+    fn is_trusted_host(&self, host: &str) -> bool {
         let name = match host.rsplit_once(':') {
             Some((name, port)) if port.bytes().all(|digit| digit.is_ascii_digit()) => name,
             _ => host,
@@ -104,25 +105,25 @@ impl Origins {
     }
 
     /// The response to a CORS preflight request.
-    pub(crate) fn preflight(&self, headers: &HeaderMap) -> Answer {
-        let mut answer = response::empty(StatusCode::NO_CONTENT);
+    pub(crate) fn preflight(&self, headers: &HeaderMap) -> Response {
+        let mut response = response::empty(StatusCode::NO_CONTENT);
         let origin = headers.get(ORIGIN);
         if self.allows(origin) {
-            answer.headers_mut().insert(
+            response.headers_mut().insert(
                 ACCESS_CONTROL_ALLOW_METHODS,
                 HeaderValue::from_static("GET, POST, DELETE, OPTIONS"),
             );
             if let Some(wanted) = headers.get(ACCESS_CONTROL_REQUEST_HEADERS) {
-                answer.headers_mut().insert(ACCESS_CONTROL_ALLOW_HEADERS, wanted.clone());
+                response.headers_mut().insert(ACCESS_CONTROL_ALLOW_HEADERS, wanted.clone());
             }
         }
-        self.allow(answer, origin)
+        self.allow(response, origin)
     }
 
     /// Adds the headers that let `origin` read the response. If every origin is allowed, none may
     /// send the browser's credentials.
-    pub(crate) fn allow(&self, mut answer: Answer, origin: Option<&HeaderValue>) -> Answer {
-        let headers = answer.headers_mut();
+    pub(crate) fn allow(&self, mut response: Response, origin: Option<&HeaderValue>) -> Response {
+        let headers = response.headers_mut();
         headers.append(VARY, HeaderValue::from_static("Origin"));
         if self.allowed.as_ref().is_some_and(|allowed| allowed.source() == ".*") {
             headers.insert(ACCESS_CONTROL_ALLOW_ORIGIN, HeaderValue::from_static("*"));
@@ -130,7 +131,7 @@ impl Origins {
             headers.insert(ACCESS_CONTROL_ALLOW_ORIGIN, origin.clone());
             headers.insert(ACCESS_CONTROL_ALLOW_CREDENTIALS, HeaderValue::from_static("true"));
         }
-        answer
+        response
     }
 }
 
@@ -140,7 +141,7 @@ pub(crate) fn is_preflight(method: &Method, headers: &HeaderMap) -> bool {
 
 /// Returns true if the site's own server proxied the request, as karma does. The proxy sets
 /// `X-Forwarded-For`, and a browser would have needed a preflight to send this request directly.
-fn came_by_proxy<B>(request: &Request<B>) -> bool {
+fn is_proxied<B>(request: &Request<B>) -> bool {
     let headers = request.headers();
     let is_json = headers
         .get(CONTENT_TYPE)
@@ -165,7 +166,7 @@ mod tests {
     }
 
     #[test]
-    fn who_may_change_something() {
+    fn rejects_cross_site_writes() {
         let none = origins(None);
         for passes in [
             // Clients other than browsers.
@@ -185,9 +186,9 @@ mod tests {
                 ("content-type", "application/json"),
             ],
         ] {
-            assert_eq!(none.refuse(&post(passes)), None, "{passes:?}");
+            assert_eq!(none.check(&post(passes)), None, "{passes:?}");
         }
-        for refused in [
+        for rejected in [
             &[("host", "mon01:9093"), ("origin", "http://evil.example")][..],
             &[("host", "mon01:9093"), ("origin", "http://mon01:8080")],
             &[("host", "mon01:9093"), ("origin", "null")],
@@ -206,28 +207,28 @@ mod tests {
                 ("x-forwarded-for", "10.0.0.1"),
             ],
         ] {
-            let why = none.refuse(&post(refused)).unwrap_or_default();
-            assert!(why.contains("--web.cors.origin"), "{refused:?}: {why}");
+            let why = none.check(&post(rejected)).unwrap_or_default();
+            assert!(why.contains("--web.cors.origin"), "{rejected:?}: {why}");
         }
         let get = Request::get("/").header("origin", "http://evil.example").body(()).unwrap();
-        assert_eq!(none.refuse(&get), None);
+        assert_eq!(none.check(&get), None);
     }
 
     #[test]
-    fn a_page_that_is_read_only_changes_nothing() {
-        let none = Origins { is_page_read_only: true, ..origins(None) };
+    fn rejects_writes_from_a_read_only_ui() {
+        let none = Origins { is_ui_read_only: true, ..origins(None) };
         let page = [("host", "mon01"), ("origin", "http://mon01")];
         for own in [
             &page[..],
             &[("host", "x"), ("origin", "https://y"), ("sec-fetch-site", "same-origin")],
         ] {
-            assert!(none.refuse(&post(own)).unwrap_or_default().contains("--web.page"), "{own:?}");
+            assert!(none.check(&post(own)).unwrap_or_default().contains("--web.page"), "{own:?}");
         }
-        assert_eq!(none.refuse(&post(&[("host", "mon01")])), None, "amtool");
+        assert_eq!(none.check(&post(&[("host", "mon01")])), None, "amtool");
     }
 
     #[test]
-    fn allowed_pages_may_do_everything() {
+    fn allows_the_configured_origins() {
         let some = origins(Some("https?://karma\\.example(:\\d+)?"));
         let headers = |origin: &'static str| {
             HeaderMap::from_iter([(ORIGIN, HeaderValue::from_static(origin))])
@@ -238,7 +239,7 @@ mod tests {
         let evil = some.preflight(&headers("http://karma.example.evil"));
         assert!(!evil.headers().contains_key(ACCESS_CONTROL_ALLOW_ORIGIN));
         assert_eq!(
-            some.refuse(&post(&[
+            some.check(&post(&[
                 ("origin", "http://karma.example"),
                 ("sec-fetch-site", "cross-site")
             ])),

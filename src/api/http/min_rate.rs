@@ -11,41 +11,41 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::Instant;
 
 /// The time that every request and response gets, whatever its size.
-const GRACE: Duration = Duration::from_secs(10);
+const GRACE_PERIOD: Duration = Duration::from_secs(10);
 /// Each multiple of this size adds one second.
-const LEAST_RATE: usize = 16 << 10;
-const LOOK: Duration = Duration::from_secs(2);
+const MIN_BYTES_PER_SECOND: usize = 16 << 10;
+const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Returns how long the transfer of `bytes` may take.
-pub(crate) fn allowance(bytes: usize) -> Duration {
-    GRACE + Duration::from_secs((bytes / LEAST_RATE) as u64)
+pub(crate) fn time_allowed(bytes: usize) -> Duration {
+    GRACE_PERIOD + Duration::from_secs((bytes / MIN_BYTES_PER_SECOND) as u64)
 }
 
 /// Tracks how fast the client of one connection reads its responses.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Outflow(Arc<Mutex<Flow>>);
+pub(crate) struct SendMonitor(Arc<Mutex<SendState>>);
 
 #[derive(Debug, Default)]
-struct Flow {
+struct SendState {
     /// Responses whose bodies hyper has not fully consumed. With HTTP/2, they wait there for the
     /// client's flow control.
-    answers: usize,
+    responses: usize,
     /// True while writes to the connection block.
-    is_full: bool,
+    is_blocked: bool,
     /// When data started waiting to be sent. `sent` counts the bytes written since then.
     since: Option<Instant>,
     sent: usize,
 }
 
-impl Outflow {
-    fn lock(&self) -> MutexGuard<'_, Flow> {
+impl SendMonitor {
+    fn lock(&self) -> MutexGuard<'_, SendState> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn change(&self, change: impl FnOnce(&mut Flow)) {
+    fn update(&self, update: impl FnOnce(&mut SendState)) {
         let mut flow = self.lock();
-        change(&mut flow);
-        if flow.answers == 0 && !flow.is_full {
+        update(&mut flow);
+        if flow.responses == 0 && !flow.is_blocked {
             (flow.since, flow.sent) = (None, 0);
         } else if flow.since.is_none() {
             flow.since = Some(Instant::now());
@@ -53,9 +53,9 @@ impl Outflow {
     }
 
     /// Counts a response as in flight until the guard is dropped.
-    pub(crate) fn answer(&self) -> Leaving {
-        self.change(|flow| flow.answers += 1);
-        Leaving(self.clone())
+    pub(crate) fn track_response(&self) -> ResponseGuard {
+        self.update(|flow| flow.responses += 1);
+        ResponseGuard(self.clone())
     }
 
     /// Returns when the client reads too slowly, or when it has read nothing between two checks
@@ -64,51 +64,51 @@ impl Outflow {
     pub(crate) async fn too_slow(&self, others_wait: impl Fn() -> bool) {
         let mut before = None;
         loop {
-            tokio::time::sleep(LOOK).await;
+            tokio::time::sleep(CHECK_INTERVAL).await;
             let flow = self.lock();
             let Some(since) = flow.since else { continue };
-            let stands = before.replace((since, flow.sent)) == Some((since, flow.sent));
-            if since.elapsed() > allowance(flow.sent) || (stands && others_wait()) {
+            let is_stalled = before.replace((since, flow.sent)) == Some((since, flow.sent));
+            if since.elapsed() > time_allowed(flow.sent) || (is_stalled && others_wait()) {
                 return;
             }
         }
     }
 
     /// Wraps `stream` to count the bytes written to it.
-    pub(crate) fn over<S>(&self, stream: S) -> Counted<S> {
-        Counted { stream, flow: self.clone() }
+    pub(crate) fn wrap<S>(&self, stream: S) -> MonitoredStream<S> {
+        MonitoredStream { stream, flow: self.clone() }
     }
 }
 
 /// Counts one response as in flight until it is dropped.
 #[derive(Debug)]
-pub(crate) struct Leaving(Outflow);
+pub(crate) struct ResponseGuard(SendMonitor);
 
-impl Drop for Leaving {
+impl Drop for ResponseGuard {
     fn drop(&mut self) {
-        self.0.change(|flow| flow.answers -= 1);
+        self.0.update(|flow| flow.responses -= 1);
     }
 }
 
 /// A connection that reports its writes to a [`SendMonitor`].
 #[derive(Debug)]
-pub(crate) struct Counted<S> {
+pub(crate) struct MonitoredStream<S> {
     stream: S,
-    flow: Outflow,
+    flow: SendMonitor,
 }
 
-impl<S> Counted<S> {
+impl<S> MonitoredStream<S> {
     fn count(&self, written: Poll<io::Result<usize>>) -> Poll<io::Result<usize>> {
         match written {
-            Poll::Ready(Ok(bytes)) => self.flow.change(|flow| flow.sent += bytes),
+            Poll::Ready(Ok(bytes)) => self.flow.update(|flow| flow.sent += bytes),
             Poll::Ready(Err(_)) => {}
-            Poll::Pending => self.flow.change(|flow| flow.is_full = true),
+            Poll::Pending => self.flow.update(|flow| flow.is_blocked = true),
         }
         written
     }
 }
 
-impl<S: AsyncRead + Unpin> AsyncRead for Counted<S> {
+impl<S: AsyncRead + Unpin> AsyncRead for MonitoredStream<S> {
     fn poll_read(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -118,7 +118,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for Counted<S> {
     }
 }
 
-impl<S: AsyncWrite + Unpin> AsyncWrite for Counted<S> {
+impl<S: AsyncWrite + Unpin> AsyncWrite for MonitoredStream<S> {
     fn poll_write(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -131,9 +131,9 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Counted<S> {
     fn poll_write_vectored(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
-        pieces: &[io::IoSlice<'_>],
+        buffers: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        let written = Pin::new(&mut self.stream).poll_write_vectored(context, pieces);
+        let written = Pin::new(&mut self.stream).poll_write_vectored(context, buffers);
         self.count(written)
     }
 
@@ -143,7 +143,7 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Counted<S> {
 
     fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         ready!(Pin::new(&mut self.stream).poll_flush(context))?;
-        self.flow.change(|flow| flow.is_full = false);
+        self.flow.update(|flow| flow.is_blocked = false);
         Poll::Ready(Ok(()))
     }
 
@@ -159,51 +159,51 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn a_client_that_does_not_read_is_too_slow() {
-        let flow = Outflow::default();
-        let (near, mut far) = tokio::io::duplex(1_000);
-        let mut near = flow.over(near);
+    async fn detects_a_client_that_does_not_read() {
+        let flow = SendMonitor::default();
+        let (server, mut client) = tokio::io::duplex(1_000);
+        let mut server = flow.wrap(server);
         let writing = async {
-            near.write_all(&[0; 5_000]).await.unwrap();
-            near.flush().await.unwrap();
+            server.write_all(&[0; 5_000]).await.unwrap();
+            server.flush().await.unwrap();
         };
-        let began = Instant::now();
+        let started = Instant::now();
         tokio::select! {
-            () = writing => panic!("there was no room"),
-            () = flow.too_slow(|| false) => assert!(began.elapsed() >= GRACE),
+            () = writing => panic!("the write should have blocked"),
+            () = flow.too_slow(|| false) => assert!(started.elapsed() >= GRACE_PERIOD),
         }
-        far.read_exact(&mut [0; 1_000]).await.unwrap();
-        near.flush().await.unwrap();
+        client.read_exact(&mut [0; 1_000]).await.unwrap();
+        server.flush().await.unwrap();
         assert!(
-            tokio::time::timeout(GRACE * 10, flow.too_slow(|| false)).await.is_err(),
-            "nothing is on its way"
+            tokio::time::timeout(GRACE_PERIOD * 10, flow.too_slow(|| false)).await.is_err(),
+            "an idle connection is never too slow"
         );
-        let answer = flow.answer();
+        let response = flow.track_response();
         flow.too_slow(|| false).await;
-        drop(answer);
-        assert!(tokio::time::timeout(GRACE * 10, flow.too_slow(|| false)).await.is_err());
+        drop(response);
+        assert!(tokio::time::timeout(GRACE_PERIOD * 10, flow.too_slow(|| false)).await.is_err());
     }
 
     #[tokio::test(start_paused = true)]
-    async fn one_that_reads_slowly_may_go_on() {
-        let flow = Outflow::default();
-        let (near, mut far) = tokio::io::duplex(64 << 10);
-        let mut near = flow.over(near);
+    async fn tolerates_a_slow_reader_above_the_minimum_rate() {
+        let flow = SendMonitor::default();
+        let (server, mut client) = tokio::io::duplex(64 << 10);
+        let mut server = flow.wrap(server);
         let size = 2 << 20;
         let writing = async {
-            near.write_all(&vec![0; size]).await.unwrap();
-            near.flush().await.unwrap();
+            server.write_all(&vec![0; size]).await.unwrap();
+            server.flush().await.unwrap();
         };
         let reading = async {
-            let mut piece = vec![0; 64 << 10];
-            for _ in 0..size / piece.len() {
+            let mut chunk = vec![0; 64 << 10];
+            for _ in 0..size / chunk.len() {
                 tokio::time::sleep(Duration::from_secs(3)).await;
-                far.read_exact(&mut piece).await.unwrap();
+                client.read_exact(&mut chunk).await.unwrap();
             }
         };
         tokio::select! {
             _ = async { tokio::join!(writing, reading) } => {}
-            () = flow.too_slow(|| false) => panic!("it was fast enough"),
+            () = flow.too_slow(|| false) => panic!("the client reads above the minimum rate"),
         }
     }
 }

@@ -6,55 +6,56 @@ use std::time::Duration;
 use http::StatusCode;
 use tokio::sync::{Semaphore, oneshot};
 
-use super::response::{self, Answer};
+use super::response::{self, Response};
 use crate::model::{Allowance, MatcherMode, Matchers, Regex, RegexError};
 
 /// Limits the requests that compile and match regexes concurrently.
-static MATCHING: Semaphore = Semaphore::const_new(2);
+static REGEX_QUERIES: Semaphore = Semaphore::const_new(2);
 
 /// Limits the concurrent requests without regexes.
-static PLAIN: Semaphore = Semaphore::const_new(2);
+static PLAIN_QUERIES: Semaphore = Semaphore::const_new(2);
 
 /// The nice(1) value of worker threads. Under CPU contention they get about a tenth of a normal
 /// thread's share.
 const NICENESS: i32 = 10;
 
 /// Runs `work`, which may evaluate a client's regexes, on a low-priority thread.
-pub(crate) async fn matching<T: Send + 'static>(
-    work: impl FnOnce() -> Result<T, Box<Answer>> + Send + 'static,
-) -> Result<T, Box<Answer>> {
-    in_line(&MATCHING, work).await
+pub(crate) async fn run_query<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T, Box<Response>> + Send + 'static,
+) -> Result<T, Box<Response>> {
+    run_on_worker(&REGEX_QUERIES, work).await
 }
 
 /// Like [`run_query`], but a request without a regex in `filter` does not queue behind those with
 /// one. An on-call engineer who asks why an alert did not page needs a prompt response.
-pub(crate) async fn filtering<T: Send + 'static>(
+pub(crate) async fn run_filter_query<T: Send + 'static>(
     query: Query,
-    work: impl FnOnce(Query) -> Result<T, Box<Answer>> + Send + 'static,
-) -> Result<T, Box<Answer>> {
-    let has_expression = query.values("filter").any(|filter| filter.contains('~'));
-    in_line(if has_expression { &MATCHING } else { &PLAIN }, move || work(query)).await
+    work: impl FnOnce(Query) -> Result<T, Box<Response>> + Send + 'static,
+) -> Result<T, Box<Response>> {
+    let has_regex = query.values("filter").any(|filter| filter.contains('~'));
+    run_on_worker(if has_regex { &REGEX_QUERIES } else { &PLAIN_QUERIES }, move || work(query))
+        .await
 }
 
-async fn in_line<T: Send + 'static>(
-    line: &'static Semaphore,
-    work: impl FnOnce() -> Result<T, Box<Answer>> + Send + 'static,
-) -> Result<T, Box<Answer>> {
-    let turn = line.acquire().await;
-    let (answer, made) = oneshot::channel();
+async fn run_on_worker<T: Send + 'static>(
+    limit: &'static Semaphore,
+    work: impl FnOnce() -> Result<T, Box<Response>> + Send + 'static,
+) -> Result<T, Box<Response>> {
+    let permit = limit.acquire().await;
+    let (sender, receiver) = oneshot::channel();
     // The thread holds the permit, because the work continues if the client disconnects.
-    let in_turn = move || {
-        let _turn = turn;
+    let job = move || {
+        let _permit = permit;
         // On Linux, priority is per thread. If this fails, the query only delays alerts slightly.
         let _ = rustix::process::setpriority_process(None, NICENESS);
-        let _ = answer.send(work());
+        let _ = sender.send(work());
     };
     let failed =
         |why: &str| Err(Box::new(response::json_string(StatusCode::INTERNAL_SERVER_ERROR, why)));
-    if let Err(error) = thread::Builder::new().name("matching".to_owned()).spawn(in_turn) {
+    if let Err(error) = thread::Builder::new().name("matching".to_owned()).spawn(job) {
         return failed(&format!("no thread for the answer: {error}"));
     }
-    made.await.unwrap_or_else(|_| failed("the answer could not be made: the log says why"))
+    receiver.await.unwrap_or_else(|_| failed("the answer could not be made: the log says why"))
 }
 
 /// The decoded query parameters of a request.
@@ -84,7 +85,7 @@ impl Query {
 
     /// Parses the last value as a boolean. An empty or absent value is `default`, and an unknown
     /// one is false.
-    pub(crate) fn switch(&self, name: &str, default: bool) -> bool {
+    pub(crate) fn boolean(&self, name: &str, default: bool) -> bool {
         const TRUE: [&str; 10] =
             ["true", "1", "yes", "ok", "y", "on", "selected", "checked", "t", "enabled"];
         match self.last(name) {
@@ -123,21 +124,23 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_plain_question_does_not_wait_for_expressions() {
-        let _taken = MATCHING.acquire_many(2).await.unwrap();
-        assert!(filtering(Query::new(Some("filter=alertname%3DDisk")), |_| Ok(())).await.is_ok());
+    async fn plain_queries_do_not_wait_for_regex_queries() {
+        let _taken = REGEX_QUERIES.acquire_many(2).await.unwrap();
+        assert!(
+            run_filter_query(Query::new(Some("filter=alertname%3DDisk")), |_| Ok(())).await.is_ok()
+        );
     }
 
     #[test]
-    fn reads_switches_as_go_openapi_does() {
+    fn parses_booleans_as_go_openapi_does() {
         let query = Query::new(Some("a=no&a=YES&b=2&c=&d=ok"));
-        assert!(query.switch("a", false));
-        assert!(!query.switch("b", true));
-        assert!(query.switch("c", true));
-        assert!(query.switch("d", false));
-        assert!(!query.switch("e", false));
+        assert!(query.boolean("a", false));
+        assert!(!query.boolean("b", true));
+        assert!(query.boolean("c", true));
+        assert!(query.boolean("d", false));
+        assert!(!query.boolean("e", false));
     }
 }
 
 /// How long one request may spend matching labels.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(5);
+pub(crate) const MATCH_TIMEOUT: Duration = Duration::from_secs(5);

@@ -15,25 +15,25 @@ use hyper::body::Body;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-use super::min_rate::allowance;
+use super::min_rate::time_allowed;
 use crate::net::Exchange;
 
 /// The memory for request bodies, across all connections.
-const ALL_BODIES: usize = 128 << 20;
+const MAX_TOTAL_BYTES: usize = 128 << 20;
 /// The part of [`MAX_TOTAL_BYTES`] that large bodies may fill.
-const LARGE_BODIES: usize = 96 << 20;
+const MAX_LARGE_TOTAL_BYTES: usize = 96 << 20;
 /// The size above which a body is large. It is several times the size of a Prometheus batch.
-const SMALL: usize = 1 << 20;
+const SMALL_BODY_BYTES: usize = 1 << 20;
 /// The read rate of large bodies, across all connections. Reading and parsing at this rate uses
 /// only part of one CPU, which leaves the rest for other requests.
-const LARGE_PER_SECOND: u64 = 100 << 20;
+const LARGE_BYTES_PER_SECOND: u64 = 100 << 20;
 
 /// The limits on request bodies. Clones share one memory budget.
 #[derive(Debug, Clone)]
 pub struct BodyLimits {
-    room: Arc<Room>,
-    one: usize,
-    patience: Duration,
+    budget: Arc<MemoryBudget>,
+    max_bytes: usize,
+    timeout: Duration,
 }
 
 /// Why a request body could not be read.
@@ -45,7 +45,7 @@ pub enum BodyError {
     #[error("too many bytes of request bodies in flight, try again later")]
     Busy,
     #[error("the request body has not come within {0:?}")]
-    Slow(Duration),
+    Timeout(Duration),
     #[error("the request body broke off: {0}")]
     Broken(String),
 }
@@ -57,7 +57,7 @@ impl BodyError {
         match self {
             Self::TooLarge { .. } => StatusCode::PAYLOAD_TOO_LARGE,
             Self::Busy => StatusCode::SERVICE_UNAVAILABLE,
-            Self::Slow(_) => StatusCode::REQUEST_TIMEOUT,
+            Self::Timeout(_) => StatusCode::REQUEST_TIMEOUT,
             Self::Broken(_) => StatusCode::BAD_REQUEST,
         }
     }
@@ -65,12 +65,12 @@ impl BodyError {
 
 /// A complete body. Dropping it returns its memory to the budget.
 #[derive(Debug)]
-pub struct WholeBody {
+pub struct BufferedBody {
     bytes: Bytes,
-    _share: Share,
+    _reservation: Reservation,
 }
 
-impl AsRef<[u8]> for WholeBody {
+impl AsRef<[u8]> for BufferedBody {
     fn as_ref(&self) -> &[u8] {
         &self.bytes
     }
@@ -79,64 +79,64 @@ impl AsRef<[u8]> for WholeBody {
 impl BodyLimits {
     /// Each body may have up to `max_bytes` and must arrive within `timeout`.
     #[must_use]
-    pub fn new(one: usize, patience: Duration) -> Self {
-        Self { room: Arc::default(), one, patience }
+    pub fn new(max_bytes: usize, timeout: Duration) -> Self {
+        Self { budget: Arc::default(), max_bytes, timeout }
     }
 
     /// Returns the same limits, with the size of one body capped at `max_bytes`.
     #[must_use]
-    pub fn at_most(&self, one: usize) -> Self {
-        Self { one: self.one.min(one), ..self.clone() }
+    pub fn at_most(&self, max_bytes: usize) -> Self {
+        Self { max_bytes: self.max_bytes.min(max_bytes), ..self.clone() }
     }
 
-    pub async fn read<B>(&self, request: Request<B>) -> Result<WholeBody, BodyError>
+    pub async fn read<B>(&self, request: Request<B>) -> Result<BufferedBody, BodyError>
     where
         B: Body<Data = Bytes> + Unpin,
         B::Error: std::fmt::Display,
     {
         let exchange = request.extensions().get::<Arc<Exchange>>().cloned();
         let mut body = request.into_body();
-        let announced = usize::try_from(body.size_hint().lower()).unwrap_or(usize::MAX);
-        if announced > self.one {
-            return Err(BodyError::TooLarge { limit: self.one });
+        let content_length = usize::try_from(body.size_hint().lower()).unwrap_or(usize::MAX);
+        if content_length > self.max_bytes {
+            return Err(BodyError::TooLarge { limit: self.max_bytes });
         }
-        let mut share = self.room.enter();
+        let mut reservation = self.budget.reserve();
         let mut bytes = BytesMut::new();
-        let began = Instant::now();
+        let started = Instant::now();
         loop {
-            let patience = self.patience.min(allowance(bytes.len()));
+            let timeout = self.timeout.min(time_allowed(bytes.len()));
             let frame = tokio::select! {
-                frame = tokio::time::timeout_at(began + patience, body.frame()) => frame,
-                () = share.given_up.notified() => return Err(BodyError::Busy),
+                frame = tokio::time::timeout_at(started + timeout, body.frame()) => frame,
+                () = reservation.evicted.notified() => return Err(BodyError::Busy),
             };
-            let Some(frame) = frame.map_err(|_elapsed| BodyError::Slow(patience))? else { break };
+            let Some(frame) = frame.map_err(|_elapsed| BodyError::Timeout(timeout))? else { break };
             let frame = frame.map_err(|error| BodyError::Broken(error.to_string()))?;
             let Ok(data) = frame.into_data() else { continue };
-            if bytes.len() + data.len() > self.one {
-                return Err(BodyError::TooLarge { limit: self.one });
+            if bytes.len() + data.len() > self.max_bytes {
+                return Err(BodyError::TooLarge { limit: self.max_bytes });
             }
-            share.grow(data.len())?;
+            reservation.grow(data.len())?;
             // Preallocate to avoid repeated copying, but trust `Content-Length` only up to four
             // times what has arrived.
             if bytes.is_empty() {
-                bytes.reserve(announced.min(4 * data.len()));
+                bytes.reserve(content_length.min(4 * data.len()));
             }
             bytes.extend_from_slice(&data);
-            if bytes.len() > SMALL {
-                tokio::time::sleep_until(share.turn(data.len())).await;
+            if bytes.len() > SMALL_BODY_BYTES {
+                tokio::time::sleep_until(reservation.throttle(data.len())).await;
             }
         }
-        share.is_whole()?;
+        reservation.complete()?;
         if let Some(exchange) = exchange {
             exchange.is_whole();
         }
-        Ok(WholeBody { bytes: bytes.freeze(), _share: share })
+        Ok(BufferedBody { bytes: bytes.freeze(), _reservation: reservation })
     }
 }
 
 /// The memory budget that all bodies share.
 #[derive(Debug, Default)]
-struct Room(Mutex<Bodies>);
+struct MemoryBudget(Mutex<Bodies>);
 
 #[derive(Debug, Default)]
 struct Bodies {
@@ -151,40 +151,41 @@ struct Bodies {
 #[derive(Debug)]
 struct Arriving {
     size: usize,
-    given_up: Arc<Notify>,
+    evicted: Arc<Notify>,
 }
 
-impl Room {
+impl MemoryBudget {
     fn lock(&self) -> MutexGuard<'_, Bodies> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn enter(self: &Arc<Self>) -> Share {
+    fn reserve(self: &Arc<Self>) -> Reservation {
         let mut bodies = self.lock();
-        let (id, given_up) = (bodies.next, Arc::<Notify>::default());
+        let id = bodies.next;
+        let evicted = Arc::<Notify>::default();
         bodies.next += 1;
-        bodies.arriving.insert(id, Arriving { size: 0, given_up: Arc::clone(&given_up) });
-        Share { room: Arc::clone(self), id, given_up, whole: 0 }
+        bodies.arriving.insert(id, Arriving { size: 0, evicted: Arc::clone(&evicted) });
+        Reservation { budget: Arc::clone(self), id, evicted, complete_bytes: 0 }
     }
 }
 
 impl Bodies {
     /// Evicts other bodies until `more` bytes fit for body `id`, which has `size` bytes so far.
-    fn make_room(&mut self, id: u64, size: usize, more: usize) -> Result<(), BodyError> {
-        let is_large = size + more > SMALL;
-        let most = if is_large { LARGE_BODIES } else { ALL_BODIES };
-        while self.used + more > most {
+    fn evict_for(&mut self, id: u64, size: usize, more: usize) -> Result<(), BodyError> {
+        let is_large = size + more > SMALL_BODY_BYTES;
+        let limit = if is_large { MAX_LARGE_TOTAL_BYTES } else { MAX_TOTAL_BYTES };
+        while self.used + more > limit {
             // A large body never evicts a small one.
             let mut others = self
                 .arriving
                 .iter()
-                .filter(|(_, body)| body.size > if is_large { SMALL } else { 0 });
+                .filter(|(_, body)| body.size > if is_large { SMALL_BODY_BYTES } else { 0 });
             let Some((&oldest, _)) = others.next().filter(|(oldest, _)| **oldest != id) else {
                 return Err(BodyError::Busy);
             };
             if let Some(body) = self.arriving.remove(&oldest) {
                 self.used -= body.size;
-                body.given_up.notify_one();
+                body.evicted.notify_one();
             }
         }
         Ok(())
@@ -193,20 +194,20 @@ impl Bodies {
 
 /// One body's part of the memory budget.
 #[derive(Debug)]
-struct Share {
-    room: Arc<Room>,
+struct Reservation {
+    budget: Arc<MemoryBudget>,
     id: u64,
     /// Notified when the body is evicted.
-    given_up: Arc<Notify>,
+    evicted: Arc<Notify>,
     /// The size of the complete body, or 0 while it is arriving.
-    whole: usize,
+    complete_bytes: usize,
 }
 
-impl Share {
+impl Reservation {
     fn grow(&self, more: usize) -> Result<(), BodyError> {
-        let mut bodies = self.room.lock();
+        let mut bodies = self.budget.lock();
         let size = bodies.arriving.get(&self.id).ok_or(BodyError::Busy)?.size;
-        bodies.make_room(self.id, size, more)?;
+        bodies.evict_for(self.id, size, more)?;
         bodies.used += more;
         if let Some(body) = bodies.arriving.get_mut(&self.id) {
             body.size += more;
@@ -215,28 +216,28 @@ impl Share {
     }
 
     /// Accounts for `read` bytes of a large body, and returns when reading may continue.
-    fn turn(&self, read: usize) -> Instant {
-        let mut bodies = self.room.lock();
+    fn throttle(&self, read: usize) -> Instant {
+        let mut bodies = self.budget.lock();
         let now = Instant::now();
         let turn = bodies.next_large.map_or(now, |next| next.max(now));
-        let takes = Duration::from_nanos(read as u64 * 1_000_000_000 / LARGE_PER_SECOND);
+        let takes = Duration::from_nanos(read as u64 * 1_000_000_000 / LARGE_BYTES_PER_SECOND);
         bodies.next_large = Some(turn + takes);
         turn
     }
 
     /// Marks the body as complete, after which it cannot be evicted.
-    fn is_whole(&mut self) -> Result<(), BodyError> {
-        let body = self.room.lock().arriving.remove(&self.id);
-        self.whole = body.ok_or(BodyError::Busy)?.size;
+    fn complete(&mut self) -> Result<(), BodyError> {
+        let body = self.budget.lock().arriving.remove(&self.id);
+        self.complete_bytes = body.ok_or(BodyError::Busy)?.size;
         Ok(())
     }
 }
 
-impl Drop for Share {
+impl Drop for Reservation {
     fn drop(&mut self) {
-        let mut bodies = self.room.lock();
+        let mut bodies = self.budget.lock();
         let arriving = bodies.arriving.remove(&self.id).map_or(0, |body| body.size);
-        bodies.used -= arriving + self.whole;
+        bodies.used -= arriving + self.complete_bytes;
     }
 }
 
@@ -246,16 +247,19 @@ mod tests {
 
     use http_body_util::Full;
 
+    use super::*;
+    use crate::api::http::body;
+
     fn limits() -> BodyLimits {
         BodyLimits::new(100_000, Duration::from_secs(10))
     }
 
     fn used(limits: &BodyLimits) -> usize {
-        limits.room.lock().used
+        limits.budget.lock().used
     }
 
     #[tokio::test]
-    async fn reads_a_body_and_gives_its_share_back() {
+    async fn releases_the_memory_of_a_dropped_body() {
         let limits = limits();
         let body =
             limits.read(Request::new(Full::new(Bytes::from(vec![b'x'; 70_000])))).await.unwrap();
@@ -269,12 +273,12 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn large_bodies_leave_time_for_others() {
+    async fn throttles_only_large_bodies() {
         let limits = BodyLimits::new(64 << 20, Duration::from_secs(10));
-        let read = async |pieces: usize| {
-            let began = Instant::now();
-            limits.read(Request::new(chunked(pieces))).await.unwrap();
-            began.elapsed()
+        let read = async |chunks: usize| {
+            let started = Instant::now();
+            limits.read(Request::new(chunked(chunks))).await.unwrap();
+            started.elapsed()
         };
         let (large, small) = tokio::join!(read(500), read(10));
         assert!(large > Duration::from_millis(400), "{large:?}");
@@ -282,37 +286,41 @@ mod tests {
     }
 
     #[test]
-    fn who_has_been_sending_the_longest_makes_room() {
-        let room = Arc::<Room>::default();
-        let mut large: Vec<Share> = (0..3).map(|_| room.enter()).collect();
-        for share in &large {
-            share.grow(LARGE_BODIES / 3).unwrap();
+    fn evicts_the_oldest_incomplete_body() {
+        let budget = Arc::<MemoryBudget>::default();
+        let mut large: Vec<Reservation> = (0..3).map(|_| budget.reserve()).collect();
+        for reservation in &large {
+            reservation.grow(MAX_LARGE_TOTAL_BYTES / 3).unwrap();
         }
-        let small = room.enter();
-        small.grow(SMALL).unwrap();
-        let is_there = |share: &Share| room.lock().arriving.contains_key(&share.id);
-        assert!(large.iter().all(is_there), "there is a part for small ones");
-        let another = room.enter();
-        another.grow(2 * SMALL).unwrap();
+        let small = budget.reserve();
+        small.grow(SMALL_BODY_BYTES).unwrap();
+        let is_arriving =
+            |reservation: &Reservation| budget.lock().arriving.contains_key(&reservation.id);
+        assert!(large.iter().all(is_arriving), "small bodies have reserved memory");
+        let another = budget.reserve();
+        another.grow(2 * SMALL_BODY_BYTES).unwrap();
         assert!(
-            !is_there(&large[0]) && matches!(large[0].grow(1), Err(BodyError::Busy)),
-            "the oldest went"
+            !is_arriving(&large[0]) && matches!(large[0].grow(1), Err(BodyError::Busy)),
+            "the oldest body is evicted"
         );
-        assert!(is_there(&small) && is_there(&large[1]));
+        assert!(is_arriving(&small) && is_arriving(&large[1]));
 
-        for share in &mut large[1..] {
-            share.is_whole().unwrap();
+        for reservation in &mut large[1..] {
+            reservation.complete().unwrap();
         }
         drop(another);
-        let another = room.enter();
-        assert!(another.grow(LARGE_BODIES / 3 + 1).is_err(), "what is whole stays");
-        assert!(room.enter().grow(SMALL).is_ok());
+        let another = budget.reserve();
+        assert!(
+            another.grow(MAX_LARGE_TOTAL_BYTES / 3 + 1).is_err(),
+            "complete bodies are never evicted"
+        );
+        assert!(budget.reserve().grow(SMALL_BODY_BYTES).is_ok());
         drop((large, small, another));
-        assert_eq!(room.lock().used, 0);
+        assert_eq!(budget.lock().used, 0);
     }
 
     #[tokio::test(start_paused = true)]
-    async fn gives_up_on_a_sender_that_stops_in_the_middle() {
+    async fn times_out_a_stalled_sender() {
         let error =
             limits().read(Request::new(body::from_fn(|_| Poll::Pending))).await.unwrap_err();
         assert_eq!(error.status(), StatusCode::REQUEST_TIMEOUT);

@@ -12,63 +12,63 @@ use hyper::body::Frame;
 use super::body::Body;
 use crate::model::RequestError;
 
-pub type Answer = http::Response<Body>;
+pub type Response = http::Response<Body>;
 
 /// A response with a buffered body.
 #[must_use]
-pub fn whole(
+pub fn with_body(
     status: StatusCode,
     content_type: Option<&'static str>,
     body: impl Into<Bytes>,
-) -> Answer {
-    let mut answer = Answer::new(Full::new(body.into()).boxed_unsync());
-    *answer.status_mut() = status;
+) -> Response {
+    let mut response = Response::new(Full::new(body.into()).boxed_unsync());
+    *response.status_mut() = status;
     if let Some(content_type) = content_type {
-        answer.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(content_type));
+        response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(content_type));
     }
-    answer
+    response
 }
 
 #[must_use]
-pub fn empty(status: StatusCode) -> Answer {
-    whole(status, None, Bytes::new())
+pub fn empty(status: StatusCode) -> Response {
+    with_body(status, None, Bytes::new())
 }
 
 #[must_use]
-pub fn text(status: StatusCode, text: impl Into<Bytes>) -> Answer {
-    whole(status, Some("text/plain; charset=utf-8"), text)
+pub fn text(status: StatusCode, text: impl Into<Bytes>) -> Response {
+    with_body(status, Some("text/plain; charset=utf-8"), text)
 }
 
 /// A response whose body is already encoded as JSON.
 #[must_use]
-pub fn json(status: StatusCode, body: impl Into<Bytes>) -> Answer {
-    whole(status, Some("application/json"), body)
+pub fn json(status: StatusCode, body: impl Into<Bytes>) -> Response {
+    with_body(status, Some("application/json"), body)
 }
 
 /// An API v2 handler error: the message as a JSON string, followed by a newline.
 #[must_use]
-pub fn json_string(status: StatusCode, message: &str) -> Answer {
+pub fn json_string(status: StatusCode, message: &str) -> Response {
     json(status, format!("{}\n", serde_json::Value::from(message)))
 }
 
 /// The response to a request body that cannot be decoded.
 #[must_use]
-pub fn undecodable(error: &RequestError) -> Answer {
+pub fn undecodable(error: &RequestError) -> Response {
     json(StatusCode::from_u16(error.status).unwrap_or(StatusCode::BAD_REQUEST), error.to_json())
 }
 
 /// An API v2 error in the format of the go-openapi framework: `{"code":N,"message":"…"}`.
 #[must_use]
-pub fn framework_error(status: StatusCode, code: u16, message: &str) -> Answer {
+pub fn framework_error(status: StatusCode, code: u16, message: &str) -> Response {
     json(status, format!("{{\"code\":{code},\"message\":{}}}", serde_json::Value::from(message)))
 }
 
 /// Returns go-openapi's 406 response if the `Accept` header excludes JSON.
 #[must_use]
-pub fn refuse_accept(headers: &HeaderMap) -> Option<Answer> {
+pub fn check_accept(headers: &HeaderMap) -> Option<Response> {
     let accept =
         headers.get(ACCEPT).and_then(|value| value.to_str().ok()).unwrap_or_default().trim();
-    let takes_json = |range: &str| {
+    let accepts_json = |range: &str| {
         let mut parts = range.split(';').map(str::trim);
         let media = parts.next().unwrap_or_default();
         let quality = parts.find_map(|parameter| parameter.strip_prefix("q=")).unwrap_or("1");
@@ -77,7 +77,7 @@ pub fn refuse_accept(headers: &HeaderMap) -> Option<Answer> {
             .any(|known| media.eq_ignore_ascii_case(known))
             && quality.parse::<f64>().is_ok_and(|quality| quality > 0.0)
     };
-    (!accept.is_empty() && !accept.split(',').any(takes_json)).then(|| {
+    (!accept.is_empty() && !accept.split(',').any(accepts_json)).then(|| {
         let message = "unsupported media type requested, only [application/json] are available";
         framework_error(StatusCode::NOT_ACCEPTABLE, 406, message)
     })
@@ -85,7 +85,7 @@ pub fn refuse_accept(headers: &HeaderMap) -> Option<Answer> {
 
 /// Returns go-openapi's 415 response if the request body is not JSON.
 #[must_use]
-pub fn refuse_content_type(headers: &HeaderMap) -> Option<Answer> {
+pub fn check_content_type(headers: &HeaderMap) -> Option<Response> {
     let given = headers.get(CONTENT_TYPE).and_then(|value| value.to_str().ok());
     let content_type = given.unwrap_or("application/octet-stream");
     let media = content_type.split(';').next().unwrap_or_default().trim();
@@ -98,33 +98,33 @@ pub fn refuse_content_type(headers: &HeaderMap) -> Option<Answer> {
 
 /// go-openapi's response to an unsupported method on a known path.
 #[must_use]
-pub fn method_not_allowed(method: &http::Method, allowed: &'static str) -> Answer {
+pub fn method_not_allowed(method: &http::Method, allowed: &'static str) -> Response {
     let message = format!("method {method} is not allowed, but [{allowed}] are");
     with_header(framework_error(StatusCode::METHOD_NOT_ALLOWED, 405, &message), ALLOW, allowed)
 }
 
 #[must_use]
-pub fn with_header(mut answer: Answer, name: HeaderName, value: &'static str) -> Answer {
-    answer.headers_mut().insert(name, HeaderValue::from_static(value));
-    answer
+pub fn with_header(mut response: Response, name: HeaderName, value: &'static str) -> Response {
+    response.headers_mut().insert(name, HeaderValue::from_static(value));
+    response
 }
 
 #[must_use]
-pub fn no_store(answer: Answer) -> Answer {
-    with_header(answer, CACHE_CONTROL, "no-store")
+pub fn no_store(response: Response) -> Response {
+    with_header(response, CACHE_CONTROL, "no-store")
 }
 
 /// Keeps `guard` alive until the response body has been sent or dropped.
-pub(crate) fn holding<T: Send + 'static>(answer: Answer, held: T) -> Answer {
+pub(crate) fn with_guard<T: Send + 'static>(response: Response, guard: T) -> Response {
     // Unlike `body::from_fn`, this preserves the size hint.
     let hold = move |_: &Frame<Bytes>| {
-        let _held = &held;
+        let _guard = &guard;
     };
-    answer.map(|body| body.inspect_frame(hold).boxed_unsync())
+    response.map(|body| body.inspect_frame(hold).boxed_unsync())
 }
 
 /// The response of every endpoint that needs an `alertmanager.yml` when none is loaded.
-pub(crate) fn local_delivery() -> Answer {
+pub(crate) fn no_alertmanager_config() -> Response {
     json_string(
         StatusCode::NOT_FOUND,
         "no alertmanager.yml is loaded: silences have no effect here",

@@ -9,7 +9,7 @@ pub enum Route {
     /// `GET /`
     Root,
     /// `GET /ui/HASH/FILE`: a static file of the web UI
-    PageFile,
+    UiFile,
     /// `GET /-/healthy`
     Healthy,
     /// `GET /-/ready`
@@ -33,7 +33,7 @@ pub enum Route {
     /// `GET /api/v1/explain`, or `/api/v1/explain/{fingerprint}`
     Explain,
     /// `GET /api/v1/groups`: firing alerts for the web UI
-    PageGroups,
+    UiGroups,
     /// `GET /api/v1/silenced`
     Silenced,
     /// `GET /api/v1/preview/silence`
@@ -78,8 +78,8 @@ impl Route {
     /// Returns true if `--web.get-concurrency` does not apply. A rejected probe would make tocsin
     /// look dead, and one missing file leaves the web UI blank. All these responses are cheap.
     #[must_use]
-    pub(crate) const fn is_always_answered(self) -> bool {
-        matches!(self, Self::Root | Self::PageFile | Self::Healthy | Self::Ready | Self::Metrics)
+    pub(crate) const fn is_exempt_from_get_limit(self) -> bool {
+        matches!(self, Self::Root | Self::UiFile | Self::Healthy | Self::Ready | Self::Metrics)
     }
 
     /// The value of the `handler` metric label.
@@ -87,7 +87,7 @@ impl Route {
     pub const fn handler(self) -> &'static str {
         match self {
             Self::Root => "/",
-            Self::PageFile => "/ui",
+            Self::UiFile => "/ui",
             Self::Healthy => "/-/healthy",
             Self::Ready => "/-/ready",
             Self::Reload => "/-/reload",
@@ -99,7 +99,7 @@ impl Route {
             Self::HistoryCopy => "/api/v1/history/copy",
             Self::HistoryNotification => "/api/v1/history/{id}",
             Self::Explain => "/api/v1/explain",
-            Self::PageGroups => "/api/v1/groups",
+            Self::UiGroups => "/api/v1/groups",
             Self::Silenced => "/api/v1/silenced",
             Self::PreviewSilence => "/api/v1/preview/silence",
             Self::PreviewConfig => "/api/v1/preview/config",
@@ -143,7 +143,7 @@ pub fn route(method: &Method, path: &str) -> Result<Route, NoRoute> {
         "/api/v1/history" => read(Route::History),
         "/api/v1/history/copy" => read(Route::HistoryCopy),
         "/api/v1/explain" => read(Route::Explain),
-        "/api/v1/groups" => read(Route::PageGroups),
+        "/api/v1/groups" => read(Route::UiGroups),
         "/api/v1/silenced" => read(Route::Silenced),
         "/api/v1/preview/silence" => read(Route::PreviewSilence),
         "/api/v1/preview/config" if *method == Method::POST => Ok(Route::PreviewConfig),
@@ -154,7 +154,7 @@ pub fn route(method: &Method, path: &str) -> Result<Route, NoRoute> {
         }
         _ if path.starts_with("/api/v1/explain/") => read(Route::Explain),
         _ if path.starts_with("/api/v1/history/") => read(Route::HistoryNotification),
-        _ if path.starts_with("/ui/") => read(Route::PageFile),
+        _ if path.starts_with("/ui/") => read(Route::UiFile),
         _ if path.starts_with("/api/v1/silence/") => Ok(Route::RemovedV1),
         _ => Err(NoRoute::NotFound),
     }
@@ -192,7 +192,7 @@ fn api_v2(method: &Method, path: &str) -> Result<Route, NoRoute> {
 /// Strips `prefix` from `path`, or returns `None` if `path` is outside it. `prefix` is `/` or has
 /// no trailing slash.
 #[must_use]
-pub fn below_prefix<'a>(prefix: &str, path: &'a str) -> Option<&'a str> {
+pub fn strip_route_prefix<'a>(prefix: &str, path: &'a str) -> Option<&'a str> {
     if prefix == "/" {
         return Some(path);
     }
@@ -208,7 +208,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn finds_the_handler_or_says_why_not() {
+    fn routes_by_method_and_path() {
         let cases = [
             (Method::GET, "/-/healthy", Ok(Route::Healthy)),
             (Method::HEAD, "/-/ready", Ok(Route::Ready)),
@@ -226,7 +226,7 @@ mod tests {
             (Method::GET, "/api/v2/alerts/groups/", Ok(Route::Groups)),
             (Method::GET, "/api/v1/explain/97cb14bfec48497f", Ok(Route::Explain)),
             (Method::GET, "/api/v1/history/57", Ok(Route::HistoryNotification)),
-            (Method::GET, "/ui/0123/app.js", Ok(Route::PageFile)),
+            (Method::GET, "/ui/0123/app.js", Ok(Route::UiFile)),
             (Method::GET, "/nothing", Err(NoRoute::NotFound)),
         ];
         for (method, path, expected) in cases {
@@ -236,10 +236,10 @@ mod tests {
 
     #[test]
     fn strips_the_route_prefix() {
-        assert_eq!(below_prefix("/", "/metrics"), Some("/metrics"));
-        assert_eq!(below_prefix("/tocsin", "/tocsin/metrics"), Some("/metrics"));
-        assert_eq!(below_prefix("/tocsin", "/tocsin"), Some("/"));
-        assert_eq!(below_prefix("/tocsin", "/tocsins/metrics"), None);
-        assert_eq!(below_prefix("/tocsin", "/metrics"), None);
+        assert_eq!(strip_route_prefix("/", "/metrics"), Some("/metrics"));
+        assert_eq!(strip_route_prefix("/tocsin", "/tocsin/metrics"), Some("/metrics"));
+        assert_eq!(strip_route_prefix("/tocsin", "/tocsin"), Some("/"));
+        assert_eq!(strip_route_prefix("/tocsin", "/tocsins/metrics"), None);
+        assert_eq!(strip_route_prefix("/tocsin", "/metrics"), None);
     }
 }

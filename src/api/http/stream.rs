@@ -10,31 +10,31 @@ use http::header::CONTENT_TYPE;
 use tokio::time::Instant;
 
 use super::body;
-use super::response::{self, Answer};
+use super::response::{self, Response};
 use crate::in_place::in_place;
 
 /// The approximate size of a chunk.
-const PIECE: usize = 240 << 10;
+const CHUNK_BYTES: usize = 240 << 10;
 /// How many chunk buffers are kept for reuse. This many may be in flight at once.
-const KEPT: usize = 3;
+const MAX_REUSED_CHUNKS: usize = 3;
 /// How long a chunk may be filled before yielding to other tasks. Finding the silences of an alert
 /// can be slow.
-const AT_ONCE: Duration = Duration::from_millis(10);
+const TIME_SLICE: Duration = Duration::from_millis(10);
 
 /// Streams the JSON that `write` appends. `write` is called until it returns `Break`.
 pub(crate) fn json(
     write: impl FnMut(&mut Vec<u8>) -> ControlFlow<()> + Send + Unpin + 'static,
-) -> Answer {
-    let mut chunks = Pieces { write, has_ended: false, sent: VecDeque::new() };
+) -> Response {
+    let mut chunks = Chunks { write, has_ended: false, sent: VecDeque::new() };
     let body = body::from_fn(move |context| chunks.poll_chunk(context));
-    response::with_header(Answer::new(body), CONTENT_TYPE, "application/json")
+    response::with_header(Response::new(body), CONTENT_TYPE, "application/json")
 }
 
 /// Streams a JSON array. An item for which `write` appends nothing is skipped.
 pub(crate) fn list<T>(
     mut items: impl Iterator<Item = T> + Send + Unpin + 'static,
     write: impl Fn(T, &mut Vec<u8>) + Send + Unpin + 'static,
-) -> Answer {
+) -> Response {
     let mut has_begun = false;
     json(move |json| {
         let Some(item) = items.next() else {
@@ -53,36 +53,36 @@ pub(crate) fn list<T>(
     })
 }
 
-struct Pieces<W> {
+struct Chunks<W> {
     write: W,
     has_ended: bool,
     /// Sent chunks, for reuse. Fresh allocations would add a tenth to the cost of a list.
     sent: VecDeque<Bytes>,
 }
 
-impl<W: FnMut(&mut Vec<u8>) -> ControlFlow<()>> Pieces<W> {
+impl<W: FnMut(&mut Vec<u8>) -> ControlFlow<()>> Chunks<W> {
     fn poll_chunk(&mut self, context: &Context<'_>) -> Poll<Option<Bytes>> {
         if self.has_ended {
             return Poll::Ready(None);
         }
-        let mut piece =
+        let mut chunk =
             self.sent.pop_front_if(|sent| sent.is_unique()).map(Vec::from).unwrap_or_default();
-        piece.clear();
-        piece.reserve(PIECE + 4096);
+        chunk.clear();
+        chunk.reserve(CHUNK_BYTES + 4096);
         in_place(|| {
-            let began = Instant::now();
-            while !self.has_ended && piece.len() < PIECE && began.elapsed() < AT_ONCE {
-                self.has_ended = (self.write)(&mut piece).is_break();
+            let started = Instant::now();
+            while !self.has_ended && chunk.len() < CHUNK_BYTES && started.elapsed() < TIME_SLICE {
+                self.has_ended = (self.write)(&mut chunk).is_break();
             }
         });
-        if piece.is_empty() {
+        if chunk.is_empty() {
             context.waker().wake_by_ref();
             return Poll::Pending;
         }
-        let piece = Bytes::from(piece);
-        if self.sent.len() < KEPT {
-            self.sent.push_back(piece.clone());
+        let chunk = Bytes::from(chunk);
+        if self.sent.len() < MAX_REUSED_CHUNKS {
+            self.sent.push_back(chunk.clone());
         }
-        Poll::Ready(Some(piece))
+        Poll::Ready(Some(chunk))
     }
 }

@@ -14,11 +14,11 @@ use http::header::{AUTHORIZATION, WWW_AUTHENTICATE};
 use http::{Request, StatusCode};
 use tokio::time::Instant;
 
-use super::response::{self, Answer};
+use super::response::{self, Response};
 use crate::net::{Connection, Peer, WebError, WebSettings};
 
 /// How long a file must stay unchanged before it may relax security. It could be half written.
-const SETTLED: Duration = Duration::from_secs(1);
+const SETTLE_TIME: Duration = Duration::from_secs(1);
 
 /// The web configuration (`--web.config.file`).
 #[derive(Debug)]
@@ -32,11 +32,11 @@ pub struct Web {
 struct Current {
     settings: Arc<WebSettings>,
     /// The version of the file that was last read.
-    version: Option<Version>,
+    version: Option<FileVersion>,
 }
 
 /// Detects changes to a file: device, inode, size, mtime and ctime.
-type Version = (u64, u64, u64, (i64, i64), (i64, i64));
+type FileVersion = (u64, u64, u64, (i64, i64), (i64, i64));
 
 impl Web {
     /// Reads the file. Without a file, there is no authentication and no TLS.
@@ -75,7 +75,7 @@ impl Web {
         if let Ok(Ok(settings)) = &read {
             let before = Arc::clone(&current().settings);
             if settings.asks_for_less_than(&before) {
-                tokio::time::sleep(SETTLED).await;
+                tokio::time::sleep(SETTLE_TIME).await;
                 if version
                     != tokio::fs::metadata(file).await.ok().map(|metadata| self::version(&metadata))
                 {
@@ -115,9 +115,9 @@ impl Web {
         request: Request<B>,
         peer: Peer,
         handler: impl FnOnce(Request<B>) -> F,
-    ) -> Answer
+    ) -> Response
     where
-        F: Future<Output = Answer>,
+        F: Future<Output = Response>,
     {
         let settings = self.settings().await;
         if settings.limiter.as_ref().is_some_and(|limiter| !limiter.allow(Instant::now())) {
@@ -127,7 +127,7 @@ impl Web {
             Peer::Tcp(address) => address.ip().to_string(),
             Peer::Unix { uid, .. } => uid.to_string(),
         };
-        let mut answer =
+        let mut response =
             match settings.auth.check(request.headers().get(AUTHORIZATION), &from).await {
                 Ok(()) => handler(request).await,
                 Err(error) => response::with_header(
@@ -137,13 +137,13 @@ impl Web {
                 ),
             };
         for (name, value) in &settings.headers {
-            answer.headers_mut().insert(name, value.clone());
+            response.headers_mut().insert(name, value.clone());
         }
-        answer
+        response
     }
 }
 
-fn version(metadata: &std::fs::Metadata) -> Version {
+fn version(metadata: &std::fs::Metadata) -> FileVersion {
     let times =
         ((metadata.mtime(), metadata.mtime_nsec()), (metadata.ctime(), metadata.ctime_nsec()));
     (metadata.dev(), metadata.ino(), metadata.size(), times.0, times.1)

@@ -8,26 +8,26 @@ use std::sync::{Arc, Mutex, PoisonError};
 use bytes::Bytes;
 
 use super::facets::Facets;
-use crate::api::http::cache::Answers;
-use crate::api::http::response::Answer;
+use crate::api::http::cache::ResponseCache;
+use crate::api::http::response::Response;
 use crate::engine::{Held, Live, LiveAlert, LiveGroup, LiveMember, Target, muted_in_all};
-use crate::explain::Muted;
+use crate::explain::GroupMute;
 use crate::model::{Alert, AlertId, LabelSet, Silence, Timestamp};
 
 /// Holds the most recent [`AlertTable`].
 #[derive(Debug, Default)]
-pub(crate) struct Boards(Mutex<Option<Arc<Board>>>);
+pub(crate) struct AlertTableCache(Mutex<Option<Arc<AlertTable>>>);
 
-impl Boards {
+impl AlertTableCache {
     /// Returns the table for `live`, building it once for all requests. Building is slow, so call
     /// this on a worker thread.
-    pub(super) fn of(&self, live: &Arc<Live>) -> Arc<Board> {
+    pub(super) fn of(&self, live: &Arc<Live>) -> Arc<AlertTable> {
         let mut newest = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         match &*newest {
-            Some(board) if Arc::ptr_eq(&board.live, live) => Arc::clone(board),
+            Some(table) if Arc::ptr_eq(&table.live, live) => Arc::clone(table),
             _ => {
-                let board = Board::new(Arc::clone(live), newest.as_deref());
-                Arc::clone(newest.insert(Arc::new(board)))
+                let table = AlertTable::new(Arc::clone(live), newest.as_deref());
+                Arc::clone(newest.insert(Arc::new(table)))
             }
         }
     }
@@ -35,7 +35,7 @@ impl Boards {
 
 /// An alert's state in the web UI.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum State {
+pub(super) enum AlertState {
     Firing,
     /// A person has acknowledged the alert, which stops repeat notifications.
     Acknowledged,
@@ -44,7 +44,7 @@ pub(super) enum State {
     Muted,
 }
 
-impl State {
+impl AlertState {
     pub(super) const ALL: [Self; 5] =
         [Self::Firing, Self::Acknowledged, Self::Silenced, Self::Inhibited, Self::Muted];
 
@@ -108,7 +108,7 @@ impl Severity {
 /// Data derived for one alert.
 #[derive(Debug)]
 pub(super) struct Entry {
-    pub(super) state: State,
+    pub(super) state: AlertState,
     pub(super) held: Option<Held>,
     pub(super) acknowledgement: Option<Arc<Silence>>,
     pub(super) severity: Severity,
@@ -135,32 +135,32 @@ impl Row {
 }
 
 #[derive(Debug)]
-pub(super) struct Board {
+pub(super) struct AlertTable {
     pub(super) live: Arc<Live>,
     /// Parallel to [`Live::alerts`].
     pub(super) entries: Vec<Entry>,
     pub(super) rows: Vec<Row>,
     pub(super) facets: Facets,
     /// Indexed by group.
-    muted: Vec<Option<Arc<Muted>>>,
+    muted: Vec<Option<Arc<GroupMute>>>,
     /// The groups of each alert, in alert order.
     memberships: Vec<Membership>,
-    answers: Answers,
+    responses: ResponseCache,
 }
 
-impl Board {
+impl AlertTable {
     /// Builds the table, reusing from `before` what depends only on an alert's labels.
     fn new(live: Arc<Live>, before: Option<&Self>) -> Self {
         let muted = muted(&live);
-        let known = places_in(before.map_or(&[], |before| &before.live.alerts), &live.alerts);
+        let known = indexes_in(before.map_or(&[], |before| &before.live.alerts), &live.alerts);
         let memberships = memberships(&live);
-        let id_at = |place: usize| memberships.get(place).map(|(id, ..)| *id);
-        let mut rows = Rows::new(&live.groups);
+        let id_at = |index: usize| memberships.get(index).map(|(id, ..)| *id);
+        let mut rows = RowBuilder::new(&live.groups);
         let mut end = 0;
         let mut entries = Vec::with_capacity(live.alerts.len());
-        for (place, alert) in live.alerts.iter().enumerate() {
+        for (index, alert) in live.alerts.iter().enumerate() {
             let before =
-                before.zip(known[place]).map(|(before, place)| (before, &before.entries[place]));
+                before.zip(known[index]).map(|(before, index)| (before, &before.entries[index]));
             let begin = end;
             while id_at(end) == Some(alert.id) {
                 end += 1;
@@ -174,11 +174,11 @@ impl Board {
                 && muted_in_all(groups().map(|group| muted[group].as_ref())).is_some();
             entries.push(Entry {
                 state: match &held {
-                    Some(Held::Silenced(_)) => State::Silenced,
-                    Some(Held::Inhibited(_)) => State::Inhibited,
-                    None if is_muted => State::Muted,
-                    None if acknowledgement.is_some() => State::Acknowledged,
-                    None => State::Firing,
+                    Some(Held::Silenced(_)) => AlertState::Silenced,
+                    Some(Held::Inhibited(_)) => AlertState::Inhibited,
+                    None if is_muted => AlertState::Muted,
+                    None if acknowledgement.is_some() => AlertState::Acknowledged,
+                    None => AlertState::Firing,
                 },
                 held,
                 acknowledgement,
@@ -190,9 +190,17 @@ impl Board {
                 memberships: begin..end,
             });
         }
-        let (rows, facets) =
-            (rows.rows, Facets::of(&live.alerts, before.map(|before| &before.facets), &known));
-        Self { entries, rows, facets, muted, memberships, answers: Answers::default(), live }
+        let rows = rows.rows;
+        let facets = Facets::of(&live.alerts, before.map(|before| &before.facets), &known);
+        Self {
+            entries,
+            rows,
+            facets,
+            muted,
+            memberships,
+            responses: ResponseCache::default(),
+            live,
+        }
     }
 
     /// Iterates over the alerts with their indexes and entries.
@@ -202,44 +210,44 @@ impl Board {
             .iter()
             .zip(&self.entries)
             .enumerate()
-            .map(|(place, (alert, entry))| (place, alert, entry))
+            .map(|(index, (alert, entry))| (index, alert, entry))
     }
 
     /// Returns an alert's groups, each with what mutes it.
     pub(super) fn groups(
         &self,
         entry: &Entry,
-    ) -> impl Iterator<Item = (&LiveGroup, LiveMember, Option<&Muted>)> {
+    ) -> impl Iterator<Item = (&LiveGroup, LiveMember, Option<&GroupMute>)> {
         let memberships = self.memberships[entry.memberships.clone()].iter();
-        memberships.map(|(_, group, place)| {
+        memberships.map(|(_, group, index)| {
             let (group, muted) = (&self.live.groups[*group as usize], &self.muted[*group as usize]);
-            (group, group.members[*place as usize], muted.as_deref())
+            (group, group.members[*index as usize], muted.as_deref())
         })
     }
 
     /// Returns the cached response body for `key`, or builds and caches it.
-    pub(super) fn answer(
+    pub(super) fn cached(
         &self,
-        question: &str,
-        make: impl FnOnce() -> Result<Bytes, Box<Answer>>,
-    ) -> Result<Bytes, Box<Answer>> {
-        if let Some(answer) = self.answers.get(question) {
-            return Ok(answer);
+        key: &str,
+        make: impl FnOnce() -> Result<Bytes, Box<Response>>,
+    ) -> Result<Bytes, Box<Response>> {
+        if let Some(body) = self.responses.get(key) {
+            return Ok(body);
         }
-        let answer = make()?;
-        self.answers.keep(question.to_owned(), answer.clone());
-        Ok(answer)
+        let body = make()?;
+        self.responses.insert(key.to_owned(), body.clone());
+        Ok(body)
     }
 }
 
 /// Returns each alert's index in `before`. Both slices are sorted by ID.
-fn places_in(before: &[LiveAlert], alerts: &[LiveAlert]) -> Vec<Option<usize>> {
+fn indexes_in(before: &[LiveAlert], alerts: &[LiveAlert]) -> Vec<Option<usize>> {
     let mut rest = before.iter().enumerate().peekable();
-    let place = |alert: &LiveAlert| {
+    let index = |alert: &LiveAlert| {
         while rest.next_if(|(_, other)| other.id < alert.id).is_some() {}
-        rest.next_if(|(_, other)| other.id == alert.id).map(|(place, _)| place)
+        rest.next_if(|(_, other)| other.id == alert.id).map(|(index, _)| index)
     };
-    alerts.iter().map(place).collect()
+    alerts.iter().map(index).collect()
 }
 
 /// An alert's ID, the index of its group, and its index in that group. The indexes are `u32` to
@@ -249,9 +257,9 @@ type Membership = (AlertId, u32, u32);
 /// Returns all group memberships, in the order of [`Live::alerts`].
 fn memberships(live: &Live) -> Vec<Membership> {
     let mut memberships = Vec::with_capacity(live.alerts.len());
-    for (group, place) in live.groups.iter().zip(0..) {
+    for (group, index) in live.groups.iter().zip(0..) {
         memberships
-            .extend(group.members.iter().zip(0..).map(|(member, of)| (member.id, place, of)));
+            .extend(group.members.iter().zip(0..).map(|(member, of)| (member.id, index, of)));
     }
     // Each group is already sorted, and a stable sort takes advantage of such runs.
     memberships.sort();
@@ -264,41 +272,41 @@ fn memberships(live: &Live) -> Vec<Membership> {
 }
 
 /// Returns what mutes each group, computed once per route.
-fn muted(live: &Live) -> Vec<Option<Arc<Muted>>> {
+fn muted(live: &Live) -> Vec<Option<Arc<GroupMute>>> {
     let mut by_route = HashMap::new();
     let groups = live.groups.iter();
     groups
         .map(|group| {
-            let mute = || Muted::of(live, group).map(Arc::new);
+            let mute = || GroupMute::of(live, group).map(Arc::new);
             by_route.entry(Arc::as_ptr(&group.options)).or_insert_with(mute).clone()
         })
         .collect()
 }
 
 /// Assigns alerts to display rows.
-struct Rows<'a> {
+struct RowBuilder<'a> {
     rows: Vec<Row>,
     /// Indexed by group.
-    groups: Vec<RowsOfGroup>,
+    groups: Vec<GroupRow>,
     /// The rows of groups that lack an `alertname` label, by canonical group and alert name.
     by_name: HashMap<(usize, &'a str), usize>,
 }
 
-struct RowsOfGroup {
+struct GroupRow {
     /// The index of the first group with the same labels.
-    alike: usize,
+    canonical: usize,
     /// True if the group's labels include `alertname`.
-    is_named: bool,
+    has_alertname: bool,
     /// The row of such a group, once it has been created.
     row: Option<usize>,
 }
 
-impl<'a> Rows<'a> {
+impl<'a> RowBuilder<'a> {
     fn new(groups: &[LiveGroup]) -> Self {
         let mut by_labels: HashMap<&LabelSet, usize> = HashMap::with_capacity(groups.len());
-        let groups = groups.iter().enumerate().map(|(place, group)| RowsOfGroup {
-            alike: *by_labels.entry(&group.labels).or_insert(place),
-            is_named: group.labels.get("alertname").is_some(),
+        let groups = groups.iter().enumerate().map(|(index, group)| GroupRow {
+            canonical: *by_labels.entry(&group.labels).or_insert(index),
+            has_alertname: group.labels.get("alertname").is_some(),
             row: None,
         });
         Self { rows: Vec::new(), groups: groups.collect(), by_name: HashMap::new() }
@@ -314,7 +322,7 @@ impl<'a> Rows<'a> {
         groups: impl Iterator<Item = usize>,
     ) -> usize {
         let group = groups.max_by_key(|group| all[*group].labels.as_packed().len());
-        let alike = group.map_or(usize::MAX, |group| self.groups[group].alike);
+        let canonical = group.map_or(usize::MAX, |group| self.groups[group].canonical);
         let mut new = |name| {
             self.rows.push(Row {
                 group: group.map(|group| all[group].labels.clone()).unwrap_or_default(),
@@ -322,13 +330,13 @@ impl<'a> Rows<'a> {
             });
             self.rows.len() - 1
         };
-        if let Some(known) = self.groups.get_mut(alike).filter(|group| group.is_named) {
+        if let Some(known) = self.groups.get_mut(canonical).filter(|group| group.has_alertname) {
             return *known.row.get_or_insert_with(|| new(None));
         }
         let name = alert.name();
         *self
             .by_name
-            .entry((alike, name))
+            .entry((canonical, name))
             .or_insert_with(|| new((!name.is_empty()).then(|| name.into())))
     }
 }

@@ -17,10 +17,10 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-use super::error::{refuse, stopping, unreadable};
-use crate::api::http::query::{PATIENCE, matching};
+use super::error::{error_response, history_error, shutting_down};
+use crate::api::http::query::{MATCH_TIMEOUT, run_query};
 use crate::api::http::request_body::BodyLimits;
-use crate::api::http::response::{self, Answer};
+use crate::api::http::response::{self, Response};
 use crate::config::AlertmanagerFile;
 use crate::daemon::Handle;
 use crate::engine::{Live, Plan, PlanDefinition};
@@ -28,12 +28,12 @@ use crate::history::History;
 use crate::model::{Fingerprint, LabelSet, MatcherMode};
 
 /// Twice the size limit of a Kubernetes ConfigMap.
-const LARGEST: usize = 2 << 20;
+const MAX_BODY_BYTES: usize = 2 << 20;
 const DAY: Duration = Duration::from_hours(24);
-const MOST_CHANGES: usize = 100;
+const MAX_CHANGES: usize = 100;
 
 #[derive(Deserialize)]
-struct Asked {
+struct PreviewRequest {
     /// The content of the `alertmanager.yml`.
     config: String,
 }
@@ -43,40 +43,43 @@ pub(crate) async fn post<B>(
     limits: &BodyLimits,
     request: Request<B>,
     mode: MatcherMode,
-) -> Answer
+) -> Response
 where
     B: Body<Data = Bytes> + Unpin + Send,
     B::Error: std::fmt::Display,
 {
-    let body = match limits.at_most(LARGEST).read(request).await {
+    let body = match limits.at_most(MAX_BODY_BYTES).read(request).await {
         Ok(body) => body,
-        Err(error) => return *refuse(error.status(), &error.to_string()),
+        Err(error) => return *error_response(error.status(), &error.to_string()),
     };
-    let Some(live) = daemon.live().await else { return *stopping() };
+    let Some(live) = daemon.live().await else { return *shutting_down() };
     let history = daemon.history().cloned();
-    let made = matching(move || {
-        let bad =
-            |error: &dyn std::fmt::Display| refuse(StatusCode::BAD_REQUEST, &error.to_string());
-        let asked: Asked = serde_json::from_slice(body.as_ref()).map_err(|error| bad(&error))?;
+    let result = run_query(move || {
+        let bad = |error: &dyn std::fmt::Display| {
+            error_response(StatusCode::BAD_REQUEST, &error.to_string())
+        };
+        let preview: PreviewRequest =
+            serde_json::from_slice(body.as_ref()).map_err(|error| bad(&error))?;
         let file =
-            AlertmanagerFile::from_outside(Path::new("alertmanager.yml"), &asked.config, mode);
+            AlertmanagerFile::from_outside(Path::new("alertmanager.yml"), &preview.config, mode);
         let file = file.map_err(|error| bad(&error))?;
         let Some(delivery) = &live.delivery else {
-            return Err(refuse(
+            return Err(error_response(
                 StatusCode::NOT_FOUND,
                 "No alertmanager.yml is loaded: there are no routes here.",
             ));
         };
-        let (before, notices) = (delivery.plan(), &file.notices);
+        let before = delivery.plan();
+        let notices = &file.notices;
         let after = Plan::new(PlanDefinition::from_config(&file, before.options().clone()));
         let after = after.map_err(|error| bad(&error))?;
-        let mut answer = compare(before, &after, &live, history.as_ref())?;
-        answer["warnings"] = notices.iter().map(ToString::to_string).collect();
-        Ok(answer.to_string())
+        let mut report = compare(before, &after, &live, history.as_ref())?;
+        report["warnings"] = notices.iter().map(ToString::to_string).collect();
+        Ok(report.to_string())
     });
-    match made.await {
+    match result.await {
         Ok(body) => response::json(StatusCode::OK, body),
-        Err(refusal) => *refusal,
+        Err(rejection) => *rejection,
     }
 }
 
@@ -86,7 +89,7 @@ fn compare(
     after: &Plan,
     live: &Live,
     history: Option<&History>,
-) -> Result<Value, Box<Answer>> {
+) -> Result<Value, Box<Response>> {
     let mut comparison = Comparison::new(before, after);
     let mut known = HashSet::with_capacity(live.alerts.len());
     for alert in live.alerts.iter().map(|live| &live.alert) {
@@ -99,15 +102,15 @@ fn compare(
                 comparison.add(fingerprint, labels);
             }
         });
-        visited.map_err(|error| unreadable(&error))?;
+        visited.map_err(|error| history_error(&error))?;
     }
-    if comparison.began.elapsed() > PATIENCE {
-        return Err(refuse(
+    if comparison.started.elapsed() > MATCH_TIMEOUT {
+        return Err(error_response(
             StatusCode::BAD_REQUEST,
             "these routes take too long: write simpler expressions",
         ));
     }
-    Ok(comparison.show())
+    Ok(comparison.into_json())
 }
 
 type Names = Vec<Arc<str>>;
@@ -115,7 +118,7 @@ type Names = Vec<Arc<str>>;
 struct Comparison<'a> {
     before: &'a Plan,
     after: &'a Plan,
-    began: Instant,
+    started: Instant,
     alerts: usize,
     /// The number of alerts per receiver, before and after.
     receivers: BTreeMap<Arc<str>, [usize; 2]>,
@@ -126,20 +129,21 @@ struct Comparison<'a> {
 
 impl<'a> Comparison<'a> {
     fn new(before: &'a Plan, after: &'a Plan) -> Self {
-        let (receivers, changes) = (BTreeMap::new(), BTreeMap::new());
-        Self { before, after, began: Instant::now(), alerts: 0, receivers, changes }
+        let receivers = BTreeMap::new();
+        let changes = BTreeMap::new();
+        Self { before, after, started: Instant::now(), alerts: 0, receivers, changes }
     }
 
     /// Does nothing after [`MATCH_TIMEOUT`], because the request will fail.
     fn add(&mut self, fingerprint: Fingerprint, labels: &LabelSet) {
-        if self.began.elapsed() > PATIENCE {
+        if self.started.elapsed() > MATCH_TIMEOUT {
             return;
         }
         self.alerts += 1;
         let both = [self.before, self.after].map(|plan| notified(plan, labels));
-        for (place, names) in both.iter().enumerate() {
+        for (index, names) in both.iter().enumerate() {
             for name in names {
-                self.receivers.entry(Arc::clone(name)).or_default()[place] += 1;
+                self.receivers.entry(Arc::clone(name)).or_default()[index] += 1;
             }
         }
         let [before, after] = both;
@@ -151,14 +155,14 @@ impl<'a> Comparison<'a> {
 
     /// Lists the changes that leave alerts without a receiver first, then those that affect the
     /// most alerts.
-    fn show(self) -> Value {
+    fn into_json(self) -> Value {
         let receivers = self.receivers.iter();
         let receivers = receivers.map(
             |(name, [before, after])| json!({ "name": name, "before": before, "after": after }),
         );
         let mut changes: Vec<_> = self.changes.iter().collect();
         changes.sort_by_key(|((_, _, after), (alerts, _))| (!after.is_empty(), Reverse(*alerts)));
-        let shown = changes.iter().take(MOST_CHANGES).map(
+        let shown = changes.iter().take(MAX_CHANGES).map(
             |((name, before, after), (alerts, fingerprint))| {
                 json!({
                     "alertname": name,
@@ -173,7 +177,7 @@ impl<'a> Comparison<'a> {
             "alerts": self.alerts,
             "receivers": receivers.collect::<Vec<_>>(),
             "changes": shown.collect::<Vec<_>>(),
-            "more": changes.len().saturating_sub(MOST_CHANGES),
+            "more": changes.len().saturating_sub(MAX_CHANGES),
         })
     }
 }
@@ -209,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn alerts_of_which_nobody_would_be_notified_come_first() {
+    fn lists_alerts_that_lose_all_receivers_first() {
         let before = plan("{matchers: [team=x], receiver: b}");
         let after = plan(
             "{matchers: [team=x], receiver: none}, {matchers: [team=y], receiver: a, continue: true}, \
@@ -220,7 +224,7 @@ mod tests {
             let labels = LabelSet::from_iter([("alertname", "Down"), ("team", team)]);
             comparison.add(Fingerprint(number), &labels);
         }
-        let shown = comparison.show();
+        let shown = comparison.into_json();
         let change = |alerts: u32, first: u64, before: &[&str], after: &[&str]| {
             let fingerprint = Fingerprint(first);
             json!({"alertname": "Down", "alerts": alerts, "fingerprint": fingerprint, "before": before, "after": after})

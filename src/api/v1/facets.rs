@@ -8,16 +8,16 @@ use serde::Serialize;
 use crate::engine::LiveAlert;
 
 /// The labels that are most often filtered on, in display order.
-const USUAL: [&str; 8] =
+const COMMON_LABELS: [&str; 8] =
     ["severity", "team", "environment", "cluster", "namespace", "service", "alertname", "job"];
-const LABELS: usize = 7;
+const MAX_FACETS: usize = 7;
 /// How many values a facet shows when collapsed, and when expanded.
-const VALUES: usize = 6;
-const ALL_VALUES: usize = 200;
+const MAX_VALUES: usize = 6;
+const MAX_EXPANDED_VALUES: usize = 200;
 /// Longer values are not offered.
-const LONGEST: usize = 1 << 10;
+const MAX_VALUE_BYTES: usize = 1 << 10;
 /// How many alerts are sampled to choose the labels.
-const SAMPLE: usize = 200;
+const SAMPLE_SIZE: usize = 200;
 const NONE: u32 = u32::MAX;
 
 /// Each alert's value for each facet label, stored by column.
@@ -28,7 +28,7 @@ pub(super) struct Facets(Vec<Column>);
 struct Column {
     name: Box<str>,
     /// For each alert, the ID of its value or [`NONE`].
-    of: Vec<u32>,
+    value_ids: Vec<u32>,
     values: Arc<Values>,
 }
 
@@ -40,14 +40,14 @@ struct Values {
 }
 
 #[derive(Debug, Serialize)]
-pub(super) struct ShownFacet<'a> {
+pub(super) struct Facet<'a> {
     name: &'a str,
-    values: Vec<ShownValue<'a>>,
+    values: Vec<FacetValue<'a>>,
     more: usize,
 }
 
 #[derive(Debug, Serialize)]
-struct ShownValue<'a> {
+struct FacetValue<'a> {
     value: &'a str,
     count: u32,
 }
@@ -58,7 +58,7 @@ impl Facets {
     pub(super) fn of(
         alerts: &[LiveAlert],
         before: Option<&Self>,
-        places: &[Option<usize>],
+        indexes: &[Option<usize>],
     ) -> Self {
         let names = names(alerts);
         // A column keeps the values of removed alerts. Rebuild it once it has more values than
@@ -78,28 +78,31 @@ impl Facets {
         by_name.sort_unstable();
         let mut next = 0;
         while let Some(alert) = alerts.get(next) {
-            if let (Some(known), Some(place)) = (&known, places[next]) {
+            if let (Some(known), Some(index)) = (&known, indexes[next]) {
                 // Most alerts keep their neighbours, so copy whole runs.
-                let stays = |(place, now): &(usize, &Option<usize>)| **now == Some(*place);
-                let length = (place..).zip(&places[next..]).take_while(stays).count();
-                let known = known.iter().map(|column| &column.of[place..place + length]);
+                let stays = |(index, now): &(usize, &Option<usize>)| **now == Some(*index);
+                let length = (index..).zip(&indexes[next..]).take_while(stays).count();
+                let known = known.iter().map(|column| &column.value_ids[index..index + length]);
                 columns
                     .iter_mut()
                     .zip(known)
-                    .for_each(|(column, known)| column.of.extend_from_slice(known));
+                    .for_each(|(column, known)| column.value_ids.extend_from_slice(known));
                 next += length;
                 continue;
             }
-            let mut numbers = [NONE; LABELS];
+            let mut numbers = [NONE; MAX_FACETS];
             let mut rest = by_name.iter().peekable();
             for (name, value) in &alert.alert.labels {
                 // Both sequences are sorted by label name.
                 while rest.next_if(|(known, _)| **known < *name).is_some() {}
                 if let Some((_, column)) = rest.next_if(|(known, _)| **known == *name) {
-                    numbers[*column] = columns[*column].number(value);
+                    numbers[*column] = columns[*column].intern(value);
                 }
             }
-            columns.iter_mut().zip(numbers).for_each(|(column, number)| column.of.push(number));
+            columns
+                .iter_mut()
+                .zip(numbers)
+                .for_each(|(column, number)| column.value_ids.push(number));
             next += 1;
         }
         Self(columns)
@@ -107,9 +110,12 @@ impl Facets {
 
     /// Counts the most frequent values among the alerts with the indexes in `listed`. The label
     /// `expanded` gets a higher limit.
-    pub(super) fn count(&self, listed: &[usize], expanded: Option<&str>) -> Vec<ShownFacet<'_>> {
+    pub(super) fn count(&self, listed: &[usize], expanded: Option<&str>) -> Vec<Facet<'_>> {
         let facets = self.0.iter().map(|column| {
-            column.count(listed, if expanded == Some(&column.name) { ALL_VALUES } else { VALUES })
+            column.count(
+                listed,
+                if expanded == Some(&column.name) { MAX_EXPANDED_VALUES } else { MAX_VALUES },
+            )
         });
         facets.filter(|facet| !facet.values.is_empty()).collect()
     }
@@ -119,34 +125,38 @@ impl Facets {
 /// values are mostly unique is skipped.
 fn names(alerts: &[LiveAlert]) -> Vec<&str> {
     let mut found: HashMap<&str, HashMap<&str, usize>> = HashMap::new();
-    let sample = || alerts.iter().step_by(alerts.len() / SAMPLE + 1);
+    let sample = || alerts.iter().step_by(alerts.len() / SAMPLE_SIZE + 1);
     for (name, value) in sample().flat_map(|alert| &alert.alert.labels) {
         *found.entry(name).or_default().entry(value).or_default() += 1;
     }
-    let usual = |name: &str| USUAL.iter().position(|usual| *usual == name).unwrap_or(USUAL.len());
+    let common = |name: &str| {
+        COMMON_LABELS.iter().position(|common| *common == name).unwrap_or(COMMON_LABELS.len())
+    };
     let mut names: Vec<(usize, std::cmp::Reverse<usize>, &str)> = found
         .into_iter()
-        .map(|(name, values)| (usual(name), values.values().sum::<usize>(), values.len(), name))
-        .filter(|(usual, count, distinct, _)| *usual < USUAL.len() || distinct * 2 < *count)
-        .map(|(usual, count, _, name)| (usual, std::cmp::Reverse(count), name))
+        .map(|(name, values)| (common(name), values.values().sum::<usize>(), values.len(), name))
+        .filter(|(common, count, distinct, _)| {
+            *common < COMMON_LABELS.len() || distinct * 2 < *count
+        })
+        .map(|(common, count, _, name)| (common, std::cmp::Reverse(count), name))
         .collect();
     names.sort_unstable();
-    names.into_iter().take(LABELS).map(|(.., name)| name).collect()
+    names.into_iter().take(MAX_FACETS).map(|(.., name)| name).collect()
 }
 
 impl Column {
     fn new(name: &str, alerts: usize) -> Self {
-        Self { name: name.into(), of: Vec::with_capacity(alerts), values: Arc::default() }
+        Self { name: name.into(), value_ids: Vec::with_capacity(alerts), values: Arc::default() }
     }
 
     /// Interns the next alert's value. It tries the previous alert's value first, because alerts
     /// that arrived together share most labels.
-    fn number(&mut self, value: &str) -> u32 {
-        if value.len() > LONGEST {
+    fn intern(&mut self, value: &str) -> u32 {
+        if value.len() > MAX_VALUE_BYTES {
             return NONE;
         }
         let Values { names, numbers } = &*self.values;
-        let last = self.of.last().copied().unwrap_or(NONE);
+        let last = self.value_ids.last().copied().unwrap_or(NONE);
         if names.get(last as usize).is_some_and(|last| **last == *value) {
             return last;
         }
@@ -160,21 +170,21 @@ impl Column {
         number
     }
 
-    fn count(&self, listed: &[usize], most: usize) -> ShownFacet<'_> {
+    fn count(&self, listed: &[usize], limit: usize) -> Facet<'_> {
         let mut counts = vec![0; self.values.names.len()];
-        for place in listed {
-            if let Some(count) = counts.get_mut(self.of[*place] as usize) {
+        for index in listed {
+            if let Some(count) = counts.get_mut(self.value_ids[*index] as usize) {
                 *count += 1;
             }
         }
         let values = self.values.names.iter().zip(counts).filter(|(_, count)| *count > 0);
-        let mut values: Vec<_> = values.map(|(value, count)| ShownValue { value, count }).collect();
+        let mut values: Vec<_> = values.map(|(value, count)| FacetValue { value, count }).collect();
         values.sort_unstable_by(|left, right| {
             right.count.cmp(&left.count).then_with(|| left.value.cmp(right.value))
         });
-        let more = values.len().saturating_sub(most);
-        values.truncate(most);
-        ShownFacet { name: &self.name, values, more }
+        let more = values.len().saturating_sub(limit);
+        values.truncate(limit);
+        Facet { name: &self.name, values, more }
     }
 }
 
@@ -183,22 +193,22 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_value_keeps_its_number() {
+    fn interned_ids_survive_a_rebuild() {
         let mut column = Column::new("team", 4);
         for value in ["a", "a", "b", "a"] {
-            let number = column.number(value);
-            column.of.push(number);
+            let number = column.intern(value);
+            column.value_ids.push(number);
         }
         let mut next = Column { values: Arc::clone(&column.values), ..Column::new("team", 2) };
-        next.of = vec![column.of[2], NONE];
-        let number = next.number("c");
-        next.of.push(number);
+        next.value_ids = vec![column.value_ids[2], NONE];
+        let number = next.intern("c");
+        next.value_ids.push(number);
         let counted = |column: &Column, listed: &[usize]| {
             let shown = column.count(listed, 6).values.into_iter();
             shown.map(|shown| format!("{} {}", shown.value, shown.count)).collect::<Vec<_>>()
         };
         assert_eq!(counted(&column, &[0, 1, 2, 3]), ["a 3", "b 1"]);
         assert_eq!(counted(&next, &[0, 1, 2]), ["b 1", "c 1"]);
-        assert_eq!(column.values.names.len(), 2, "who reads the old one sees nothing of it");
+        assert_eq!(column.values.names.len(), 2, "the old column is unchanged");
     }
 }

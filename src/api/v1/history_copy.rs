@@ -3,27 +3,27 @@
 use bytes::Bytes;
 use tokio::sync::mpsc;
 
-use super::error::off;
+use super::error::history_disabled;
 use crate::api::http::body;
-use crate::api::http::response::Answer;
+use crate::api::http::response::Response;
 use crate::daemon::Handle;
 
 /// Reads the next chunk only after the client has consumed the previous one.
-pub(crate) fn stream(daemon: &Handle) -> Answer {
-    let Some(history) = daemon.history() else { return *off() };
-    let (sender, mut pieces) = mpsc::channel(1);
+pub(crate) fn stream(daemon: &Handle) -> Response {
+    let Some(history) = daemon.history() else { return *history_disabled() };
+    let (sender, mut chunks) = mpsc::channel(1);
     let mut rows = history.rows();
     tokio::spawn(async move {
-        while let Ok(room) = sender.reserve().await {
+        while let Ok(permit) = sender.reserve().await {
             let read = tokio::task::spawn_blocking(move || {
-                let piece = rows.next_piece();
-                (rows, piece)
+                let chunk = rows.next_piece();
+                (rows, chunk)
             });
             // On an error, the client detects the missing end marker.
-            let Ok((after, Ok(Some(piece)))) = read.await else { return };
+            let Ok((after, Ok(Some(chunk)))) = read.await else { return };
             rows = after;
-            room.send(Bytes::from(piece));
+            permit.send(Bytes::from(chunk));
         }
     });
-    Answer::new(body::from_fn(move |context| pieces.poll_recv(context)))
+    Response::new(body::from_fn(move |context| chunks.poll_recv(context)))
 }

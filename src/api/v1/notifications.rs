@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
-use super::alert_table::{Board, Entry, who_notifies};
+use super::alert_table::{AlertTable, Entry, who_notifies};
 use crate::engine::{AtAlertmanager, Held, LiveAlert, LiveGroup, LiveMember, Standing};
 use crate::explain::host;
 use crate::model::Timestamp;
@@ -13,7 +13,7 @@ use crate::model::Timestamp;
 /// The state of one summary line. Lines are sorted in variant order, so problems come first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
-enum Kind {
+enum LineState {
     Failed,
     Pending,
     Notified,
@@ -33,7 +33,7 @@ enum Kind {
 
 #[derive(Debug, Clone, Serialize)]
 pub(super) struct Notification {
-    state: Kind,
+    state: LineState,
     #[serde(skip_serializing_if = "Option::is_none")]
     receiver: Option<Arc<str>>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -58,7 +58,7 @@ pub(super) struct Notification {
 
 /// The aggregate of the alerts that share one line.
 #[derive(Default)]
-struct Sum {
+struct Summary {
     alerts: usize,
     /// The latest notification or acknowledgement.
     at: Option<Timestamp>,
@@ -71,123 +71,133 @@ struct Sum {
     error: Option<Arc<str>>,
 }
 
-type Sums = BTreeMap<(Kind, Arc<str>), Sum>;
+type Summaries = BTreeMap<(LineState, Arc<str>), Summary>;
 
 /// Returns one line for each state and receiver of the alerts at `indexes`: who was notified, who
 /// will be, and what mutes them.
-pub(super) fn notifications(board: &Board, places: &[usize]) -> Vec<Notification> {
-    let mut sums = Sums::new();
-    for place in places {
-        add(&mut sums, board, &board.live.alerts[*place], &board.entries[*place]);
+pub(super) fn notifications(table: &AlertTable, indexes: &[usize]) -> Vec<Notification> {
+    let mut summaries = Summaries::new();
+    for index in indexes {
+        add(&mut summaries, table, &table.live.alerts[*index], &table.entries[*index]);
     }
-    let lines = sums.into_iter().map(|((state, who), sum)| {
-        let is_receiver = state <= Kind::Dropped;
+    let lines = summaries.into_iter().map(|((state, name), summary)| {
+        let is_receiver = state <= LineState::Dropped;
         Notification {
             state,
-            receiver: is_receiver.then(|| Arc::clone(&who)),
-            by: (!is_receiver).then_some(who),
-            outside: sum.is_outside,
-            silence: sum.silence,
-            error: sum.error,
-            at: sum.at.map(Timestamp::to_rfc3339_millis),
-            next: sum.next.map(Timestamp::to_rfc3339_millis),
-            until: sum.until.map(Timestamp::to_rfc3339_millis),
-            count: (sum.alerts < places.len()).then_some(sum.alerts),
+            receiver: is_receiver.then(|| Arc::clone(&name)),
+            by: (!is_receiver).then_some(name),
+            outside: summary.is_outside,
+            silence: summary.silence,
+            error: summary.error,
+            at: summary.at.map(Timestamp::to_rfc3339_millis),
+            next: summary.next.map(Timestamp::to_rfc3339_millis),
+            until: summary.until.map(Timestamp::to_rfc3339_millis),
+            count: (summary.alerts < indexes.len()).then_some(summary.alerts),
         }
     });
     lines.collect()
 }
 
-fn add(sums: &mut Sums, board: &Board, alert: &LiveAlert, entry: &Entry) {
+fn add(summaries: &mut Summaries, table: &AlertTable, alert: &LiveAlert, entry: &Entry) {
     match &entry.held {
         Some(Held::Silenced(silence)) => {
-            let sum = sums.entry((Kind::Silenced, silence.created_by.as_str().into())).or_default();
-            sum.alerts += 1;
-            if sum.until < Some(silence.ends_at) {
-                (sum.until, sum.silence) =
+            let summary = summaries
+                .entry((LineState::Silenced, silence.created_by.as_str().into()))
+                .or_default();
+            summary.alerts += 1;
+            if summary.until < Some(silence.ends_at) {
+                (summary.until, summary.silence) =
                     (Some(silence.ends_at), Some(silence.id.as_str().into()));
             }
             return;
         }
         Some(Held::Inhibited(by)) => {
-            sums.entry((Kind::Inhibited, by.name().into())).or_default().alerts += 1;
+            summaries.entry((LineState::Inhibited, by.name().into())).or_default().alerts += 1;
             return;
         }
         None => {}
     }
     if let Some(acknowledgement) = &entry.acknowledgement {
-        let sum = sums
-            .entry((Kind::Acknowledged, acknowledgement.created_by.as_str().into()))
+        let summary = summaries
+            .entry((LineState::Acknowledged, acknowledgement.created_by.as_str().into()))
             .or_default();
-        sum.alerts += 1;
-        sum.at = sum.at.max(Some(acknowledgement.starts_at));
+        summary.alerts += 1;
+        summary.at = summary.at.max(Some(acknowledgement.starts_at));
     }
-    let mut is_forwarded = board.live.delivery.is_none() || alert.is_covered;
-    for (group, member, muted) in board.groups(entry) {
+    let mut is_forwarded = table.live.delivery.is_none() || alert.is_covered;
+    for (group, member, muted) in table.groups(entry) {
         if let Some(muted) = muted.filter(|_| !alert.is_covered) {
-            let sum = sums.entry((Kind::Muted, muted.names.as_str().into())).or_default();
-            sum.alerts += 1;
-            sum.until = sum.until.max(muted.until);
-            sum.is_outside = muted.is_outside;
+            let summary =
+                summaries.entry((LineState::Muted, muted.names.as_str().into())).or_default();
+            summary.alerts += 1;
+            summary.until = summary.until.max(muted.until);
+            summary.is_outside = muted.is_outside;
         } else if !group.has_integrations() && !alert.is_covered {
-            sums.entry((Kind::Nobody, Arc::clone(&group.options.receiver))).or_default().alerts +=
-                1;
+            summaries
+                .entry((LineState::Nobody, Arc::clone(&group.options.receiver)))
+                .or_default()
+                .alerts += 1;
         } else {
-            is_forwarded |= add_receiver(sums, group, alert, member);
+            is_forwarded |= add_receiver(summaries, group, alert, member);
         }
     }
     if is_forwarded {
-        add_alertmanagers(sums, board, alert);
+        add_alertmanagers(summaries, table, alert);
     }
 }
 
 /// Adds a receiver's status, which is that of its worst integration. Returns true if notifying is
 /// left to the Alertmanagers.
-fn add_receiver(sums: &mut Sums, group: &LiveGroup, alert: &LiveAlert, member: LiveMember) -> bool {
+fn add_receiver(
+    summaries: &mut Summaries,
+    group: &LiveGroup,
+    alert: &LiveAlert,
+    member: LiveMember,
+) -> bool {
     let standings = group.standings(alert, member).map(|(_, standing)| match standing {
-        Standing::Failed { next, error, .. } => (Kind::Failed, None, next, error),
-        Standing::Queued => (Kind::Pending, None, None, None),
+        Standing::Failed { next, error, .. } => (LineState::Failed, None, next, error),
+        Standing::Queued => (LineState::Pending, None, None, None),
         Standing::Pending { next } | Standing::PeersFirst { next } => {
-            (Kind::Pending, None, next, None)
+            (LineState::Pending, None, next, None)
         }
-        Standing::Notified { at, next } => (Kind::Notified, at, next, None),
-        Standing::NotifiedBefore { next, .. } => (Kind::Pending, None, next, None),
-        Standing::Withheld { at, next } => (Kind::Withheld, at, next, None),
-        Standing::Forwarded => (Kind::Sent, None, None, None),
+        Standing::Notified { at, next } => (LineState::Notified, at, next, None),
+        Standing::NotifiedBefore { next, .. } => (LineState::Pending, None, next, None),
+        Standing::Withheld { at, next } => (LineState::Withheld, at, next, None),
+        Standing::Forwarded => (LineState::Sent, None, None, None),
     });
     let Some((kind, at, next, error)) = standings.min_by_key(|(kind, ..)| *kind) else {
         return false;
     };
-    if kind == Kind::Sent {
+    if kind == LineState::Sent {
         return true;
     }
-    let sum = sums.entry((kind, Arc::clone(&group.options.receiver))).or_default();
-    sum.alerts += 1;
-    sum.at = sum.at.max(at);
-    sum.next = [sum.next, next].into_iter().flatten().min();
-    sum.error = error.or_else(|| sum.error.take());
-    kind == Kind::Withheld
+    let summary = summaries.entry((kind, Arc::clone(&group.options.receiver))).or_default();
+    summary.alerts += 1;
+    summary.at = summary.at.max(at);
+    summary.next = [summary.next, next].into_iter().flatten().min();
+    summary.error = error.or_else(|| summary.error.take());
+    kind == LineState::Withheld
 }
 
-fn add_alertmanagers(sums: &mut Sums, board: &Board, alert: &LiveAlert) {
-    if board.live.alertmanagers.is_empty() && who_notifies(&board.live) != "shadow" {
-        sums.entry((Kind::Failed, DISCOVERY.into())).or_default().alerts += 1;
+fn add_alertmanagers(summaries: &mut Summaries, table: &AlertTable, alert: &LiveAlert) {
+    if table.live.alertmanagers.is_empty() && who_notifies(&table.live) != "shadow" {
+        summaries.entry((LineState::Failed, DISCOVERY_NAME.into())).or_default().alerts += 1;
     }
     let is_dropped =
-        board.live.at_alertmanagers(alert).all(|(_, at)| matches!(at, AtAlertmanager::Nothing));
-    for (url, at) in board.live.at_alertmanagers(alert) {
+        table.live.at_alertmanagers(alert).all(|(_, at)| matches!(at, AtAlertmanager::Nothing));
+    for (url, at) in table.live.at_alertmanagers(alert) {
         let (kind, error) = match at {
-            AtAlertmanager::Pending => (Kind::Pending, None),
-            AtAlertmanager::Acknowledged => (Kind::Sent, None),
-            AtAlertmanager::Refused(reason) => (Kind::Failed, Some(reason.into())),
-            AtAlertmanager::Nothing if is_dropped => (Kind::Dropped, None),
+            AtAlertmanager::Pending => (LineState::Pending, None),
+            AtAlertmanager::Acknowledged => (LineState::Sent, None),
+            AtAlertmanager::Refused(reason) => (LineState::Failed, Some(reason.into())),
+            AtAlertmanager::Nothing if is_dropped => (LineState::Dropped, None),
             AtAlertmanager::Nothing => continue,
         };
-        let sum = sums.entry((kind, host(url).into())).or_default();
-        sum.alerts += 1;
-        sum.error = error.or_else(|| sum.error.take());
+        let summary = summaries.entry((kind, host(url).into())).or_default();
+        summary.alerts += 1;
+        summary.error = error.or_else(|| summary.error.take());
     }
 }
 
 /// The name under which the failure to discover any Alertmanager is listed.
-pub(super) const DISCOVERY: &str = "The discovery of Alertmanagers";
+pub(super) const DISCOVERY_NAME: &str = "The discovery of Alertmanagers";

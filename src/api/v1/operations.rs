@@ -5,16 +5,16 @@ use std::collections::HashSet;
 use http::StatusCode;
 use serde_json::json;
 
-use super::error::stopping;
+use super::error::shutting_down;
 use super::params::filter;
-use crate::api::http::query::{Query, matching};
-use crate::api::http::response::{self, Answer};
+use crate::api::http::query::{Query, run_query};
+use crate::api::http::response::{self, Response};
 use crate::daemon::Handle;
 use crate::explain::RelabelDrops;
 use crate::model::MatcherMode;
 
 /// `GET /` for clients other than browsers: a short usage hint.
-pub(crate) fn root() -> Answer {
+pub(crate) fn root() -> Response {
     response::text(
         StatusCode::OK,
         "tocsin: point Prometheus, amtool, karma and other clients at /api/v2 of this address \
@@ -23,12 +23,12 @@ pub(crate) fn root() -> Answer {
 }
 
 /// `GET /-/healthy`, with the same body as Alertmanager's.
-pub fn healthy() -> Answer {
+pub fn healthy() -> Response {
     response::text(StatusCode::OK, "OK")
 }
 
 /// `GET /-/ready`. With `?verbose`, also lists the state of each component.
-pub(crate) async fn ready(daemon: &Handle, query: Option<&str>) -> Answer {
+pub(crate) async fn ready(daemon: &Handle, query: Option<&str>) -> Response {
     let readiness = daemon.readiness();
     let status = if readiness.ready { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
     let verbose = query.is_some_and(|query| {
@@ -49,7 +49,7 @@ pub(crate) async fn ready(daemon: &Handle, query: Option<&str>) -> Answer {
 }
 
 /// `POST /-/reload`. Waits for the reload, and responds as Prometheus does.
-pub(crate) async fn reload(daemon: &Handle) -> Answer {
+pub(crate) async fn reload(daemon: &Handle) -> Response {
     match daemon.reload().await {
         Ok(()) => response::empty(StatusCode::OK),
         Err(error) => response::text(
@@ -60,7 +60,7 @@ pub(crate) async fn reload(daemon: &Handle) -> Answer {
 }
 
 /// `GET /api/v1/alertmanagers`, in Prometheus's format.
-pub(crate) fn alertmanagers(daemon: &Handle) -> Answer {
+pub(crate) fn alertmanagers(daemon: &Handle) -> Response {
     let (active, dropped) = daemon.alertmanagers();
     let list =
         |urls: Vec<String>| urls.into_iter().map(|url| json!({ "url": url })).collect::<Vec<_>>();
@@ -75,7 +75,7 @@ pub(crate) fn alertmanagers(daemon: &Handle) -> Answer {
 }
 
 /// `GET /api/v1/queues`.
-pub(crate) async fn queues(daemon: &Handle, drops: &RelabelDrops) -> Answer {
+pub(crate) async fn queues(daemon: &Handle, drops: &RelabelDrops) -> Response {
     let mut queues = daemon.queues().await;
     queues["relabelDrops"] = json!(drops.list());
     let body = json!({ "status": "success", "data": queues });
@@ -88,16 +88,17 @@ pub(crate) async fn retry_rejected(
     daemon: &Handle,
     query: Option<&str>,
     mode: MatcherMode,
-) -> Answer {
-    let (query, mut wanted) = (Query::new(query), daemon.rejected().await);
-    let chosen = matching(move || {
+) -> Response {
+    let query = Query::new(query);
+    let mut wanted = daemon.rejected().await;
+    let selected = run_query(move || {
         let matchers = filter(&query, mode)?;
         wanted.retain(|labels| matchers.passes_filter(labels));
         Ok(wanted)
     });
-    let wanted = match chosen.await {
+    let wanted = match selected.await {
         Ok(wanted) => wanted,
-        Err(refusal) => return *refusal,
+        Err(rejection) => return *rejection,
     };
     let rejected = wanted.iter().collect::<HashSet<_>>().len();
     match daemon.retry_rejected(wanted).await {
@@ -105,12 +106,12 @@ pub(crate) async fn retry_rejected(
             StatusCode::OK,
             json!({ "retried": retried, "over": rejected - retried }).to_string(),
         ),
-        None => *stopping(),
+        None => *shutting_down(),
     }
 }
 
 /// Alertmanager's response for its removed API v1, plus the setting that fixes it.
-pub(crate) fn removed_v1() -> Answer {
+pub(crate) fn removed_v1() -> Response {
     let error = "The Alertmanager v1 API was deprecated in version 0.16.0 and is removed as of version 0.27.0 \
                  - please use the equivalent route in the v2 API: /api/v2/alerts \
                  (in a prometheus.yml, `api_version: v2`)";

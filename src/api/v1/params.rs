@@ -2,28 +2,28 @@
 
 use http::StatusCode;
 
-use super::error::refuse;
+use super::error::error_response;
 use crate::api::http::query::Query;
-use crate::api::http::response::Answer;
+use crate::api::http::response::Response;
 use crate::daemon::Handle;
 use crate::model::{Allowance, MatcherMode, Matchers, Timestamp};
 
 /// Parses the `filter` parameter as a list of matchers.
-pub(crate) fn filter(query: &Query, mode: MatcherMode) -> Result<Matchers, Box<Answer>> {
+pub(crate) fn filter(query: &Query, mode: MatcherMode) -> Result<Matchers, Box<Response>> {
     let filter = query.last("filter").unwrap_or_default();
     if filter.trim().is_empty() {
         return Ok(Matchers::default());
     }
     let matchers = mode.parse_filters(filter, &mut Allowance::default());
-    matchers.map_err(|error| refuse(StatusCode::BAD_REQUEST, &error.to_string()))
+    matchers.map_err(|error| error_response(StatusCode::BAD_REQUEST, &error.to_string()))
 }
 
 /// Parses an optional query parameter as a timestamp.
-pub(super) fn time(query: &Query, name: &str) -> Result<Option<Timestamp>, Box<Answer>> {
+pub(super) fn time(query: &Query, name: &str) -> Result<Option<Timestamp>, Box<Response>> {
     let text = query.last(name).filter(|text| !text.is_empty());
-    text.map(Timestamp::parse)
-        .transpose()
-        .map_err(|error| refuse(StatusCode::BAD_REQUEST, &format!("{name} is no time: {error}")))
+    text.map(Timestamp::parse).transpose().map_err(|error| {
+        error_response(StatusCode::BAD_REQUEST, &format!("{name} is no time: {error}"))
+    })
 }
 
 /// Returns true if a cluster peer may send notifications instead of this instance.

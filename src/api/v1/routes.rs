@@ -3,10 +3,10 @@
 use http::{HeaderMap, StatusCode};
 use serde_json::{Value, json};
 
-use super::error::refuse;
-use crate::api::http::etag::tagged_json;
-use crate::api::http::query::{Query, matching};
-use crate::api::http::response::Answer;
+use super::error::error_response;
+use crate::api::http::etag::json_with_etag;
+use crate::api::http::query::{Query, run_query};
+use crate::api::http::response::Response;
 use crate::daemon::Handle;
 use crate::engine::{Plan, Route};
 use crate::model::{Allowance, GroupBy, LabelSet, MatchType, MatcherMode, format_duration};
@@ -16,44 +16,45 @@ pub(crate) async fn show(
     query: Option<&str>,
     headers: &HeaderMap,
     mode: MatcherMode,
-) -> Answer {
+) -> Response {
     let Some(delivery) = daemon.delivery().await else {
-        return *refuse(
+        return *error_response(
             StatusCode::NOT_FOUND,
             "No alertmanager.yml is loaded: there are no routes here.",
         );
     };
     let query = Query::new(query);
-    let made = matching(move || {
+    let result = run_query(move || {
         let labels = labels(query.last("filter").unwrap_or_default(), mode)?;
         let plan = delivery.plan();
         let matched = if labels.is_empty() { Vec::new() } else { plan.routes.matching(&labels) };
         let matched =
-            matched.into_iter().filter_map(|place| plan.routes.get(place)).map(|route| &route.id);
+            matched.into_iter().filter_map(|index| plan.routes.get(index)).map(|route| &route.id);
         Ok(json!({ "tree": tree(plan, 0), "matched": matched.collect::<Vec<_>>() }).to_string())
     });
-    match made.await {
-        Ok(body) => tagged_json(headers, body),
-        Err(refusal) => *refusal,
+    match result.await {
+        Ok(body) => json_with_etag(headers, body),
+        Err(rejection) => *rejection,
     }
 }
 
 /// Parses a list of `=` matchers as a label set.
-fn labels(filter: &str, mode: MatcherMode) -> Result<LabelSet, Box<Answer>> {
+fn labels(filter: &str, mode: MatcherMode) -> Result<LabelSet, Box<Response>> {
     if filter.trim().is_empty() {
         return Ok(LabelSet::default());
     }
     let matchers = mode.parse_filters(filter, &mut Allowance::default());
-    let matchers = matchers.map_err(|error| refuse(StatusCode::BAD_REQUEST, &error.to_string()))?;
+    let matchers =
+        matchers.map_err(|error| error_response(StatusCode::BAD_REQUEST, &error.to_string()))?;
     if let Some(other) = matchers.iter().find(|matcher| matcher.kind() != MatchType::Equal) {
         let why = format!("{other} says no label: write the alert's labels as name=\"value\"");
-        return Err(refuse(StatusCode::BAD_REQUEST, &why));
+        return Err(error_response(StatusCode::BAD_REQUEST, &why));
     }
     Ok(matchers.iter().map(|matcher| (matcher.name(), matcher.value())).collect())
 }
 
-fn tree(plan: &Plan, place: usize) -> Value {
-    let Some(route) = plan.routes.get(place) else { return Value::Null };
+fn tree(plan: &Plan, index: usize) -> Value {
+    let Some(route) = plan.routes.get(index) else { return Value::Null };
     let Route { options, .. } = route;
     let matchers =
         if route.matchers.is_empty() { String::new() } else { route.matchers.to_string() };

@@ -3,15 +3,15 @@
 use http::StatusCode;
 use tokio::time::Instant;
 
-use super::alert_table::{Board, Entry};
-use super::error::refuse;
+use super::alert_table::{AlertTable, Entry};
+use super::error::error_response;
 use super::params::filter;
-use crate::api::http::query::{PATIENCE, Query};
-use crate::api::http::response::Answer;
+use crate::api::http::query::{MATCH_TIMEOUT, Query};
+use crate::api::http::response::Response;
 use crate::model::{Alert, MatcherMode, Matchers};
 
 /// How many alerts are matched between two checks of the timeout.
-const AT_ONCE: usize = 256;
+const TIMEOUT_CHECK_EVERY: usize = 256;
 
 pub(super) struct Selection {
     pub(super) matchers: Matchers,
@@ -21,7 +21,7 @@ pub(super) struct Selection {
 }
 
 impl Selection {
-    pub(super) fn read(query: &Query, mode: MatcherMode) -> Result<Self, Box<Answer>> {
+    pub(super) fn read(query: &Query, mode: MatcherMode) -> Result<Self, Box<Response>> {
         Ok(Self {
             matchers: filter(query, mode)?,
             text: query.last("text").unwrap_or_default().trim().to_lowercase(),
@@ -30,27 +30,27 @@ impl Selection {
     }
 
     /// Returns the indexes of the selected alerts.
-    pub(super) fn find(&self, board: &Board) -> Result<Vec<usize>, Box<Answer>> {
-        let began = Instant::now();
+    pub(super) fn find(&self, table: &AlertTable) -> Result<Vec<usize>, Box<Response>> {
+        let started = Instant::now();
         let mut found = Vec::new();
-        for (place, alert, entry) in board.alerts() {
-            if place % AT_ONCE == 0 && began.elapsed() > PATIENCE {
+        for (index, alert, entry) in table.alerts() {
+            if index % TIMEOUT_CHECK_EVERY == 0 && started.elapsed() > MATCH_TIMEOUT {
                 let why = "the filters take too long: write simpler expressions";
-                return Err(refuse(StatusCode::BAD_REQUEST, why));
+                return Err(error_response(StatusCode::BAD_REQUEST, why));
             }
             if self.matchers.passes_filter(&alert.alert.labels)
                 && (self.text.is_empty() || has_text(&alert.alert, &self.text))
-                && self.has_receiver(board, entry)
+                && self.has_receiver(table, entry)
             {
-                found.push(place);
+                found.push(index);
             }
         }
         Ok(found)
     }
 
-    fn has_receiver(&self, board: &Board, entry: &Entry) -> bool {
+    fn has_receiver(&self, table: &AlertTable, entry: &Entry) -> bool {
         let Some(receiver) = &self.receiver else { return true };
-        board.groups(entry).any(|(group, ..)| *group.options.receiver == **receiver)
+        table.groups(entry).any(|(group, ..)| *group.options.receiver == **receiver)
     }
 }
 

@@ -7,28 +7,33 @@ use std::sync::Arc;
 use http::HeaderMap;
 use serde_json::json;
 
-use super::alert_table::{Boards, State};
-use super::error::stopping;
+use super::alert_table::{AlertState, AlertTableCache};
+use super::error::shutting_down;
 use super::selection::Selection;
-use crate::api::http::etag::tagged_json;
-use crate::api::http::query::{Query, matching};
-use crate::api::http::response::Answer;
+use crate::api::http::etag::json_with_etag;
+use crate::api::http::query::{Query, run_query};
+use crate::api::http::response::Response;
 use crate::daemon::Handle;
-use crate::explain::page_of;
+use crate::explain::ui_url;
 use crate::model::{MatcherMode, short};
 
 /// How many alerts a preview lists.
-const SAMPLE: usize = 20;
+const MAX_PREVIEW_ALERTS: usize = 20;
 
 /// Counts the silenced alerts by silence ID. Silences that match no alert are omitted.
-pub(crate) async fn silenced(daemon: &Handle, boards: &Arc<Boards>, headers: &HeaderMap) -> Answer {
-    let Some(live) = daemon.live().await else { return *stopping() };
-    let boards = Arc::clone(boards);
-    let made = matching(move || {
-        let board = boards.of(&live);
-        board.answer("silenced", || {
+pub(crate) async fn silenced(
+    daemon: &Handle,
+    tables: &Arc<AlertTableCache>,
+    headers: &HeaderMap,
+) -> Response {
+    let Some(live) = daemon.live().await else { return *shutting_down() };
+    let tables = Arc::clone(tables);
+    let result = run_query(move || {
+        let table = tables.of(&live);
+        table.cached("silenced", || {
             let mut alerts: BTreeMap<&str, usize> = BTreeMap::new();
-            for (_, alert, _) in board.alerts().filter(|(.., entry)| entry.state == State::Silenced)
+            for (_, alert, _) in
+                table.alerts().filter(|(.., entry)| entry.state == AlertState::Silenced)
             {
                 for silence in live.silences(alert) {
                     *alerts.entry(&silence.id).or_default() += 1;
@@ -37,9 +42,9 @@ pub(crate) async fn silenced(daemon: &Handle, boards: &Arc<Boards>, headers: &He
             Ok(json!({ "alerts": alerts }).to_string().into())
         })
     });
-    match made.await {
-        Ok(body) => tagged_json(headers, body),
-        Err(refusal) => *refusal,
+    match result.await {
+        Ok(body) => json_with_etag(headers, body),
+        Err(rejection) => *rejection,
     }
 }
 
@@ -47,35 +52,36 @@ pub(crate) async fn silenced(daemon: &Handle, boards: &Arc<Boards>, headers: &He
 /// matches nothing.
 pub(crate) async fn preview(
     daemon: &Handle,
-    boards: &Arc<Boards>,
+    tables: &Arc<AlertTableCache>,
     query: Option<&str>,
     headers: &HeaderMap,
     mode: MatcherMode,
-) -> Answer {
-    let Some(live) = daemon.live().await else { return *stopping() };
-    let (boards, query) = (Arc::clone(boards), Query::new(query));
-    let made = matching(move || {
-        let board = boards.of(&live);
+) -> Response {
+    let Some(live) = daemon.live().await else { return *shutting_down() };
+    let tables = Arc::clone(tables);
+    let query = Query::new(query);
+    let result = run_query(move || {
+        let table = tables.of(&live);
         let selection = Selection::read(&query, mode)?;
         let found =
-            if selection.matchers.is_empty() { Vec::new() } else { selection.find(&board)? };
-        let sample = found.iter().take(SAMPLE).map(|place| {
-            let alert = &board.live.alerts[*place].alert;
+            if selection.matchers.is_empty() { Vec::new() } else { selection.find(&table)? };
+        let sample = found.iter().take(MAX_PREVIEW_ALERTS).map(|index| {
+            let alert = &table.live.alerts[*index].alert;
             json!({
                 "fingerprint": alert.fingerprint(),
                 "summary": short(alert.summary()),
-                "severity": board.entries[*place].severity.as_str(),
+                "severity": table.entries[*index].severity.as_str(),
                 "labels": alert.labels,
             })
         });
         // While the Alertmanagers notify, the silence belongs there.
-        let elsewhere = board.live.alertmanagers.iter().filter(|_| board.live.is_idle);
-        let elsewhere: Vec<&str> = elsewhere.map(|url| page_of(url)).collect();
+        let elsewhere = table.live.alertmanagers.iter().filter(|_| table.live.is_idle);
+        let elsewhere: Vec<&str> = elsewhere.map(|url| ui_url(url)).collect();
         let sample = sample.collect::<Vec<_>>();
         Ok(json!({ "alerts": found.len(), "sample": sample, "elsewhere": elsewhere }).to_string())
     });
-    match made.await {
-        Ok(body) => tagged_json(headers, body),
-        Err(refusal) => *refusal,
+    match result.await {
+        Ok(body) => json_with_etag(headers, body),
+        Err(rejection) => *rejection,
     }
 }

@@ -5,9 +5,9 @@ use std::collections::HashSet;
 use http::StatusCode;
 use tokio::time::Instant;
 
-use super::listed_alert::ShownAlert;
-use crate::api::http::query::{PATIENCE, Query};
-use crate::api::http::response::{self, Answer};
+use super::listed_alert::ListedAlert;
+use crate::api::http::query::{MATCH_TIMEOUT, Query};
+use crate::api::http::response::{self, Response};
 use crate::config::AlertmanagerFile;
 use crate::engine::{AlertStatus, AlertView, DeliveryView};
 use crate::model::{Allowance, Fingerprint, LabelSet, MatcherMode, Matchers, Timestamp};
@@ -22,10 +22,10 @@ pub(crate) struct AlertFilter {
     named: Option<HashSet<String>>,
     /// The receivers whose labels match `receiver_matchers`, or `None` if the parameter is absent.
     labelled: Option<HashSet<String>>,
-    began: Instant,
+    started: Instant,
 }
 
-fn refuse(message: &str) -> Box<Answer> {
+fn bad_request(message: &str) -> Box<Response> {
     Box::new(response::json_string(StatusCode::BAD_REQUEST, message))
 }
 
@@ -35,16 +35,16 @@ impl AlertFilter {
         query: &Query,
         mode: MatcherMode,
         file: Option<&AlertmanagerFile>,
-    ) -> Result<Self, Box<Answer>> {
+    ) -> Result<Self, Box<Response>> {
         let mut allowance = Allowance::default();
         let labels =
-            query.matchers("filter", mode, &mut allowance).map_err(|error| refuse(&error))?;
+            query.matchers("filter", mode, &mut allowance).map_err(|error| bad_request(&error))?;
         let receiver = query
             .regex("receiver", &mut allowance)
-            .map_err(|error| refuse(&format!("failed to parse receiver param: {error}")))?;
+            .map_err(|error| bad_request(&format!("failed to parse receiver param: {error}")))?;
         let matchers =
             query.matchers("receiver_matchers", mode, &mut allowance).map_err(|error| {
-                refuse(&format!("failed to parse receiver_matchers param: {error}"))
+                bad_request(&format!("failed to parse receiver_matchers param: {error}"))
             })?;
         let all = file.map(|file| file.receivers.as_slice()).unwrap_or_default().iter();
         let named = receiver.map(|receiver| {
@@ -58,13 +58,13 @@ impl AlertFilter {
             wanted.map(|receiver| receiver.name.clone()).collect()
         });
         Ok(Self {
-            active: query.switch("active", true),
-            silenced: query.switch("silenced", true),
-            inhibited: query.switch("inhibited", true),
+            active: query.boolean("active", true),
+            silenced: query.boolean("silenced", true),
+            inhibited: query.boolean("inhibited", true),
             labels,
             named,
             labelled,
-            began: Instant::now(),
+            started: Instant::now(),
         })
     }
 
@@ -74,11 +74,11 @@ impl AlertFilter {
         alerts: impl Iterator<Item = AlertView>,
         delivery: Option<&DeliveryView>,
         now: Timestamp,
-    ) -> Result<Vec<ShownAlert>, Box<Answer>> {
+    ) -> Result<Vec<ListedAlert>, Box<Response>> {
         let mut selected = Vec::new();
         for view in alerts {
-            if !self.labels.is_empty() && self.began.elapsed() > PATIENCE {
-                return Err(refuse("the filters take too long: write simpler expressions"));
+            if !self.labels.is_empty() && self.started.elapsed() > MATCH_TIMEOUT {
+                return Err(bad_request("the filters take too long: write simpler expressions"));
             }
             if self.labels.passes_filter(&view.alert.labels)
                 && self.wants_status(|| view.status(delivery, now))
@@ -88,7 +88,7 @@ impl AlertFilter {
         }
         let labels: Vec<&LabelSet> = selected.iter().map(|view| &view.alert.labels).collect();
         let all = Fingerprint::of_all(&labels).into_iter().zip(selected);
-        Ok(all.map(|(fingerprint, view)| ShownAlert { fingerprint, view }).collect())
+        Ok(all.map(|(fingerprint, view)| ListedAlert { fingerprint, view }).collect())
     }
 
     pub(crate) fn wants_receiver(&self, name: &str) -> bool {
@@ -109,8 +109,8 @@ impl AlertFilter {
             return true;
         }
         let status = status();
-        let (silenced, inhibited) =
-            (!status.silenced_by.is_empty(), !status.inhibited_by.is_empty());
+        let silenced = !status.silenced_by.is_empty();
+        let inhibited = !status.inhibited_by.is_empty();
         (self.active || silenced || inhibited)
             && (self.silenced || !silenced)
             && (self.inhibited || !inhibited)

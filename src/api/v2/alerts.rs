@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use super::alert_filter::AlertFilter;
-use super::listed_alert::ShownAlert;
-use crate::api::http::query::{Query, matching};
-use crate::api::http::response::Answer;
+use super::listed_alert::ListedAlert;
+use crate::api::http::query::{Query, run_query};
+use crate::api::http::response::Response;
 use crate::api::http::stream;
 use crate::config::AlertmanagerFile;
 use crate::daemon::{Handle, clock};
@@ -15,7 +15,7 @@ use crate::model::{MatcherMode, Timestamp};
 /// Lists the unresolved alerts that pass the filters, sorted by fingerprint. Receivers and status
 /// are computed at request time. Without an `alertmanager.yml`, no alert is silenced, inhibited or
 /// has a receiver.
-pub(crate) async fn list(daemon: &Handle, query: Option<&str>, mode: MatcherMode) -> Answer {
+pub(crate) async fn list(daemon: &Handle, query: Option<&str>, mode: MatcherMode) -> Response {
     let file = daemon.alertmanager_config();
     list_from(daemon.alerts().await, daemon.delivery().await, file, query, mode, clock::now()).await
 }
@@ -28,25 +28,25 @@ pub async fn list_from(
     query: Option<&str>,
     mode: MatcherMode,
     now: Timestamp,
-) -> Answer {
+) -> Response {
     let query = Query::new(query);
-    let selected = matching(move || {
+    let selected = run_query(move || {
         let filter = AlertFilter::read(&query, mode, file.as_deref())?;
         let mut alerts = filter.select(alerts.into_iter(), delivery.as_ref(), now)?;
-        alerts.sort_unstable_by_key(|shown| shown.fingerprint);
+        alerts.sort_unstable_by_key(|listed| listed.fingerprint);
         Ok((filter, alerts, delivery))
     });
     let (filter, alerts, delivery) = match selected.await {
         Ok(selected) => selected,
-        Err(refusal) => return *refusal,
+        Err(rejection) => return *rejection,
     };
     let mut alerts = alerts.into_iter();
-    stream::list(std::iter::from_fn(move || ShownAlert::next(&mut alerts)), move |shown, json| {
+    stream::list(std::iter::from_fn(move || ListedAlert::next(&mut alerts)), move |listed, json| {
         let receivers =
-            delivery.as_ref().map(|delivery| delivery.receivers(&shown.view.alert.labels));
+            delivery.as_ref().map(|delivery| delivery.receivers(&listed.view.alert.labels));
         let receivers = receivers.unwrap_or_default();
         if filter.wants_receivers(&receivers) {
-            shown.push(&shown.view.status(delivery.as_ref(), now), &receivers, &[], json);
+            listed.push(&listed.view.status(delivery.as_ref(), now), &receivers, &[], json);
         }
     })
 }

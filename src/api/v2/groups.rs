@@ -5,9 +5,9 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use super::alert_filter::AlertFilter;
-use super::listed_alert::{ShownAlert, push_receiver};
-use crate::api::http::query::{Query, matching};
-use crate::api::http::response::{self, Answer};
+use super::listed_alert::{ListedAlert, push_receiver};
+use crate::api::http::query::{Query, run_query};
+use crate::api::http::response::{self, Response};
 use crate::api::http::stream;
 use crate::config::AlertmanagerFile;
 use crate::daemon::{Handle, clock};
@@ -17,9 +17,9 @@ use crate::model::{
 };
 
 /// A group, with the selected alerts that have not been written yet.
-struct Shown {
+struct ListedGroup {
     group: GroupView,
-    alerts: std::vec::IntoIter<ShownAlert>,
+    alerts: std::vec::IntoIter<ListedAlert>,
 }
 
 /// The sorted receivers of each alert that is in several listed groups, by fingerprint. A receiver
@@ -27,9 +27,10 @@ struct Shown {
 type Receivers = HashedMap<Vec<Arc<str>>>;
 
 /// Lists the groups with alerts that pass the filters, sorted by labels and receiver.
-pub(crate) async fn list(daemon: &Arc<Handle>, query: Option<&str>, mode: MatcherMode) -> Answer {
-    let (groups, daemon) = (daemon.groups().await, Arc::clone(daemon));
-    let Some(view) = daemon.delivery().await else { return response::local_delivery() };
+pub(crate) async fn list(daemon: &Arc<Handle>, query: Option<&str>, mode: MatcherMode) -> Response {
+    let groups = daemon.groups().await;
+    let daemon = Arc::clone(daemon);
+    let Some(view) = daemon.delivery().await else { return response::no_alertmanager_config() };
     let file = daemon.alertmanager_config();
     list_from(
         groups,
@@ -52,43 +53,46 @@ pub async fn list_from(
     query: Option<&str>,
     mode: MatcherMode,
     now: Timestamp,
-) -> Answer {
+) -> Response {
     let query = Query::new(query);
-    let answer = matching(move || {
+    let response = run_query(move || {
         let filter = AlertFilter::read(&query, mode, file.as_deref())?;
         let groups = groups.into_iter().filter(|group| filter.wants_receiver(&group.receiver));
-        let shown = groups.filter_map(|group| show(group, &filter, &view, now).transpose());
-        let mut shown: Vec<Shown> = shown.collect::<Result<_, _>>()?;
-        shown.sort_by(|left, right| {
-            let (left, right) = (&left.group, &right.group);
+        let listed =
+            groups.filter_map(|group| select_group(group, &filter, &view, now).transpose());
+        let mut listed: Vec<ListedGroup> = listed.collect::<Result<_, _>>()?;
+        listed.sort_by(|left, right| {
+            let left = &left.group;
+            let right = &right.group;
             left.labels.compare(&right.labels).then_with(|| left.receiver.cmp(&right.receiver))
         });
-        let receivers = receivers(&shown);
-        if !query.switch("muted", true) {
-            shown.retain(|shown| shown.group.muted_by.is_empty());
+        let receivers = receivers(&listed);
+        if !query.boolean("muted", true) {
+            listed.retain(|listed| listed.group.muted_by.is_empty());
         }
-        Ok(written(shown, receivers, view, now, route_labels))
+        Ok(stream_groups(listed, receivers, view, now, route_labels))
     });
-    answer.await.unwrap_or_else(|refusal| *refusal)
+    response.await.unwrap_or_else(|rejection| *rejection)
 }
 
 /// Selects the group's unresolved alerts that pass the filter. Returns `None` if there are none.
-fn show(
+fn select_group(
     mut group: GroupView,
     filter: &AlertFilter,
     view: &DeliveryView,
     now: Timestamp,
-) -> Result<Option<Shown>, Box<Answer>> {
+) -> Result<Option<ListedGroup>, Box<Response>> {
     read_ahead(group.alerts.iter().map(|view| &*view.alert));
     sort_alerts(&mut group.alerts, |view| &view.alert.labels);
-    let goes_on = |view: &&AlertView| view.alert.ends_at.is_zero() || view.alert.ends_at >= now;
-    let alerts = filter.select(group.alerts.iter().filter(goes_on).cloned(), Some(view), now)?;
-    Ok((!alerts.is_empty()).then(|| Shown { group, alerts: alerts.into_iter() }))
+    let is_firing = |view: &&AlertView| view.alert.ends_at.is_zero() || view.alert.ends_at >= now;
+    let alerts = filter.select(group.alerts.iter().filter(is_firing).cloned(), Some(view), now)?;
+    Ok((!alerts.is_empty()).then(|| ListedGroup { group, alerts: alerts.into_iter() }))
 }
 
-fn receivers(shown: &[Shown]) -> Receivers {
-    let (mut first, mut receivers) = (HashedMap::default(), Receivers::default());
-    for Shown { group, alerts } in shown {
+fn receivers(listed: &[ListedGroup]) -> Receivers {
+    let mut first = HashedMap::default();
+    let mut receivers = Receivers::default();
+    for ListedGroup { group, alerts } in listed {
         for Fingerprint(alert) in alerts.as_slice().iter().map(|alert| alert.fingerprint) {
             if let Some(first) = first.insert(alert, &group.receiver) {
                 receivers
@@ -103,21 +107,22 @@ fn receivers(shown: &[Shown]) -> Receivers {
 }
 
 /// Streams the groups one alert at a time, because a group may hold a million.
-fn written(
-    shown: Vec<Shown>,
+fn stream_groups(
+    listed: Vec<ListedGroup>,
     receivers: Receivers,
     delivery: DeliveryView,
     now: Timestamp,
     route_labels: impl Fn(&GroupView) -> BTreeMap<String, String> + Send + Unpin + 'static,
-) -> Answer {
-    let end: &[u8] = if shown.is_empty() { b"[]\n" } else { b"]\n" };
-    let (mut rest, mut before_alert) = (shown.into_iter().peekable(), r#"[{"alerts":["#);
+) -> Response {
+    let end: &[u8] = if listed.is_empty() { b"[]\n" } else { b"]\n" };
+    let mut rest = listed.into_iter().peekable();
+    let mut before_alert = r#"[{"alerts":["#;
     stream::json(move |json| {
-        let Some(Shown { group, alerts }) = rest.peek_mut() else {
+        let Some(ListedGroup { group, alerts }) = rest.peek_mut() else {
             json.extend_from_slice(end);
             return ControlFlow::Break(());
         };
-        if let Some(alert) = ShownAlert::next(alerts) {
+        if let Some(alert) = ListedAlert::next(alerts) {
             json.extend_from_slice(std::mem::replace(&mut before_alert, ",").as_bytes());
             let receivers = receivers
                 .get(&alert.fingerprint.0)

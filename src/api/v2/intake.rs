@@ -14,7 +14,7 @@ use hyper::body::Body;
 use tokio::sync::watch;
 
 use crate::api::http::request_body::BodyLimits;
-use crate::api::http::response::{self, Answer};
+use crate::api::http::response::{self, Response};
 use crate::api::metrics::ApiMetrics;
 use crate::daemon::{Handle, IntakeRules, Pushed, clock};
 use crate::explain::RelabelDrops;
@@ -36,7 +36,8 @@ impl Intake {
     /// Creates an intake that follows the daemon's rules across reloads.
     #[must_use]
     pub fn new(daemon: &Handle) -> Self {
-        let (id, rules) = (Arc::clone(daemon.id()), daemon.intake_rules().clone());
+        let id = Arc::clone(daemon.id());
+        let rules = daemon.intake_rules().clone();
         Self { id, rules, drops: RelabelDrops::default() }
     }
 
@@ -61,15 +62,15 @@ impl Intake {
         limits: &BodyLimits,
         metrics: &ApiMetrics,
         request: Request<B>,
-    ) -> Answer
+    ) -> Response
     where
         B: Body<Data = Bytes> + Unpin + Send,
         B::Error: std::fmt::Display,
     {
-        if let Some(refusal) = response::refuse_content_type(request.headers()) {
-            return refusal;
+        if let Some(rejection) = response::check_content_type(request.headers()) {
+            return rejection;
         }
-        let not_acceptable = response::refuse_accept(request.headers());
+        let not_acceptable = response::check_accept(request.headers());
         let path = tocsin_path(request.headers());
         let push = Push::by(&sender(&request));
         let looped = leads_through(&path, &self.id);
@@ -78,8 +79,8 @@ impl Intake {
             Err(error) => return response::json_string(error.status(), &error.to_string()),
         };
         // go-openapi checks `Accept` only if the request has no body.
-        if let Some(refusal) = not_acceptable.filter(|_| body.as_ref().is_empty()) {
-            return refusal;
+        if let Some(rejection) = not_acceptable.filter(|_| body.as_ref().is_empty()) {
+            return rejection;
         }
         if looped {
             if metrics.looped.get() == 0 {
@@ -143,7 +144,8 @@ fn accept(
     let posted = decode_alerts(body)?;
     let alerts = Vec::with_capacity(posted.len());
     let mut batch = Batch { push, alerts, dropped: Vec::new(), invalid: Vec::new() };
-    let (mut firing, mut resolved) = (0, 0);
+    let mut firing = 0;
+    let mut resolved = 0;
     for posted in posted {
         if posted.is_firing_at(now) {
             firing += 1;
@@ -176,22 +178,23 @@ fn accept(
             }
         }
     }
-    metrics.receive(firing, resolved, batch.invalid.len() as u64);
+    metrics.count_received(firing, resolved, batch.invalid.len() as u64);
     Ok(batch)
 }
 
 /// The response to a push. `invalid` has the error of each alert that failed validation.
-pub fn answer_push(pushed: Pushed, invalid: &[String]) -> Answer {
-    let later = |message: &str, seconds: &'static str| {
-        let answer = response::json_string(StatusCode::SERVICE_UNAVAILABLE, message);
-        response::with_header(answer, RETRY_AFTER, seconds)
+pub fn answer_push(pushed: Pushed, invalid: &[String]) -> Response {
+    let retry_later = |message: &str, seconds: &'static str| {
+        let response = response::json_string(StatusCode::SERVICE_UNAVAILABLE, message);
+        response::with_header(response, RETRY_AFTER, seconds)
     };
     match pushed {
-        Pushed::Full(refused) => {
-            later(&format!("the store is full: {refused} unknown alerts were not accepted"), "60")
-        }
-        Pushed::Stopping => later("tocsin is stopping: nothing was accepted", "1"),
-        Pushed::Stale => later(
+        Pushed::Full(rejected) => retry_later(
+            &format!("the store is full: {rejected} unknown alerts were not accepted"),
+            "60",
+        ),
+        Pushed::Stopping => retry_later("tocsin is stopping: nothing was accepted", "1"),
+        Pushed::Stale => retry_later(
             "tocsin did not run for a while, and these alerts may be out of date: nothing was accepted, send \
              them as they are now",
             "1",

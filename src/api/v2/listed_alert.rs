@@ -7,12 +7,12 @@ use crate::model::{Fingerprint, push_alert_end, push_json, push_labels, read_ahe
 
 /// An alert in a list. Its status is computed only when it is written, because the statuses of all
 /// alerts together could exhaust memory.
-pub(crate) struct ShownAlert {
+pub(crate) struct ListedAlert {
     pub(crate) fingerprint: Fingerprint,
     pub(crate) view: AlertView,
 }
 
-impl ShownAlert {
+impl ListedAlert {
     /// Returns the next alert of a list. Alerts are scattered in memory, so prefetching saves a
     /// fifth of the time.
     pub(crate) fn next(rest: &mut std::vec::IntoIter<Self>) -> Option<Self> {
@@ -32,7 +32,8 @@ impl ShownAlert {
         muted_by: &[Arc<str>],
         json: &mut Vec<u8>,
     ) {
-        let (fingerprint, alert) = (self.fingerprint, &self.view.alert);
+        let fingerprint = self.fingerprint;
+        let alert = &self.view.alert;
         let AlertStatus { silenced_by, inhibited_by } = status;
         json.extend_from_slice(br#"{"annotations":"#);
         push_labels(&alert.annotations, json);
@@ -41,8 +42,8 @@ impl ShownAlert {
         json.extend_from_slice(br#"","fingerprint":""#);
         json.extend_from_slice(&fingerprint.digits());
         json.extend_from_slice(br#"","receivers":["#);
-        for (place, name) in receivers.iter().enumerate() {
-            json.extend((place > 0).then_some(b','));
+        for (index, name) in receivers.iter().enumerate() {
+            json.extend((index > 0).then_some(b','));
             push_receiver(name, json);
         }
         json.extend_from_slice(br#"],"startsAt":""#);

@@ -3,14 +3,14 @@
 
 use http::StatusCode;
 
-use crate::api::http::response::{self, Answer};
+use crate::api::http::response::{self, Response};
 
 const DOCUMENT: &str = include_str!("openapi.json");
 /// The only part of the document that depends on the route prefix.
 const BASE_PATH: &str = r#""basePath": "/api/v2/""#;
 
 /// Returns the document with `prefix` added to its base path.
-pub(crate) fn document(prefix: &str) -> Answer {
+pub(crate) fn document(prefix: &str) -> Response {
     let base_path = format!(r#""basePath": "{}/api/v2/""#, prefix.trim_end_matches('/'));
     response::json(StatusCode::OK, DOCUMENT.replacen(BASE_PATH, &base_path, 1))
 }
@@ -23,7 +23,7 @@ mod tests {
     use crate::api::http::route::{Route, route};
 
     #[test]
-    fn the_document_describes_what_is_there() {
+    fn every_operation_has_a_route_and_every_reference_resolves() {
         let document: Value = serde_json::from_str(DOCUMENT).unwrap();
         let mut operations = 0;
         for (path, methods) in document["paths"].as_object().unwrap() {

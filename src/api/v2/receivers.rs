@@ -5,16 +5,18 @@ use std::sync::Arc;
 use http::StatusCode;
 use serde_json::json;
 
-use crate::api::http::query::{Query, matching};
-use crate::api::http::response::{self, Answer};
+use crate::api::http::query::{Query, run_query};
+use crate::api::http::response::{self, Response};
 use crate::config::AlertmanagerFile;
 use crate::daemon::Handle;
 use crate::model::{Allowance, LabelSet, MatcherMode};
 
 /// Lists the receivers whose labels pass `receiver_matchers`, in configuration order. Receivers
 /// that no route uses are included.
-pub(crate) async fn list(daemon: &Handle, query: Option<&str>, mode: MatcherMode) -> Answer {
-    let Some(file) = daemon.alertmanager_config() else { return response::local_delivery() };
+pub(crate) async fn list(daemon: &Handle, query: Option<&str>, mode: MatcherMode) -> Response {
+    let Some(file) = daemon.alertmanager_config() else {
+        return response::no_alertmanager_config();
+    };
     list_from(file, query, mode).await
 }
 
@@ -23,9 +25,9 @@ pub async fn list_from(
     file: Arc<AlertmanagerFile>,
     query: Option<&str>,
     mode: MatcherMode,
-) -> Answer {
+) -> Response {
     let query = Query::new(query);
-    let list = matching(move || {
+    let list = run_query(move || {
         let matchers = query
             .matchers("receiver_matchers", mode, &mut Allowance::default())
             .map_err(|error| {
@@ -41,6 +43,6 @@ pub async fn list_from(
     });
     match list.await {
         Ok(list) => response::json(StatusCode::OK, format!("{}\n", serde_json::Value::from(list))),
-        Err(refusal) => *refusal,
+        Err(rejection) => *rejection,
     }
 }

@@ -6,9 +6,9 @@ use hyper::body::Body;
 use serde_json::json;
 use smol_str::SmolStr;
 
-use crate::api::http::query::{Query, matching};
+use crate::api::http::query::{Query, run_query};
 use crate::api::http::request_body::BodyLimits;
-use crate::api::http::response::{self, Answer};
+use crate::api::http::response::{self, Response};
 use crate::api::http::stream;
 use crate::daemon::{Handle, SilenceRefusal, clock};
 use crate::engine::{DeliveryView, SilenceError, SilenceQuery};
@@ -21,8 +21,8 @@ use crate::model::{
 /// Lists the silences that contain every matcher of `filter` literally and are in a requested
 /// state. Active ones come first, by end time; then pending ones, by start time; then expired ones,
 /// most recent first.
-pub(crate) async fn list(daemon: &Handle, query: Option<&str>, mode: MatcherMode) -> Answer {
-    let Some(view) = daemon.delivery().await else { return response::local_delivery() };
+pub(crate) async fn list(daemon: &Handle, query: Option<&str>, mode: MatcherMode) -> Response {
+    let Some(view) = daemon.delivery().await else { return response::no_alertmanager_config() };
     list_from(view, query, mode, clock::now()).await
 }
 
@@ -32,23 +32,23 @@ pub async fn list_from(
     query: Option<&str>,
     mode: MatcherMode,
     now: Timestamp,
-) -> Answer {
+) -> Response {
     let query = Query::new(query);
-    let (query, matchers) = match matching(move || {
+    let (query, matchers) = match run_query(move || {
         let matchers = query.matchers("filter", mode, &mut Allowance::default());
-        let refuse =
+        let bad_request =
             |error: String| Box::new(response::json_string(StatusCode::BAD_REQUEST, &error));
-        matchers.map(|matchers| (query, matchers)).map_err(refuse)
+        matchers.map(|matchers| (query, matchers)).map_err(bad_request)
     })
     .await
     {
         Ok(read) => read,
-        Err(refusal) => return *refusal,
+        Err(rejection) => return *rejection,
     };
     let states: Vec<SilenceState> =
         [SilenceState::Active, SilenceState::Pending, SilenceState::Expired]
             .into_iter()
-            .filter(|state| query.switch(state.as_str(), true))
+            .filter(|state| query.boolean(state.as_str(), true))
             .collect();
     if states.is_empty() {
         return response::json(StatusCode::OK, "[]\n");
@@ -59,8 +59,8 @@ pub async fn list_from(
         states,
     };
     let silences = view.silences().query(&wanted, now);
-    if let Some(refusal) = silences.iter().find_map(|silence| refuse_sets(silence)) {
-        return refusal;
+    if let Some(rejection) = silences.iter().find_map(|silence| check_matcher_sets(silence)) {
+        return rejection;
     }
     stream::list(silences.into_iter(), move |silence, json| {
         push_json(&GettableSilence::new(&silence, now), json)
@@ -68,29 +68,29 @@ pub async fn list_from(
 }
 
 /// Far above the size limit of a silence, which gives the more specific error.
-const LARGEST: usize = 8 << 20;
+const MAX_BODY_BYTES: usize = 8 << 20;
 
 /// Creates a silence, or updates the one with the given ID, and responds once that is durable. An
 /// update that would change what the silence muted in the past expires it and creates a new one.
-pub(crate) async fn post<B>(daemon: &Handle, limits: &BodyLimits, request: Request<B>) -> Answer
+pub(crate) async fn post<B>(daemon: &Handle, limits: &BodyLimits, request: Request<B>) -> Response
 where
     B: Body<Data = Bytes> + Unpin + Send,
     B::Error: std::fmt::Display,
 {
-    if let Some(refusal) = response::refuse_content_type(request.headers()) {
-        return refusal;
+    if let Some(rejection) = response::check_content_type(request.headers()) {
+        return rejection;
     }
-    let not_acceptable = response::refuse_accept(request.headers());
-    let body = match limits.at_most(LARGEST).read(request).await {
+    let not_acceptable = response::check_accept(request.headers());
+    let body = match limits.at_most(MAX_BODY_BYTES).read(request).await {
         Ok(body) => body,
         Err(error) => return response::json_string(error.status(), &error.to_string()),
     };
     // go-openapi checks `Accept` only if the request has no body.
-    if let Some(refusal) = not_acceptable.filter(|_| body.as_ref().is_empty()) {
-        return refusal;
+    if let Some(rejection) = not_acceptable.filter(|_| body.as_ref().is_empty()) {
+        return rejection;
     }
     if daemon.alertmanager_config().is_none() {
-        return response::local_delivery();
+        return response::no_alertmanager_config();
     }
     let silence =
         match in_place_if_large(body.as_ref().len(), async { decode_silence(body.as_ref()) }).await
@@ -102,7 +102,7 @@ where
 }
 
 /// The response to a request that sets a silence.
-pub fn answer_set(result: Result<SmolStr, SilenceRefusal>) -> Answer {
+pub fn answer_set(result: Result<SmolStr, SilenceRefusal>) -> Response {
     match result {
         Ok(id) => {
             response::json(StatusCode::OK, format!("{}\n", json!({ "silenceID": id.as_str() })))
@@ -121,7 +121,7 @@ pub fn answer_set(result: Result<SmolStr, SilenceRefusal>) -> Answer {
 
 /// Returns an error response if the silence has several matcher sets, which API v2 cannot
 /// represent.
-pub(crate) fn refuse_sets(silence: &Silence) -> Option<Answer> {
+pub(crate) fn check_matcher_sets(silence: &Silence) -> Option<Response> {
     (silence.matcher_sets.len() > 1).then(|| {
         let message = format!(
             "silence '{}' has multiple matcher sets which is not supported by this API version",
@@ -132,16 +132,16 @@ pub(crate) fn refuse_sets(silence: &Silence) -> Option<Answer> {
 }
 
 /// Returns a silence in any state, until retention removes it.
-pub(crate) async fn get(daemon: &Handle, id: &str) -> Answer {
-    if let Some(refusal) = refuse_id(id) {
-        return refusal;
+pub(crate) async fn get(daemon: &Handle, id: &str) -> Response {
+    if let Some(rejection) = check_id(id) {
+        return rejection;
     }
-    let Some(view) = daemon.delivery().await else { return response::local_delivery() };
+    let Some(view) = daemon.delivery().await else { return response::no_alertmanager_config() };
     let Some(silence) = view.silences().get(id) else {
         return response::empty(StatusCode::NOT_FOUND);
     };
-    if let Some(refusal) = refuse_sets(silence) {
-        return refusal;
+    if let Some(rejection) = check_matcher_sets(silence) {
+        return rejection;
     }
     let mut json = Vec::new();
     push_json(&GettableSilence::new(silence, clock::now()), &mut json);
@@ -150,12 +150,12 @@ pub(crate) async fn get(daemon: &Handle, id: &str) -> Answer {
 }
 
 /// Expires a silence, and responds once that is durable. An expired silence is left unchanged.
-pub(crate) async fn delete(daemon: &Handle, id: &str) -> Answer {
-    if let Some(refusal) = refuse_id(id) {
-        return refusal;
+pub(crate) async fn delete(daemon: &Handle, id: &str) -> Response {
+    if let Some(rejection) = check_id(id) {
+        return rejection;
     }
     if daemon.alertmanager_config().is_none() {
-        return response::local_delivery();
+        return response::no_alertmanager_config();
     }
     match daemon.expire_silence(SmolStr::new(id)).await {
         Ok(()) => response::empty(StatusCode::OK),
@@ -170,7 +170,7 @@ pub(crate) async fn delete(daemon: &Handle, id: &str) -> Answer {
 }
 
 /// Returns go-openapi's 422 response if `id` is not a UUID.
-fn refuse_id(id: &str) -> Option<Answer> {
+fn check_id(id: &str) -> Option<Response> {
     uuid::Uuid::parse_str(id).is_err().then(|| {
         let message = format!("silenceID in path must be of type uuid: {}", quote(id));
         response::framework_error(StatusCode::UNPROCESSABLE_ENTITY, 601, &message)

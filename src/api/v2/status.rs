@@ -3,12 +3,12 @@
 use http::StatusCode;
 use serde_json::{Value, json};
 
-use crate::api::http::response::{self, Answer};
+use crate::api::http::response::{self, Response};
 use crate::daemon::{ALERTMANAGER_VERSION, Handle};
 use crate::gossip::ClusterView;
 
 /// Returns the cluster status, configuration, start time and version.
-pub(crate) fn show(daemon: &Handle) -> Answer {
+pub(crate) fn show(daemon: &Handle) -> Response {
     let body = json!({
         "cluster": cluster(daemon.cluster()),
         "config": { "original": daemon.configuration() },

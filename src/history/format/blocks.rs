@@ -7,22 +7,22 @@
 
 use rusqlite::{Connection, params};
 
-use super::schema::{PAGE, from_nanos, millis, nanos, timestamp};
-use super::texts::{Place, TextsWriter};
+use super::schema::{PAGE_PAYLOAD_BYTES, from_nanos, millis, nanos, timestamp};
+use super::texts::{ContentLocation, ContentWriter};
 use crate::history::event::Push;
 use crate::history::types::Firing;
 use crate::model::{Alert, HashedMap, Timestamp};
 
-const CHANGE: usize = 25;
+const CHANGE_BYTES: usize = 25;
 /// The size at which a block is written immediately, as (changes, content). The changes fit in one
 /// SQLite page, and reading one alert's content means reading all of it.
-const MOST: (usize, usize) = (PAGE - CHANGE, 60 << 10);
+const MAX_BLOCK_BYTES: (usize, usize) = (PAGE_PAYLOAD_BYTES - CHANGE_BYTES, 60 << 10);
 /// The size at which a written block is closed, because every write rewrites the whole block.
-const ENOUGH: (usize, usize) = (4 << 10, 16 << 10);
+const CLOSE_BLOCK_BYTES: (usize, usize) = (4 << 10, 16 << 10);
 
 /// The discriminants are stored on disk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Kind {
+pub(crate) enum ChangeKind {
     Firing,
     /// Repeats a firing that may already be recorded.
     StillFiring,
@@ -31,7 +31,7 @@ pub(crate) enum Kind {
     TimedOut,
 }
 
-impl Kind {
+impl ChangeKind {
     const fn is_firing(kind: u8) -> bool {
         kind <= Self::StillFiring as u8
     }
@@ -46,8 +46,8 @@ pub(crate) struct Change {
     pub(crate) since: Timestamp,
     /// When tocsin received the change. Stored in nanoseconds, so that `tocsin replay` can order
     /// changes.
-    pub(crate) heard_at: Timestamp,
-    pub(crate) kind: Kind,
+    pub(crate) received_at: Timestamp,
+    pub(crate) kind: ChangeKind,
 }
 
 /// The block that the writer is filling.
@@ -60,7 +60,7 @@ pub(crate) struct Block {
     /// The latest receive time in the block.
     until: i64,
     changes: Vec<u8>,
-    texts: TextsWriter,
+    texts: ContentWriter,
 }
 
 impl Block {
@@ -72,17 +72,17 @@ impl Block {
         alert: &Alert,
         push: Option<&Push>,
     ) -> rusqlite::Result<()> {
-        let mut bytes = [0; CHANGE];
+        let mut bytes = [0; CHANGE_BYTES];
         bytes[..8].copy_from_slice(&change.alert.to_le_bytes());
         bytes[8..16].copy_from_slice(&millis(change.since).to_le_bytes());
-        bytes[16..24].copy_from_slice(&nanos(change.heard_at).to_le_bytes());
-        bytes[CHANGE - 1] = change.kind as u8;
+        bytes[16..24].copy_from_slice(&nanos(change.received_at).to_le_bytes());
+        bytes[CHANGE_BYTES - 1] = change.kind as u8;
         self.changes.extend_from_slice(&bytes);
-        self.until = self.until.max(millis(change.heard_at));
-        if Kind::is_firing(change.kind as u8) {
+        self.until = self.until.max(millis(change.received_at));
+        if ChangeKind::is_firing(change.kind as u8) {
             self.texts.push(alert, push);
         }
-        if self.is_beyond(MOST) { self.write(connection) } else { Ok(()) }
+        if self.has_reached(MAX_BLOCK_BYTES) { self.write(connection) } else { Ok(()) }
     }
 
     /// Writes the block if it has changed.
@@ -101,7 +101,7 @@ impl Block {
             put.execute(params![id, labels, texts])?;
         }
         (self.id, self.written) = (Some(id), self.changes.len());
-        if self.is_beyond(ENOUGH) {
+        if self.has_reached(CLOSE_BLOCK_BYTES) {
             (self.id, self.written, self.until) = (None, 0, 0);
             self.changes.clear();
             self.texts.clear();
@@ -109,42 +109,43 @@ impl Block {
         Ok(())
     }
 
-    fn is_beyond(&self, (changes, texts): (usize, usize)) -> bool {
+    fn has_reached(&self, (changes, texts): (usize, usize)) -> bool {
         self.changes.len() >= changes || self.texts.len() >= texts
     }
 }
 
 /// A decoded change. Times are in milliseconds.
 #[derive(Debug, Clone, Copy)]
-struct Packed {
+struct DecodedChange {
     alert: u64,
     since: i64,
-    heard_at: i64,
-    exactly: i64,
+    received_at: i64,
+    received_nanos: i64,
     is_firing: bool,
     kind: u8,
 }
 
-impl Packed {
-    fn new(bytes: &[u8; CHANGE]) -> Self {
+impl DecodedChange {
+    fn new(bytes: &[u8; CHANGE_BYTES]) -> Self {
         let number = |start| {
             let bytes: &[u8; 8] = bytes[start..].first_chunk().unwrap_or(&[0; 8]);
             i64::from_le_bytes(*bytes)
         };
-        let (kind, exactly) = (bytes[CHANGE - 1], number(16));
+        let kind = bytes[CHANGE_BYTES - 1];
+        let received_nanos = number(16);
         Self {
             alert: number(0).cast_unsigned(),
             since: number(8),
-            heard_at: exactly.div_euclid(1_000_000),
-            exactly,
-            is_firing: Kind::is_firing(kind),
+            received_at: received_nanos.div_euclid(1_000_000),
+            received_nanos,
+            is_firing: ChangeKind::is_firing(kind),
             kind,
         }
     }
 
     /// The time that users see: when a firing alert was received, or when a resolved one ended.
     fn at(&self) -> i64 {
-        if self.is_firing { self.heard_at } else { self.since }
+        if self.is_firing { self.received_at } else { self.since }
     }
 }
 
@@ -154,7 +155,7 @@ pub(crate) struct Span {
     /// The hash of the alert's labels.
     pub(crate) alert: u64,
     pub(crate) times: Firing,
-    pub(crate) texts: Place,
+    pub(crate) texts: ContentLocation,
 }
 
 /// Returns the firings as known at `until`, for the alert with the given label hash or for all
@@ -168,36 +169,37 @@ pub(crate) fn firings(
     let mut blocks = query.query([])?;
     let (mut firings, mut last): (Vec<Span>, HashedMap<usize>) = (Vec::new(), HashedMap::default());
     while let Some(block) = blocks.next()? {
-        let (id, mut number) = (block.get(0)?, 0);
-        for change in block.get_ref(1)?.as_blob()?.as_chunks().0.iter().map(Packed::new) {
+        let id = block.get(0)?;
+        let mut number = 0;
+        for change in block.get_ref(1)?.as_blob()?.as_chunks().0.iter().map(DecodedChange::new) {
             number += u32::from(change.is_firing);
             if change.at() > until || of.is_some_and(|one| one != change.alert) {
                 continue;
             }
-            let known = last.get(&change.alert).map(|place| &mut firings[*place]);
+            let known = last.get(&change.alert).map(|index| &mut firings[*index]);
             if !change.is_firing {
                 if let Some(known) = known {
                     known.times.resolved_at = Some(timestamp(change.since));
-                    known.times.timed_out = change.kind == Kind::TimedOut as u8;
-                    let heard_at = &mut known.times.heard[1];
-                    if heard_at.is_zero() {
-                        *heard_at = from_nanos(change.exactly);
+                    known.times.timed_out = change.kind == ChangeKind::TimedOut as u8;
+                    let received_at = &mut known.times.heard[1];
+                    if received_at.is_zero() {
+                        *received_at = from_nanos(change.received_nanos);
                     }
                 }
                 continue;
             }
             let times = Firing {
                 starts_at: timestamp(change.since),
-                accepted_at: timestamp(change.heard_at),
+                accepted_at: timestamp(change.received_at),
                 resolved_at: None,
                 timed_out: false,
-                heard: [from_nanos(change.exactly), Timestamp::ZERO],
+                heard: [from_nanos(change.received_nanos), Timestamp::ZERO],
             };
             let span = Span { alert: change.alert, times, texts: (id, number - 1) };
             if let Some(known) = known {
-                let fires_on =
-                    change.kind == Kind::StillFiring as u8 || known.times.resolved_at.is_none();
-                if fires_on && span.times.starts_at <= known.times.starts_at {
+                let continues = change.kind == ChangeKind::StillFiring as u8
+                    || known.times.resolved_at.is_none();
+                if continues && span.times.starts_at <= known.times.starts_at {
                     (known.times.resolved_at, known.times.timed_out) = (None, false);
                     continue;
                 }
@@ -213,7 +215,7 @@ pub(crate) fn firings(
 
 /// A change as [`visit_back`] reports it. Times are in milliseconds.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Changed {
+pub(crate) struct VisitedChange {
     /// The hash of the alert's labels.
     pub(crate) alert: u64,
     /// The alert's `startsAt`, or its `endsAt` if it resolved.
@@ -221,26 +223,36 @@ pub(crate) struct Changed {
     /// When the alert was accepted, or when it resolved.
     pub(crate) at: i64,
     /// The location of the alert's content. `None` for a resolve.
-    pub(crate) texts: Option<Place>,
+    pub(crate) texts: Option<ContentLocation>,
 }
 
 /// Visits all changes, newest first.
 pub(crate) fn visit_back<E: From<rusqlite::Error>>(
     connection: &Connection,
-    mut visit: impl FnMut(&Changed) -> Result<(), E>,
+    mut visit: impl FnMut(&VisitedChange) -> Result<(), E>,
 ) -> Result<(), E> {
     let mut query = connection.prepare("SELECT id, changes FROM changes ORDER BY id DESC")?;
     let mut blocks = query.query([])?;
     while let Some(block) = blocks.next()? {
         let id = block.get(0)?;
-        let changes =
-            block.get_ref(1)?.as_blob().map_err(rusqlite::Error::from)?.as_chunks::<CHANGE>().0;
-        let is_firing = |bytes: &&[u8; CHANGE]| Kind::is_firing(bytes[CHANGE - 1]);
+        let changes = block
+            .get_ref(1)?
+            .as_blob()
+            .map_err(rusqlite::Error::from)?
+            .as_chunks::<CHANGE_BYTES>()
+            .0;
+        let is_firing =
+            |bytes: &&[u8; CHANGE_BYTES]| ChangeKind::is_firing(bytes[CHANGE_BYTES - 1]);
         let mut number = changes.iter().filter(is_firing).count() as u32;
-        for change in changes.iter().rev().map(Packed::new) {
+        for change in changes.iter().rev().map(DecodedChange::new) {
             number -= u32::from(change.is_firing);
             let texts = change.is_firing.then_some((id, number));
-            visit(&Changed { alert: change.alert, since: change.since, at: change.at(), texts })?;
+            visit(&VisitedChange {
+                alert: change.alert,
+                since: change.since,
+                at: change.at(),
+                texts,
+            })?;
         }
     }
     Ok(())
@@ -249,6 +261,8 @@ pub(crate) fn visit_back<E: From<rusqlite::Error>>(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::history::format::texts::{AlertContent, ContentReader};
+    use crate::history::query::alerts::visit;
     use crate::model::Matchers;
 
     fn alert(
@@ -276,17 +290,25 @@ mod tests {
         connection
     }
 
-    fn push(block: &mut Block, file: &Connection, key: u64, alert: &Alert, at: i64, kind: Kind) {
+    fn push(
+        block: &mut Block,
+        file: &Connection,
+        key: u64,
+        alert: &Alert,
+        at: i64,
+        kind: ChangeKind,
+    ) {
         let at = Timestamp::from_unix(at, 0);
-        let since = if Kind::is_firing(kind as u8) { alert.starts_at } else { at };
-        let change = Change { alert: key, since, heard_at: at, kind };
+        let since = if ChangeKind::is_firing(kind as u8) { alert.starts_at } else { at };
+        let change = Change { alert: key, since, received_at: at, kind };
         block.push(file, change, alert, None).unwrap();
     }
 
     #[test]
-    fn what_alerts_say_is_read_as_it_was() {
+    fn alert_content_round_trips() {
         let long = "The disk of db1, which is in the first rack, is full".repeat(100);
-        let (file, mut block) = (file(), Block::default());
+        let file = file();
+        let mut block = Block::default();
         let alerts: Vec<Alert> = (0..1000)
             .map(|number| match number % 4 {
                 0 => alert(
@@ -306,7 +328,7 @@ mod tests {
             })
             .collect();
         for (key, alert) in (0..).zip(&alerts) {
-            push(&mut block, &file, key, alert, 5000, Kind::Firing);
+            push(&mut block, &file, key, alert, 5000, ChangeKind::Firing);
             if key % 7 == 0 {
                 block.write(&file).unwrap();
             }
@@ -317,34 +339,35 @@ mod tests {
         assert!((5..100).contains(&rows), "{rows}");
         let found = firings(&file, None, i64::MAX).unwrap();
         assert_eq!(found.len(), alerts.len());
-        let mut reader = TextsReader::new(&file);
+        let mut reader = ContentReader::new(&file);
         for span in found.iter().chain(found.iter().rev().step_by(7)) {
             let alert = &alerts[span.alert as usize];
-            assert_eq!(reader.get(span.texts).unwrap(), Texts::of(alert));
+            assert_eq!(reader.get(span.texts).unwrap(), AlertContent::of(alert));
             assert_eq!(span.times.starts_at, alert.starts_at);
         }
         file.execute_batch(
             "UPDATE texts SET labels = x'0100ffff010000000000', texts = x'ffffff0f01020304'",
         )
         .unwrap();
-        assert_eq!(TextsReader::new(&file).get(found[3].texts).unwrap(), Texts::default());
-        assert_eq!(TextsReader::new(&file).get((5000, 1)).unwrap(), Texts::default());
+        assert_eq!(ContentReader::new(&file).get(found[3].texts).unwrap(), AlertContent::default());
+        assert_eq!(ContentReader::new(&file).get((5000, 1)).unwrap(), AlertContent::default());
     }
 
     #[test]
-    fn changes_make_firings() {
-        let (file, mut block) = (file(), Block::default());
+    fn combines_changes_into_firings() {
+        let file = file();
+        let mut block = Block::default();
         let [first, second] = [100, 300].map(|starts_at| alert(&[("a", "1")], &[], "", starts_at));
         for (alert, at, kind) in [
-            (&first, 101, Kind::Firing),
-            (&first, 200, Kind::TimedOut),
-            (&second, 301, Kind::Firing),
+            (&first, 101, ChangeKind::Firing),
+            (&first, 200, ChangeKind::TimedOut),
+            (&second, 301, ChangeKind::Firing),
             // After a restart.
-            (&second, 400, Kind::StillFiring),
+            (&second, 400, ChangeKind::StillFiring),
         ] {
             push(&mut block, &file, 1, alert, at, kind);
         }
-        push(&mut block, &file, 2, &first, 101, Kind::Firing);
+        push(&mut block, &file, 2, &first, 101, ChangeKind::Firing);
         block.write(&file).unwrap();
         let last = |from: i64, until: i64| {
             let mut found = Vec::new();

@@ -12,7 +12,7 @@ use crate::history::error::FileError;
 use crate::model::Timestamp;
 
 /// The name of the file in `--storage.path`.
-pub(crate) const FILE: &str = "history.db";
+pub(crate) const FILE_NAME: &str = "history.db";
 /// How long a statement waits for a lock.
 const BUSY_TIMEOUT: Duration = Duration::from_secs(2);
 /// Limits the disk space that a failing disk can fill with damaged files.
@@ -23,14 +23,14 @@ const MAX_DAMAGED_FILES: usize = 10;
 /// A `history.db` from a newer release stays in place, so that upgrading again needs no manual
 /// step. Until then, history goes to a file named after the current schema version.
 pub(crate) fn path(directory: &Path) -> PathBuf {
-    let usual = directory.join(FILE);
+    let usual = directory.join(FILE_NAME);
     match check_version(&usual) {
-        Err(FileError::Unsupported { .. }) => substitute(directory),
+        Err(FileError::Unsupported { .. }) => versioned_path(directory),
         _ => usual,
     }
 }
 
-fn substitute(directory: &Path) -> PathBuf {
+fn versioned_path(directory: &Path) -> PathBuf {
     directory.join(format!("history.v{VERSION}.db"))
 }
 
@@ -38,8 +38,8 @@ fn substitute(directory: &Path) -> PathBuf {
 /// release. Blocks on I/O.
 #[must_use]
 pub fn unreadable_files(directory: &Path) -> Vec<PathBuf> {
-    let usual = directory.join(FILE);
-    let damaged = damaged_names(&usual).chain(damaged_names(&substitute(directory)));
+    let usual = directory.join(FILE_NAME);
+    let damaged = damaged_names(&usual).chain(damaged_names(&versioned_path(directory)));
     let mut files: Vec<PathBuf> = damaged.filter(|name| name.exists()).collect();
     if path(directory) != usual {
         files.push(usual);
@@ -87,7 +87,7 @@ pub(crate) fn open(path: &Path) -> Result<Connection, FileError> {
     connection.pragma_update(None, "page_size", 8192)?;
     connection.pragma_update(None, "auto_vacuum", "INCREMENTAL")?;
     connection.pragma_update(None, "journal_mode", "WAL")?;
-    in_memory(&connection)?;
+    use_memory_temp_store(&connection)?;
     // A crash can lose the last commits, but cannot corrupt the file.
     connection.pragma_update(None, "synchronous", "NORMAL")?;
     // A negative cache size is in KiB.
@@ -112,12 +112,12 @@ fn connect_read_only(path: &Path) -> rusqlite::Result<Connection> {
     let flags = OpenFlags::SQLITE_OPEN_READ_ONLY | OpenFlags::SQLITE_OPEN_NO_MUTEX;
     let connection = Connection::open_with_flags(path, flags)?;
     connection.busy_timeout(BUSY_TIMEOUT)?;
-    in_memory(&connection)?;
+    use_memory_temp_store(&connection)?;
     Ok(connection)
 }
 
 /// Keeps temporary tables in memory, because the storage directory may be the only writable one.
-pub(crate) fn in_memory(connection: &Connection) -> rusqlite::Result<()> {
+pub(crate) fn use_memory_temp_store(connection: &Connection) -> rusqlite::Result<()> {
     connection.pragma_update(None, "temp_store", "MEMORY")
 }
 
@@ -133,19 +133,19 @@ pub(crate) fn checkpoint(connection: &Connection) -> rusqlite::Result<bool> {
 /// either is missing or the file was truncated.
 pub(crate) fn identity(path: &Path) -> Option<[u64; 2]> {
     let file = std::fs::metadata(path).ok().filter(|file| file.len() > 0)?;
-    Some([file.ino(), std::fs::metadata(beside(path, "-wal")).ok()?.ino()])
+    Some([file.ino(), std::fs::metadata(with_suffix(path, "-wal")).ok()?.ino()])
 }
 
-pub(crate) fn beside(path: &Path, suffix: &str) -> PathBuf {
+pub(crate) fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
     let mut name = path.as_os_str().to_owned();
     name.push(suffix);
     PathBuf::from(name)
 }
 
 fn damaged_names(path: &Path) -> impl Iterator<Item = PathBuf> + use<> {
-    let first = beside(path, ".damaged");
+    let first = with_suffix(path, ".damaged");
     (1..=MAX_DAMAGED_FILES).map(move |number| {
-        if number == 1 { first.clone() } else { beside(&first, &format!("-{number}")) }
+        if number == 1 { first.clone() } else { with_suffix(&first, &format!("-{number}")) }
     })
 }
 
@@ -154,14 +154,15 @@ pub(crate) fn set_aside(path: &Path) -> Result<PathBuf, FileError> {
     // The log goes first: SQLite deletes a log that it finds without its database.
     const SUFFIXES: [&str; 3] = ["-wal", "-shm", ""];
     let error = |source| FileError::SetAside { path: path.to_owned(), source };
-    let is_unused = |name: &PathBuf| SUFFIXES.iter().all(|suffix| !beside(name, suffix).exists());
+    let is_unused =
+        |name: &PathBuf| SUFFIXES.iter().all(|suffix| !with_suffix(name, suffix).exists());
     let aside = damaged_names(path).find(is_unused).ok_or_else(|| {
         error(std::io::Error::other(format!(
             "{MAX_DAMAGED_FILES} damaged files are kept already; remove them"
         )))
     })?;
-    for suffix in SUFFIXES.into_iter().filter(|suffix| beside(path, suffix).exists()) {
-        std::fs::rename(beside(path, suffix), beside(&aside, suffix)).map_err(error)?;
+    for suffix in SUFFIXES.into_iter().filter(|suffix| with_suffix(path, suffix).exists()) {
+        std::fs::rename(with_suffix(path, suffix), with_suffix(&aside, suffix)).map_err(error)?;
     }
     Ok(aside)
 }

@@ -14,20 +14,23 @@ use crate::model::Outcome;
 pub(crate) const TABLE: &str = "forwarded";
 
 /// Why alerts did not reach an Alertmanager, by row ID: its error, or a relabelling rule.
-pub(crate) type Refusals = HashMap<u32, (String, Rule)>;
+pub(crate) type Rejections = HashMap<u32, (String, Rule)>;
 
-pub(crate) fn refusals(connection: &Connection) -> rusqlite::Result<Refusals> {
+pub(crate) fn rejections(connection: &Connection) -> rusqlite::Result<Rejections> {
     let mut query = connection.prepare("SELECT id, reason, rule, file, line FROM refusals")?;
-    let refusals = query.query_map([], |row| {
+    let rejections = query.query_map([], |row| {
         let rule = Rule { text: row.get(2)?, file: row.get(3)?, line: row.get(4)? };
         Ok((row.get(0)?, (row.get(1)?, rule)))
     })?;
-    refusals.collect()
+    rejections.collect()
 }
 
 /// Returns an item's outcome and reason.
-pub(crate) fn said(item: Item, refusals: &Refusals) -> Option<(&'static str, &str)> {
-    let outcome = Outcome::ALL.get(usize::from(item.what))?;
-    let refusal = refusals.get(&item.id).map(|(reason, _)| reason.as_str());
-    Some((outcome.name(), refusal.unwrap_or_else(|| outcome.reason())))
+pub(crate) fn outcome_and_reason(
+    item: Item,
+    rejections: &Rejections,
+) -> Option<(&'static str, &str)> {
+    let outcome = Outcome::ALL.get(usize::from(item.outcome))?;
+    let rejection = rejections.get(&item.id).map(|(reason, _)| reason.as_str());
+    Some((outcome.name(), rejection.unwrap_or_else(|| outcome.reason())))
 }

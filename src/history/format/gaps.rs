@@ -14,10 +14,11 @@ pub(crate) const AWAY: &str = "away";
 pub(crate) fn read(connection: &Connection) -> rusqlite::Result<Vec<Gap>> {
     let mut query = connection.prepare("SELECT since, at, cause FROM gaps ORDER BY at DESC")?;
     let gaps = query.query_map([], |row| {
-        let (since, end) = (timestamp(row.get(0)?), timestamp(row.get(1)?));
+        let since = timestamp(row.get(0)?);
+        let end = timestamp(row.get(1)?);
         Ok(match &*row.get::<_, String>(2)? {
             REMOVED => Gap::Removed(end),
-            AWAY => Gap::Away(since, end),
+            AWAY => Gap::Downtime(since, end),
             _ => Gap::Dropped(since, end),
         })
     })?;
@@ -29,9 +30,9 @@ pub(crate) fn write(
     connection: &Connection,
     cause: &str,
     [since, end]: [i64; 2],
-    facts: u64,
+    events: u64,
 ) -> rusqlite::Result<()> {
     let mut insert = connection
         .prepare_cached("INSERT INTO gaps (since, at, cause, facts) VALUES (?, ?, ?, ?)")?;
-    insert.execute(params![since, end, cause, facts.cast_signed()]).map(drop)
+    insert.execute(params![since, end, cause, events.cast_signed()]).map(drop)
 }

@@ -7,11 +7,11 @@
 
 use rusqlite::{Connection, params};
 
-use super::schema::PAGE;
+use super::schema::PAGE_PAYLOAD_BYTES;
 
 /// The low byte of an item's last word: the outcome, a flag for exactly one alert (the counts are
 /// then omitted), and whether that alert is firing.
-const WHAT: u64 = 0x1f;
+const OUTCOME_MASK: u64 = 0x1f;
 const SINGLE: u64 = 0x20;
 const FIRING: u64 = 0x40;
 
@@ -22,9 +22,9 @@ pub(crate) struct Item {
     pub(crate) at: i64,
     /// A row ID in another table, or 0.
     pub(crate) id: u32,
-    pub(crate) who: u32,
+    pub(crate) target: u32,
     /// Less than 32.
-    pub(crate) what: u8,
+    pub(crate) outcome: u8,
 }
 
 /// The alerts of an item.
@@ -37,7 +37,7 @@ pub(crate) struct Alerts<'a> {
 impl Alerts<'_> {
     /// Iterates over the label hashes, each with whether the alert is firing.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (u64, bool)> {
-        let firing = (0..).map(|place| place < self.firing);
+        let firing = (0..).map(|index| index < self.firing);
         self.keys.iter().map(|key| u64::from_le_bytes(*key)).zip(firing)
     }
 
@@ -69,8 +69,8 @@ impl List {
         item: Item,
         alerts: &[(u64, bool)],
     ) -> rusqlite::Result<()> {
-        let mut put = |number: u64| self.items.extend(number.to_le_bytes());
-        let mut last = u64::from(item.what);
+        let mut put = |word: u64| self.items.extend(word.to_le_bytes());
+        let mut last = u64::from(item.outcome);
         if let [(alert, fires)] = alerts {
             put(*alert);
             last |= SINGLE | if *fires { FIRING } else { 0 };
@@ -81,11 +81,11 @@ impl List {
             firing.chain(resolved).for_each(|(alert, _)| put(*alert));
             put((alerts.len() as u64) << 32 | count);
         }
-        put(u64::from(item.id) << 32 | u64::from(item.who));
+        put(u64::from(item.id) << 32 | u64::from(item.target));
         put(item.at.cast_unsigned() << 8 | last);
         self.until = self.until.max(item.at);
         // Keep a list within one SQLite page, so that it takes one read.
-        if self.items.len() >= PAGE - 24 { self.write(connection) } else { Ok(()) }
+        if self.items.len() >= PAGE_PAYLOAD_BYTES - 24 { self.write(connection) } else { Ok(()) }
     }
 
     /// Writes the list if it has changed.
@@ -99,7 +99,7 @@ impl List {
             connection.prepare_cached(&put)?.insert(params![self.id, self.until, self.items])?;
         (self.id, self.written) = (Some(id), self.items.len());
         // Every write rewrites the whole list, so start a new one at half a page.
-        if self.written >= PAGE / 2 {
+        if self.written >= PAGE_PAYLOAD_BYTES / 2 {
             self.items.clear();
             *self = Self { items: std::mem::take(&mut self.items), ..Self::new(self.table) };
         }
@@ -119,7 +119,7 @@ pub(crate) fn visit(
     let mut lists = lists.query([since])?;
     while let Some(list) = lists.next()? {
         let mut rest = list.get_ref(0)?.as_blob()?.as_chunks().0;
-        while let Some((before, item, alerts)) = last(rest) {
+        while let Some((before, item, alerts)) = split_last_item(rest) {
             rest = before;
             if item.at >= since {
                 visit(item, alerts);
@@ -130,9 +130,10 @@ pub(crate) fn visit(
 }
 
 /// Splits off the last item. Returns the words before it, the item and its alerts.
-fn last(numbers: &[[u8; 8]]) -> Option<(&[[u8; 8]], Item, Alerts<'_>)> {
-    let (rest, [who, last]) = numbers.split_last_chunk()?;
-    let (who, last) = (u64::from_le_bytes(*who), u64::from_le_bytes(*last));
+fn split_last_item(words: &[[u8; 8]]) -> Option<(&[[u8; 8]], Item, Alerts<'_>)> {
+    let (rest, [target, last]) = words.split_last_chunk()?;
+    let target = u64::from_le_bytes(*target);
+    let last = u64::from_le_bytes(*last);
     let (rest, count, firing) = if last & SINGLE == 0 {
         let (counts, rest) = rest.split_last()?;
         let counts = u64::from_le_bytes(*counts);
@@ -143,9 +144,9 @@ fn last(numbers: &[[u8; 8]]) -> Option<(&[[u8; 8]], Item, Alerts<'_>)> {
     let (rest, keys) = rest.split_at_checked(rest.len().checked_sub(count as usize)?)?;
     let item = Item {
         at: last.cast_signed() >> 8,
-        id: (who >> 32) as u32,
-        who: who as u32,
-        what: (last & WHAT) as u8,
+        id: (target >> 32) as u32,
+        target: target as u32,
+        outcome: (last & OUTCOME_MASK) as u8,
     };
     Some((rest, item, Alerts { keys, firing: firing as usize }))
 }

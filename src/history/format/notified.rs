@@ -17,11 +17,11 @@ pub(crate) const OUTCOMES: [&str; 8] =
     ["pending", "notified", "resolved", "withheld", "failed", "silenced", "inhibited", "muted"];
 
 pub(crate) fn item(at: i64, id: i64, receiver: &str, outcome: &str) -> Item {
-    let what = OUTCOMES.iter().position(|known| *known == outcome).unwrap_or_default() as u8;
-    Item { at, id: u32::try_from(id).unwrap_or(u32::MAX), who: self::receiver(receiver), what }
+    let outcome = OUTCOMES.iter().position(|known| *known == outcome).unwrap_or_default() as u8;
+    Item { at, id: u32::try_from(id).unwrap_or(u32::MAX), target: receiver_hash(receiver), outcome }
 }
 
-pub(crate) fn receiver(name: &str) -> u32 {
+pub(crate) fn receiver_hash(name: &str) -> u32 {
     xxh64(name.as_bytes(), 0) as u32
 }
 
@@ -38,10 +38,10 @@ pub(crate) fn visit(
     lists::visit(connection, TABLE, since, |item, alerts| {
         if alerts.is_empty() {
             // The scan runs backwards, so the first outcome seen is the final one.
-            changed.entry(item.id.into()).or_insert(item.what);
+            changed.entry(item.id.into()).or_insert(item.outcome);
         } else if item.id >= oldest {
             let changed = if changed.is_empty() { None } else { changed.remove(&item.id.into()) };
-            visit(Item { what: changed.unwrap_or(item.what), ..item }, alerts);
+            visit(Item { outcome: changed.unwrap_or(item.outcome), ..item }, alerts);
         }
     })
 }
@@ -52,7 +52,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_newest_come_first_with_their_last_outcome() {
+    fn visits_newest_first_with_the_final_outcome() {
         let file = Connection::open_in_memory().unwrap();
         file.execute_batch(
             "CREATE TABLE notifications (id INTEGER PRIMARY KEY); INSERT INTO notifications VALUES (2), (3), (4);
@@ -73,10 +73,10 @@ mod tests {
         let found = |since| {
             let mut found = Vec::new();
             visit(&file, since, |item, alerts| {
-                assert_eq!(item.who, receiver("team"));
+                assert_eq!(item.target, receiver_hash("team"));
                 found.push((
                     item.id,
-                    OUTCOMES[usize::from(item.what)],
+                    OUTCOMES[usize::from(item.outcome)],
                     alerts.iter().collect::<Vec<_>>(),
                 ));
             })

@@ -17,7 +17,7 @@ pub(crate) const VERSION: i64 = FIRST_VERSION + MIGRATIONS.len() as i64;
 /// The versions that this release can open.
 pub(crate) const SUPPORTED: RangeInclusive<i64> = FIRST_VERSION..=VERSION;
 /// The largest value that fits in one SQLite page along with the rest of a short row.
-pub(crate) const PAGE: usize = 8 * 1024 - 64;
+pub(crate) const PAGE_PAYLOAD_BYTES: usize = 8 * 1024 - 64;
 
 /// Selects the notifications whose outcome the journal may know after a crash. SQLite uses the
 /// partial index only if a query has this exact condition.
@@ -234,8 +234,8 @@ mod tests {
 
     #[test]
     fn a_new_database_equals_a_migrated_one() {
-        let (mut new, mut migrated) =
-            (Connection::open_in_memory().unwrap(), released_with_a_row());
+        let mut new = Connection::open_in_memory().unwrap();
+        let mut migrated = released_with_a_row();
         apply(&mut new, &STEPS).unwrap();
         apply(&mut migrated, &STEPS).unwrap();
         assert_eq!(schema(&new), schema(&migrated));

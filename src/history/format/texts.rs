@@ -9,14 +9,14 @@ use memchr::memmem::Finder;
 use rusqlite::types::FromSql;
 use rusqlite::{Connection, OptionalExtension as _};
 
-use super::labels::{Labels, LabelsWriter, NAME};
+use super::labels::{Labels, LabelsWriter, NAME_LABEL};
 use crate::history::event::Push;
 use crate::lz4::{Compressor, expand};
 use crate::model::{Alert, LabelSet, MatchType, Matcher, Matchers};
 
 /// The content of an alert, without its times.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Texts {
+pub struct AlertContent {
     pub labels: LabelSet,
     pub annotations: LabelSet,
     pub generator_url: String,
@@ -32,7 +32,7 @@ pub struct Origin {
     pub labels: Option<LabelSet>,
 }
 
-impl Texts {
+impl AlertContent {
     #[must_use]
     pub fn of(alert: &Alert) -> Self {
         Self {
@@ -45,24 +45,24 @@ impl Texts {
 }
 
 /// The number of fields besides the labels: annotations, generator URL, sender and original labels.
-const TEXTS: usize = 4;
+const FIELDS: usize = 4;
 /// Stored instead of a length if the field equals that of the previous alert.
-const SAME: u32 = u32::MAX;
+const SAME_AS_PREVIOUS: u32 = u32::MAX;
 
 /// Encodes the content of a block's alerts.
 #[derive(Default)]
-pub(crate) struct TextsWriter {
+pub(crate) struct ContentWriter {
     labels: LabelsWriter,
     /// The uncompressed fields.
     texts: Vec<u8>,
     /// The ranges of the previous alert's fields.
-    last: [Range<usize>; TEXTS],
+    last: [Range<usize>; FIELDS],
     /// The length of `texts` when it was last compressed.
-    done: usize,
+    compressed_len: usize,
     compressor: Compressor,
 }
 
-impl TextsWriter {
+impl ContentWriter {
     pub(crate) fn push(&mut self, alert: &Alert, push: Option<&Push>) {
         self.labels.push(&alert.labels);
         let (sender, before) =
@@ -70,7 +70,7 @@ impl TextsWriter {
         let texts = [alert.annotations.as_packed(), &alert.generator_url, sender, before];
         for (text, last) in texts.into_iter().zip(&mut self.last) {
             if self.texts[last.clone()] == *text.as_bytes() {
-                self.texts.extend(SAME.to_le_bytes());
+                self.texts.extend(SAME_AS_PREVIOUS.to_le_bytes());
                 continue;
             }
             self.texts.extend((text.len() as u32).to_le_bytes());
@@ -87,13 +87,13 @@ impl TextsWriter {
     pub(crate) fn clear(&mut self) {
         self.labels.clear();
         self.texts.clear();
-        (self.last, self.done) = Default::default();
+        (self.last, self.compressed_len) = Default::default();
     }
 
     /// Returns the encoded labels and the compressed, length-prefixed fields. Returns `None` if
     /// nothing was added since the last call.
     pub(crate) fn pack(&mut self) -> Option<(&[u8], &[u8])> {
-        if std::mem::replace(&mut self.done, self.texts.len()) == self.texts.len() {
+        if std::mem::replace(&mut self.compressed_len, self.texts.len()) == self.texts.len() {
             return None;
         }
         Some((self.labels.packed(), self.compressor.compress(&self.texts)))
@@ -101,72 +101,73 @@ impl TextsWriter {
 }
 
 /// The location of an alert's content: the block's row ID and the index within the block.
-pub(crate) type Place = (i64, u32);
+pub(crate) type ContentLocation = (i64, u32);
 
 /// Substrings that the packed labels of every matching alert contain. Searching for them is faster
 /// than evaluating matchers.
 #[derive(Default)]
-pub(crate) struct Parts {
+pub(crate) struct Prefilter {
     /// The substring for the alert name, or empty.
     name: String,
     all: Vec<Finder<'static>>,
 }
 
-impl Parts {
+impl Prefilter {
     pub(crate) fn of(labels: &Matchers) -> Self {
         let equal =
             |matcher: &&Matcher| matcher.kind() == MatchType::Equal && !matcher.value().is_empty();
         let part = |matcher: &Matcher| format!("{}{}", matcher.name(), matcher.value());
-        let name = labels.iter().filter(equal).find(|matcher| matcher.name() == NAME).map(part);
+        let name =
+            labels.iter().filter(equal).find(|matcher| matcher.name() == NAME_LABEL).map(part);
         let all =
             labels.iter().filter(equal).map(|matcher| Finder::new(&part(matcher)).into_owned());
         Self { name: name.unwrap_or_default(), all: all.collect() }
     }
 
-    fn are_in(&self, packed: &[u8]) -> bool {
+    fn matches(&self, packed: &[u8]) -> bool {
         self.all.iter().all(|part| part.find(packed).is_some())
     }
 }
 
 /// Reads alert content. It caches one block, so sequential access is fast.
-pub(crate) struct TextsReader<'a> {
+pub(crate) struct ContentReader<'a> {
     connection: &'a Connection,
-    parts: Parts,
+    prefilter: Prefilter,
     /// The block that `labels` holds.
-    of_labels: i64,
+    labels_block: i64,
     labels: Labels,
     /// The block that `texts` holds.
-    of_texts: i64,
+    texts_block: i64,
     texts: Vec<u8>,
     /// The ranges of each alert's fields in `texts`.
-    places: Vec<[Range<usize>; TEXTS]>,
+    ranges: Vec<[Range<usize>; FIELDS]>,
 }
 
-impl<'a> TextsReader<'a> {
+impl<'a> ContentReader<'a> {
     pub(crate) fn new(connection: &'a Connection) -> Self {
-        Self::only(connection, Parts::default())
+        Self::with_prefilter(connection, Prefilter::default())
     }
 
     /// Creates a reader that skips the labels of alerts that fail `prefilter`.
-    pub(crate) fn only(connection: &'a Connection, parts: Parts) -> Self {
+    pub(crate) fn with_prefilter(connection: &'a Connection, prefilter: Prefilter) -> Self {
         Self {
             connection,
-            parts,
-            of_labels: 0,
+            prefilter,
+            labels_block: 0,
             labels: Labels::default(),
-            of_texts: 0,
+            texts_block: 0,
             texts: Vec::new(),
-            places: Vec::new(),
+            ranges: Vec::new(),
         }
     }
 
     /// Returns the content at `location`. Missing or damaged parts are empty.
-    pub(crate) fn get(&mut self, place: Place) -> rusqlite::Result<Texts> {
-        let labels = self.labels(place)?.and_then(LabelSet::from_packed).unwrap_or_default();
-        let [annotations, url, sender, before] = self.others(place)?;
+    pub(crate) fn get(&mut self, location: ContentLocation) -> rusqlite::Result<AlertContent> {
+        let labels = self.labels(location)?.and_then(LabelSet::from_packed).unwrap_or_default();
+        let [annotations, url, sender, before] = self.fields(location)?;
         let before = LabelSet::from_packed(before).filter(|labels| !labels.is_empty());
         let annotations = LabelSet::from_packed(annotations).unwrap_or_default();
-        Ok(Texts {
+        Ok(AlertContent {
             labels,
             annotations,
             generator_url: url.to_owned(),
@@ -175,32 +176,35 @@ impl<'a> TextsReader<'a> {
     }
 
     /// Returns the packed labels at `location`.
-    pub(crate) fn labels(&mut self, (block, number): Place) -> rusqlite::Result<Option<&str>> {
-        if block != self.of_labels {
+    pub(crate) fn labels(
+        &mut self,
+        (block, number): ContentLocation,
+    ) -> rusqlite::Result<Option<&str>> {
+        if block != self.labels_block {
             let packed: Option<Vec<u8>> =
                 self.column("SELECT labels FROM texts WHERE id = ?", block)?;
-            self.labels.read(&packed.unwrap_or_default(), &self.parts.name);
-            if !self.parts.are_in(self.labels.texts()) {
+            self.labels.read(&packed.unwrap_or_default(), &self.prefilter.name);
+            if !self.prefilter.matches(self.labels.decoded()) {
                 self.labels.clear();
             }
-            self.of_labels = block;
+            self.labels_block = block;
         }
-        Ok(self.labels.get(number).filter(|labels| self.parts.are_in(labels.as_bytes())))
+        Ok(self.labels.get(number).filter(|labels| self.prefilter.matches(labels.as_bytes())))
     }
 
     /// Returns the packed annotations at `location`.
-    pub(crate) fn annotations(&mut self, place: Place) -> rusqlite::Result<&str> {
-        Ok(self.others(place)?[0])
+    pub(crate) fn annotations(&mut self, location: ContentLocation) -> rusqlite::Result<&str> {
+        Ok(self.fields(location)?[0])
     }
 
     /// Returns all fields at `location` except the labels.
-    fn others(&mut self, (block, number): Place) -> rusqlite::Result<[&str; TEXTS]> {
-        if block != self.of_texts {
+    fn fields(&mut self, (block, number): ContentLocation) -> rusqlite::Result<[&str; FIELDS]> {
+        if block != self.texts_block {
             self.open(block)?;
         }
-        let places = self.places.get(number as usize).cloned().unwrap_or_default();
-        let text = |place| std::str::from_utf8(self.texts.get(place)?).ok();
-        Ok(places.map(|place| text(place).unwrap_or_default()))
+        let ranges = self.ranges.get(number as usize).cloned().unwrap_or_default();
+        let text = |location| std::str::from_utf8(self.texts.get(location)?).ok();
+        Ok(ranges.map(|location| text(location).unwrap_or_default()))
     }
 
     fn column<T: FromSql>(&self, sql: &str, block: i64) -> rusqlite::Result<Option<T>> {
@@ -209,23 +213,23 @@ impl<'a> TextsReader<'a> {
 
     fn open(&mut self, block: i64) -> rusqlite::Result<()> {
         let packed: Option<Vec<u8>> = self.column("SELECT texts FROM texts WHERE id = ?", block)?;
-        self.of_texts = block;
+        self.texts_block = block;
         self.texts = packed.and_then(|packed| expand(&packed)).unwrap_or_default();
-        self.places.clear();
-        let (mut next, mut places) = (0, <[Range<usize>; TEXTS]>::default());
+        self.ranges.clear();
+        let (mut next, mut ranges) = (0, <[Range<usize>; FIELDS]>::default());
         loop {
-            for place in &mut places {
+            for location in &mut ranges {
                 let Some(length) = self.texts.get(next..).and_then(<[u8]>::first_chunk) else {
                     return Ok(());
                 };
                 next += length.len();
                 let length = u32::from_le_bytes(*length);
-                if length != SAME {
-                    *place = next..next.saturating_add(length as usize);
-                    next = place.end;
+                if length != SAME_AS_PREVIOUS {
+                    *location = next..next.saturating_add(length as usize);
+                    next = location.end;
                 }
             }
-            self.places.push(places.clone());
+            self.ranges.push(ranges.clone());
         }
     }
 }

@@ -7,15 +7,15 @@ use tokio::time::Instant;
 
 use super::search::Search;
 use crate::history::error::HistoryError;
-use crate::history::format::blocks::{self, Changed};
+use crate::history::format::blocks::{self, VisitedChange};
 use crate::history::format::schema::{millis, timestamp};
-use crate::history::format::texts::{Parts, TextsReader};
+use crate::history::format::texts::{ContentReader, Prefilter};
 use crate::history::handle::History;
 use crate::model::{Fingerprint, HashedMap, LabelSet, Matchers, Timestamp, summary};
 
-const PATIENCE: Duration = Duration::from_secs(5);
+const SEARCH_TIMEOUT: Duration = Duration::from_secs(5);
 /// How many non-matching alerts a scan remembers. Beyond that, rereading their labels is faster.
-const REMEMBERED: usize = 50_000;
+const MAX_REMEMBERED_ALERTS: usize = 50_000;
 
 impl History {
     /// Returns the matching alerts that fired before `until`, each with its latest start time.
@@ -67,9 +67,9 @@ pub(super) fn searched(
         let is_found = text.is_empty()
             || (has_text(labels.as_packed()) && labels.iter().any(|(_, value)| has_text(value)))
             || match last.texts {
-                Some(place) => {
+                Some(location) => {
                     let annotations =
-                        Some(texts.annotations(place)?).filter(|packed| has_text(packed));
+                        Some(texts.annotations(location)?).filter(|packed| has_text(packed));
                     annotations
                         .and_then(LabelSet::from_packed)
                         .is_some_and(|found| has_text(summary(&found)))
@@ -90,10 +90,15 @@ pub(crate) fn visit(
     connection: &Connection,
     (from, until): (i64, i64),
     labels: &Matchers,
-    mut visitor: impl FnMut(&Changed, LabelSet, &mut TextsReader<'_>) -> Result<(), HistoryError>,
+    mut visitor: impl FnMut(
+        &VisitedChange,
+        LabelSet,
+        &mut ContentReader<'_>,
+    ) -> Result<(), HistoryError>,
 ) -> Result<(), HistoryError> {
-    let (began, mut visited) = (Instant::now(), 0_u32);
-    let mut texts = TextsReader::only(connection, Parts::of(labels));
+    let started = Instant::now();
+    let mut visited = 0_u32;
+    let mut texts = ContentReader::with_prefilter(connection, Prefilter::of(labels));
     let mut seen: HashedMap<()> = HashedMap::default();
     blocks::visit_back(connection, |change| {
         // Skip a resolve at or after `from`, so that the scan reaches the firing that it ended.
@@ -104,16 +109,16 @@ pub(crate) fn visit(
             return Ok(());
         }
         visited += 1;
-        if visited.is_multiple_of(1000) && began.elapsed() > PATIENCE {
-            return Err(HistoryError::TooLong);
+        if visited.is_multiple_of(1000) && started.elapsed() > SEARCH_TIMEOUT {
+            return Err(HistoryError::Timeout);
         }
-        let Some(place) = change.texts else {
+        let Some(location) = change.texts else {
             seen.insert(change.alert, ());
             return Ok(());
         };
-        let found = texts.labels(place)?.and_then(LabelSet::from_packed);
+        let found = texts.labels(location)?.and_then(LabelSet::from_packed);
         let found = found.filter(|found| labels.passes_filter(found));
-        if found.is_some() || seen.len() < REMEMBERED {
+        if found.is_some() || seen.len() < MAX_REMEMBERED_ALERTS {
             seen.insert(change.alert, ());
         }
         found.map_or(Ok(()), |found| visitor(change, found, &mut texts))

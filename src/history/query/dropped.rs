@@ -5,7 +5,7 @@ use crate::history::format::schema::{millis, timestamp};
 use crate::history::handle::History;
 use crate::model::{Matchers, Timestamp};
 
-const DROPS: u32 = 10_000;
+const MAX_SCANNED_ROWS: u32 = 10_000;
 
 /// An alert that was dropped at intake.
 #[derive(Debug, Clone)]
@@ -29,7 +29,7 @@ impl History {
         let mut query = connection.prepare(
             "SELECT labels, reason, at, times FROM dropped WHERE at >= ? ORDER BY at DESC LIMIT ?",
         )?;
-        let mut rows = query.query((millis(since), DROPS))?;
+        let mut rows = query.query((millis(since), MAX_SCANNED_ROWS))?;
         while let Some(row) = rows.next()? {
             let labels: String = row.get(0)?;
             if wanted.passes_written(&labels) {

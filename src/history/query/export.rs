@@ -10,7 +10,7 @@ use rusqlite::{Connection, OpenFlags, Transaction, params};
 use crate::history::error::HistoryError;
 use crate::history::format::notified::{self, OUTCOMES};
 use crate::history::format::schema::{millis, nanos};
-use crate::history::format::texts::TextsReader;
+use crate::history::format::texts::ContentReader;
 use crate::history::format::{blocks, file, forwarded, lists};
 use crate::model::{Fingerprint, LabelSet, summary};
 
@@ -94,7 +94,7 @@ fn write(history: &Path, copy: &Path) -> Result<(), HistoryError> {
     // Durability does not matter: after a crash, the user exports again.
     connection.pragma_update(None, "journal_mode", "OFF")?;
     connection.pragma_update(None, "synchronous", "OFF")?;
-    file::in_memory(&connection)?;
+    file::use_memory_temp_store(&connection)?;
     connection.execute("ATTACH ? AS history", [read_only(history)?])?;
     let transaction = connection.transaction()?;
     transaction.execute_batch(TABLES)?;
@@ -122,17 +122,18 @@ fn copy_firings(transaction: &Transaction<'_>) -> rusqlite::Result<()> {
     )?;
     let mut put_firing =
         transaction.prepare("INSERT INTO firings VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)")?;
-    let mut texts = TextsReader::new(transaction);
+    let mut texts = ContentReader::new(transaction);
     for span in blocks::firings(transaction, None, i64::MAX)? {
-        let (said, times) = (texts.get(span.texts)?, span.times);
+        let content = texts.get(span.texts)?;
+        let times = span.times;
         let alert = span.alert.cast_signed();
-        let name = said.labels.get("alertname").unwrap_or_default();
+        let name = content.labels.get("alertname").unwrap_or_default();
         put_alert.execute(params![
             alert,
-            Fingerprint::of(&said.labels).to_string(),
+            Fingerprint::of(&content.labels).to_string(),
             name,
-            json(&said.labels),
-            summary(&said.annotations)
+            json(&content.labels),
+            summary(&content.annotations)
         ])?;
         put_firing.execute(params![
             alert,
@@ -141,12 +142,12 @@ fn copy_firings(transaction: &Transaction<'_>) -> rusqlite::Result<()> {
             millis(times.accepted_at),
             times.resolved_at.map(millis),
             times.timed_out,
-            json(&said.annotations),
-            said.generator_url,
+            json(&content.annotations),
+            content.generator_url,
             nanos(times.heard[0]),
             times.resolved_at.filter(|_| !times.heard[1].is_zero()).map(|_| nanos(times.heard[1])),
-            said.origin.sender,
-            said.origin.labels.as_ref().map(json),
+            content.origin.sender,
+            content.origin.labels.as_ref().map(json),
         ])?;
     }
     Ok(())
@@ -164,7 +165,7 @@ fn copy_notified_alerts(transaction: &Transaction<'_>) -> rusqlite::Result<()> {
                     item.id,
                     firing,
                     item.at,
-                    OUTCOMES[usize::from(item.what)]
+                    OUTCOMES[usize::from(item.outcome)]
                 ];
                 written = put.execute(row);
             }
@@ -175,7 +176,7 @@ fn copy_notified_alerts(transaction: &Transaction<'_>) -> rusqlite::Result<()> {
 
 /// Writes one row per alert and forwarding outcome.
 fn copy_forwarded(transaction: &Transaction<'_>) -> rusqlite::Result<()> {
-    let refusals = forwarded::refusals(transaction)?;
+    let rejections = forwarded::rejections(transaction)?;
     let mut put = transaction.prepare("INSERT INTO forwarded VALUES (?, ?, ?, ?, ?, ?)")?;
     let mut written = Ok(0);
     lists::visit(
@@ -183,14 +184,16 @@ fn copy_forwarded(transaction: &Transaction<'_>) -> rusqlite::Result<()> {
         &format!("history.{}", forwarded::TABLE),
         i64::MIN,
         |item, alerts| {
-            let Some((outcome, reason)) = forwarded::said(item, &refusals) else { return };
+            let Some((outcome, reason)) = forwarded::outcome_and_reason(item, &rejections) else {
+                return;
+            };
             for (alert, firing) in alerts.iter() {
                 if written.is_ok() {
                     let change = if firing { "firing" } else { "resolved" };
                     written = put.execute(params![
                         alert.cast_signed(),
                         item.at,
-                        item.who,
+                        item.target,
                         change,
                         outcome,
                         reason

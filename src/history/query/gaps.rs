@@ -10,9 +10,10 @@ impl History {
     /// Returns all gaps, newest first. Call this before other queries, because the writer may close
     /// a gap in between. Blocks on I/O.
     pub fn gaps(&self) -> Result<Vec<Gap>, HistoryError> {
-        let (delay, connection) = (self.delay(), self.open()?);
+        let delay = self.delay();
+        let connection = self.open()?;
         let until = schema::until(&connection)?.unwrap_or(Timestamp::ZERO);
-        let unwritten = delay.map(|why| Gap::Unwritten(until, why));
+        let unwritten = delay.map(|why| Gap::Queued(until, why));
         Ok(unwritten.into_iter().chain(gaps::read(&connection)?).collect())
     }
 }

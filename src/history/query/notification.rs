@@ -10,11 +10,11 @@ use crate::history::types::Firing;
 use crate::model::{Fingerprint, LabelSet, Matcher, Silence, hash_labels};
 
 /// The longest expected delay between a resolve and its notification.
-const RECENT: Duration = Duration::from_hours(24);
+const RESOLVE_LOOKBACK: Duration = Duration::from_hours(24);
 
 /// A notification and the history of its alerts.
 #[derive(Debug)]
-pub struct Story {
+pub struct NotificationDetail {
     /// The firings of its alerts and of the alert that inhibited them, oldest first.
     pub firings: Vec<(LabelSet, Firing)>,
     /// All notifications since the first firing. The requested one is last.
@@ -25,13 +25,13 @@ pub struct Story {
 
 impl History {
     /// Returns the notification, or the decision not to notify, with this ID. Blocks on I/O.
-    pub fn story(&self, id: i64) -> Result<Option<Story>, HistoryError> {
+    pub fn notification_detail(&self, id: i64) -> Result<Option<NotificationDetail>, HistoryError> {
         let recording = Recording::of(self.open()?);
         let Some(notification) = recording.notification(id)? else { return Ok(None) };
         let at = notification.at;
         let mut missing: HashSet<u64> =
             notification.alerts.iter().map(|(alert, _)| *alert).collect();
-        let mut firings = recording.firings(at - RECENT, at)?;
+        let mut firings = recording.firings(at - RESOLVE_LOOKBACK, at)?;
         firings.reverse();
         let mut inhibitor = notification.cause.parse::<Fingerprint>().ok();
         firings.retain(|(labels, _)| {
@@ -46,16 +46,16 @@ impl History {
         notifications.push(notification);
         let mut silences = recording.silences()?;
         silences.retain(|silence| {
-            let is_of_then = silence.starts_at <= at && silence.ends_at >= first;
-            is_of_then
+            let overlaps = silence.starts_at <= at && silence.ends_at >= first;
+            overlaps
                 && !silence.is_acknowledgement()
-                && firings.iter().any(|(labels, _)| holds(silence, labels))
+                && firings.iter().any(|(labels, _)| silence_matches(silence, labels))
         });
-        Ok(Some(Story { firings, notifications, silences }))
+        Ok(Some(NotificationDetail { firings, notifications, silences }))
     }
 }
 
-fn holds(silence: &Silence, labels: &LabelSet) -> bool {
+fn silence_matches(silence: &Silence, labels: &LabelSet) -> bool {
     let matches = |set: &Vec<Matcher>| set.iter().all(|matcher| matcher.matches(labels));
     silence.matcher_sets.compiled().sets.iter().flatten().any(matches)
 }

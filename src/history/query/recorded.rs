@@ -9,7 +9,7 @@ use rusqlite::{Connection, OptionalExtension as _, Row};
 use crate::config::FileKind;
 use crate::history::error::HistoryError;
 use crate::history::format::schema::{from_nanos, millis, timestamp};
-use crate::history::format::texts::TextsReader;
+use crate::history::format::texts::ContentReader;
 use crate::history::format::{blocks, file, gaps, notified};
 use crate::history::types::{Firing, Gap};
 use crate::model::{LabelSet, Silence, Timestamp};
@@ -124,13 +124,14 @@ impl Recording {
         since: Timestamp,
         until: Timestamp,
     ) -> Result<Vec<(LabelSet, Firing)>, HistoryError> {
-        let (since, until) = (millis(since), millis(until));
+        let since = millis(since);
+        let until = millis(until);
         let mut firings = if self.is_copy {
             self.copied_firings(since, until)?
         } else {
             let mut spans = blocks::firings(&self.connection, None, until)?;
             spans.retain(|span| span.times.resolved_at.is_none_or(|at| millis(at) >= since));
-            let mut texts = TextsReader::new(&self.connection);
+            let mut texts = ContentReader::new(&self.connection);
             let firings = spans.into_iter().map(|span| {
                 let labels = texts.labels(span.texts)?.and_then(LabelSet::from_packed);
                 Ok((labels.unwrap_or_default(), span.times))
@@ -222,9 +223,9 @@ impl Recording {
     ) -> rusqlite::Result<HashMap<i64, Vec<(u64, bool)>>> {
         let mut alerts: HashMap<i64, Vec<(u64, bool)>> = HashMap::new();
         if !self.is_copy {
-            notified::visit(&self.connection, since, |item, members| {
+            notified::visit(&self.connection, since, |item, item_alerts| {
                 if id.is_none_or(|id| i64::from(item.id) == id) {
-                    alerts.insert(item.id.into(), members.iter().collect());
+                    alerts.insert(item.id.into(), item_alerts.iter().collect());
                 }
             })?;
             return Ok(alerts);

@@ -14,11 +14,11 @@ use crate::history::rules::Rule;
 use crate::model::{Matchers, Timestamp};
 
 /// The default and maximum of [`Search::limit`].
-const PAGE: usize = 100;
-const MOST: usize = 10_000;
+const DEFAULT_LIMIT: usize = 100;
+const MAX_LIMIT: usize = 10_000;
 /// How many rows are collected beyond the limit, because rows for several receivers merge into one
 /// entry.
-const SHARED: usize = 5000;
+const EXTRA_ROWS: usize = 5000;
 
 /// The filters of a search.
 #[derive(Debug, Default)]
@@ -39,10 +39,10 @@ pub struct Search {
 }
 
 #[derive(Debug, Default)]
-pub struct Found {
+pub struct SearchResult {
     /// The number of matches per outcome, ignoring [`Search::outcome`].
     pub counts: BTreeMap<&'static str, u64>,
-    pub entries: Vec<Entry>,
+    pub entries: Vec<SearchEntry>,
     /// How many older matches were omitted.
     pub more: u64,
     /// The number of matches per hour since [`Search::hours_from`]. Empty hours are omitted.
@@ -51,7 +51,7 @@ pub struct Found {
 
 /// One outcome for the same alerts at the same time, for one or more receivers.
 #[derive(Debug, Clone)]
-pub struct Entry {
+pub struct SearchEntry {
     /// The ID of one of the merged rows.
     pub id: i64,
     pub at: Timestamp,
@@ -77,33 +77,33 @@ pub struct Entry {
 
 impl History {
     /// Runs a search. Blocks on I/O.
-    pub fn search(&self, search: &Search) -> Result<Found, HistoryError> {
+    pub fn search(&self, search: &Search) -> Result<SearchResult, HistoryError> {
         let connection = self.open()?;
         find(&connection, search)
     }
 }
 
-fn find(connection: &Connection, search: &Search) -> Result<Found, HistoryError> {
+fn find(connection: &Connection, search: &Search) -> Result<SearchResult, HistoryError> {
     let is_any = search.labels.is_empty() && search.text.is_empty();
     let wanted = (!is_any).then(|| alerts::searched(connection, search)).transpose()?;
-    let receiver = search.receiver.as_deref().map(notified::receiver);
+    let receiver = search.receiver.as_deref().map(notified::receiver_hash);
     let outcome = search.outcome.as_deref();
     let outcomes = OUTCOMES.map(|name| outcome.is_none_or(|outcome| outcome == name));
-    let (since, until) =
-        (search.since.map_or(i64::MIN, millis), search.until.map_or(i64::MAX, millis));
+    let since = search.since.map_or(i64::MIN, millis);
+    let until = search.until.map_or(i64::MAX, millis);
     let hours_from = search.hours_from.map_or(i64::MAX, millis);
-    let most = search.limit.unwrap_or(PAGE).min(MOST);
+    let limit = search.limit.unwrap_or(DEFAULT_LIMIT).min(MAX_LIMIT);
     let (mut counts, mut hours) = ([0; OUTCOMES.len()], BTreeMap::new());
-    let mut newest = Newest::new(most + SHARED);
+    let mut newest = NewestRows::new(limit + EXTRA_ROWS);
     notified::visit(connection, since.min(hours_from), |item, alerts| {
-        let is_wanted = receiver.is_none_or(|receiver| item.who == receiver)
+        let is_wanted = receiver.is_none_or(|receiver| item.target == receiver)
             && wanted
                 .as_ref()
                 .is_none_or(|wanted| alerts.iter().any(|(alert, _)| wanted.contains_key(&alert)));
         if !is_wanted {
             return;
         }
-        let outcome = usize::from(item.what) % OUTCOMES.len();
+        let outcome = usize::from(item.outcome) % OUTCOMES.len();
         if (since..=until).contains(&item.at) {
             counts[outcome] += 1;
             if outcomes[outcome] {
@@ -120,25 +120,25 @@ fn find(connection: &Connection, search: &Search) -> Result<Found, HistoryError>
         .filter(|(is_wanted, _)| **is_wanted)
         .map(|(_, count)| count)
         .sum();
-    let (entries, shown) = page(connection, newest, most)?;
+    let (entries, shown) = page(connection, newest, limit)?;
     let counts = OUTCOMES.into_iter().zip(counts).filter(|(_, count)| *count > 0).collect();
-    Ok(Found { counts, entries, more: all.saturating_sub(shown), hours })
+    Ok(SearchResult { counts, entries, more: all.saturating_sub(shown), hours })
 }
 
 /// Keeps the newest `limit` rows.
-struct Newest {
+struct NewestRows {
     rows: BinaryHeap<Reverse<(i64, u32)>>,
-    most: usize,
+    limit: usize,
 }
 
-impl Newest {
-    fn new(most: usize) -> Self {
-        Self { rows: BinaryHeap::new(), most }
+impl NewestRows {
+    fn new(limit: usize) -> Self {
+        Self { rows: BinaryHeap::new(), limit }
     }
 
     /// Adds a row, given as (time, ID).
     fn push(&mut self, row: (i64, u32)) {
-        if self.rows.len() < self.most {
+        if self.rows.len() < self.limit {
             self.rows.push(Reverse(row));
         } else if let Some(mut oldest) = self.rows.peek_mut().filter(|oldest| oldest.0 < row) {
             *oldest = Reverse(row);
@@ -149,18 +149,19 @@ impl Newest {
 /// Loads and merges the newest rows. Returns the entries and how many rows they cover.
 fn page(
     connection: &Connection,
-    newest: Newest,
-    most: usize,
-) -> rusqlite::Result<(Vec<Entry>, u64)> {
+    newest: NewestRows,
+    limit: usize,
+) -> rusqlite::Result<(Vec<SearchEntry>, u64)> {
     let mut query = connection.prepare(
         "SELECT id, at, outcome, receiver, name, summary, fingerprint, alerts, why, reason, attempts, \
          rule, file, line, fallback, integration FROM notifications WHERE id = ?",
     )?;
-    let (mut entries, mut shown) = (Vec::new(), 0);
+    let mut entries = Vec::new();
+    let mut shown = 0;
     for Reverse((_, id)) in newest.rows.into_sorted_vec() {
         let Some(entry) = query.query_row([id], entry).optional()? else { continue };
         if !merge(&mut entries, &entry) {
-            if entries.len() >= most {
+            if entries.len() >= limit {
                 break;
             }
             entries.push(entry);
@@ -170,9 +171,9 @@ fn page(
     Ok((entries, shown))
 }
 
-fn entry(row: &Row<'_>) -> rusqlite::Result<Entry> {
+fn entry(row: &Row<'_>) -> rusqlite::Result<SearchEntry> {
     let (receiver, integration): (String, String) = (row.get(3)?, row.get(15)?);
-    Ok(Entry {
+    Ok(SearchEntry {
         id: row.get(0)?,
         at: timestamp(row.get(1)?),
         outcome: row.get(2)?,
@@ -198,7 +199,7 @@ fn entry(row: &Row<'_>) -> rusqlite::Result<Entry> {
 
 /// Merges `entry` into the last one if it is the same event for another receiver. Returns true if
 /// it did.
-fn merge(entries: &mut [Entry], entry: &Entry) -> bool {
+fn merge(entries: &mut [SearchEntry], entry: &SearchEntry) -> bool {
     let Some(last) = entries.last_mut().filter(|last| {
         (last.at, &last.outcome, &last.fingerprint, last.count)
             == (entry.at, &entry.outcome, &entry.fingerprint, entry.count)

@@ -37,12 +37,12 @@ const TABLES: [&str; 13] = [
 ];
 const END: u8 = 255;
 /// A chunk ends with the row that reaches this size.
-const PIECE: usize = 256 << 10;
-const MOST: usize = 64 << 20;
+const CHUNK_BYTES: usize = 256 << 10;
+const MAX_ROW_BYTES: usize = 64 << 20;
 
 /// The sending side of a transfer.
 #[derive(Debug)]
-pub struct Rows {
+pub struct RowStream {
     history: History,
     /// The index of the current table. `after` is the last row ID sent from it.
     table: usize,
@@ -52,52 +52,53 @@ pub struct Rows {
 impl History {
     /// Starts streaming all rows.
     #[must_use]
-    pub fn rows(&self) -> Rows {
-        Rows { history: self.clone(), table: 0, after: i64::MIN }
+    pub fn rows(&self) -> RowStream {
+        RowStream { history: self.clone(), table: 0, after: i64::MIN }
     }
 }
 
-impl Rows {
+impl RowStream {
     /// Returns the next chunk, or `None` after the last. Blocks on I/O.
     pub fn next_piece(&mut self) -> Result<Option<Vec<u8>>, HistoryError> {
-        let mut piece = Vec::new();
+        let mut chunk = Vec::new();
         if (self.table, self.after) == (0, i64::MIN) {
-            push(&mut piece, VERSION as u8, |_values| {});
+            push(&mut chunk, VERSION as u8, |_values| {});
         }
         let connection = self.history.open()?;
-        while piece.len() < PIECE && self.table < TABLES.len() {
-            self.read(&connection, &mut piece)?;
+        while chunk.len() < CHUNK_BYTES && self.table < TABLES.len() {
+            self.read(&connection, &mut chunk)?;
             if self.table == TABLES.len() {
-                push(&mut piece, END, |_values| {});
+                push(&mut chunk, END, |_values| {});
             }
         }
-        Ok((!piece.is_empty()).then_some(piece))
+        Ok((!chunk.is_empty()).then_some(chunk))
     }
 
-    fn read(&mut self, connection: &Connection, piece: &mut Vec<u8>) -> rusqlite::Result<()> {
+    fn read(&mut self, connection: &Connection, chunk: &mut Vec<u8>) -> rusqlite::Result<()> {
         let rows =
             format!("SELECT rowid, * FROM {} WHERE rowid > ? ORDER BY rowid", TABLES[self.table]);
-        let (mut query, table) = (connection.prepare(&rows)?, self.table as u8);
+        let mut query = connection.prepare(&rows)?;
+        let table = self.table as u8;
         let mut rows = query.query([self.after])?;
-        while piece.len() < PIECE {
+        while chunk.len() < CHUNK_BYTES {
             let Some(row) = rows.next()? else {
                 (self.table, self.after) = (self.table + 1, i64::MIN);
                 break;
             };
             self.after = row.get(0)?;
-            push(piece, table, |values| push_values(values, row));
+            push(chunk, table, |values| push_values(values, row));
         }
         Ok(())
     }
 }
 
-fn push(piece: &mut Vec<u8>, table: u8, values: impl FnOnce(&mut Vec<u8>)) {
-    let start = piece.len();
-    piece.extend([0; 4]);
-    piece.push(table);
-    values(piece);
-    let length = u32::try_from(piece.len() - start - 4).unwrap_or(u32::MAX);
-    piece[start..start + 4].copy_from_slice(&length.to_le_bytes());
+fn push(chunk: &mut Vec<u8>, table: u8, values: impl FnOnce(&mut Vec<u8>)) {
+    let start = chunk.len();
+    chunk.extend([0; 4]);
+    chunk.push(table);
+    values(chunk);
+    let length = u32::try_from(chunk.len() - start - 4).unwrap_or(u32::MAX);
+    chunk[start..start + 4].copy_from_slice(&length.to_le_bytes());
 }
 
 fn push_values(values: &mut Vec<u8>, row: &Row<'_>) {
@@ -128,7 +129,7 @@ pub struct Copied {
     /// The bytes of an incomplete row.
     rest: Vec<u8>,
     is_first: bool,
-    is_whole: bool,
+    is_complete: bool,
 }
 
 impl Copied {
@@ -144,7 +145,7 @@ impl Copied {
         let connection = file::open(&part)?;
         connection.execute_batch("BEGIN; DELETE FROM recorded")?;
         let copy = copy.to_owned();
-        Ok(Self { copy, part, connection, rest: Vec::new(), is_first: true, is_whole: false })
+        Ok(Self { copy, part, connection, rest: Vec::new(), is_first: true, is_complete: false })
     }
 
     /// Processes received bytes.
@@ -153,19 +154,19 @@ impl Copied {
         let mut rest = &*self.rest;
         while let Some((length, after)) = rest.split_first_chunk() {
             let length = u32::from_le_bytes(*length) as usize;
-            if length > MOST {
-                return Err(HistoryError::Foreign);
+            if length > MAX_ROW_BYTES {
+                return Err(HistoryError::IncompatibleVersion);
             }
             let Some((row, after)) = after.split_at_checked(length) else { break };
-            let (table, values) = row.split_first().ok_or(HistoryError::Foreign)?;
+            let (table, values) = row.split_first().ok_or(HistoryError::IncompatibleVersion)?;
             match TABLES.get(usize::from(*table)) {
                 _ if std::mem::take(&mut self.is_first) => {
                     if i64::from(*table) != VERSION {
-                        return Err(HistoryError::Foreign);
+                        return Err(HistoryError::IncompatibleVersion);
                     }
                 }
                 Some(table) => insert(&self.connection, table, values)?,
-                None => self.is_whole = *table == END,
+                None => self.is_complete = *table == END,
             }
             rest = after;
         }
@@ -175,8 +176,8 @@ impl Copied {
 
     /// Writes the export. Fails if the stream was truncated.
     pub fn finish(self) -> Result<(), HistoryError> {
-        if !self.is_whole {
-            return Err(HistoryError::Cut);
+        if !self.is_complete {
+            return Err(HistoryError::Truncated);
         }
         self.connection.execute_batch("COMMIT")?;
         export::export(&self.part, &self.copy)
@@ -196,11 +197,11 @@ impl Drop for Copied {
 fn insert(connection: &Connection, table: &str, mut values: &[u8]) -> Result<(), HistoryError> {
     let mut row = Vec::new();
     while !values.is_empty() {
-        row.push(value(&mut values).ok_or(HistoryError::Foreign)?);
+        row.push(value(&mut values).ok_or(HistoryError::IncompatibleVersion)?);
     }
-    let places = vec!["?"; row.len()].join(", ");
+    let placeholders = vec!["?"; row.len()].join(", ");
     let mut insert =
-        connection.prepare_cached(&format!("INSERT INTO {table} VALUES ({places})"))?;
+        connection.prepare_cached(&format!("INSERT INTO {table} VALUES ({placeholders})"))?;
     insert.execute(params_from_iter(row))?;
     Ok(())
 }

@@ -14,7 +14,7 @@ use crate::history::rules::Rule;
 use crate::model::{HashedMap, hash_labels};
 
 /// What the writer remembers about the rows that it has written, to avoid lookups.
-pub(super) struct Known {
+pub(super) struct RowCache {
     pub(super) alertmanagers: HashMap<String, i64>,
     /// The `refusals` row of each relabelling rule that has dropped an alert.
     pub(super) relabelling: HashMap<Rule, i64>,
@@ -29,7 +29,7 @@ pub(super) struct Known {
     pub(super) forwarded: List,
 }
 
-impl Known {
+impl RowCache {
     pub(super) fn new(open: HashedMap<i64>) -> Self {
         Self {
             alertmanagers: HashMap::new(),
@@ -47,15 +47,16 @@ impl Known {
 /// The last `notifications` row of each alert that is muted in the current batch, by the combined
 /// hash of alert and receiver.
 #[derive(Default)]
-pub(super) struct LastKnown(HashedMap<Option<u32>>);
+pub(super) struct LastRows(HashedMap<Option<u32>>);
 
-impl LastKnown {
+impl LastRows {
     /// Looks up the rows that were written before `events`.
-    pub(super) fn before(connection: &Connection, facts: &[Vec<Fact>]) -> rusqlite::Result<Self> {
-        let (mut last, mut since) = (HashedMap::default(), i64::MAX);
-        for fact in facts.iter().flatten() {
-            let Report::Muted { group, alerts, .. } = &fact.report else { continue };
-            let receiver = u64::from(notified::receiver(&group.receiver));
+    pub(super) fn before(connection: &Connection, events: &[Vec<Fact>]) -> rusqlite::Result<Self> {
+        let mut last = HashedMap::default();
+        let mut since = i64::MAX;
+        for event in events.iter().flatten() {
+            let Report::Muted { group, alerts, .. } = &event.report else { continue };
+            let receiver = u64::from(notified::receiver_hash(&group.receiver));
             for muted in alerts.iter().filter(|muted| muted.is_new) {
                 last.insert(hash_labels(&muted.alert.labels) ^ receiver, None);
                 since = since.min(millis(muted.alert.starts_at));
@@ -64,7 +65,7 @@ impl LastKnown {
         if !last.is_empty() {
             notified::visit(connection, since, |item, alerts| {
                 for (alert, _) in alerts.iter() {
-                    if let Some(known) = last.get_mut(&(alert ^ u64::from(item.who))) {
+                    if let Some(known) = last.get_mut(&(alert ^ u64::from(item.target))) {
                         known.get_or_insert(item.id);
                     }
                 }
@@ -74,13 +75,13 @@ impl LastKnown {
     }
 
     pub(super) fn of(&self, alert: u64, receiver: &str) -> Option<u32> {
-        self.0.get(&(alert ^ u64::from(notified::receiver(receiver)))).copied().flatten()
+        self.0.get(&(alert ^ u64::from(notified::receiver_hash(receiver)))).copied().flatten()
     }
 
     /// Forgets these alerts, because a newer row has been written for them.
     pub(super) fn forget(&mut self, alerts: &[(u64, bool)], receiver: &str) {
         if !self.0.is_empty() {
-            let receiver = u64::from(notified::receiver(receiver));
+            let receiver = u64::from(notified::receiver_hash(receiver));
             for (alert, _) in alerts {
                 self.0.remove(&(alert ^ receiver));
             }

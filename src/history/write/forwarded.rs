@@ -4,37 +4,37 @@ use std::sync::Arc;
 
 use rusqlite::params;
 
-use super::insert::Tables;
+use super::insert::RowWriter;
 use crate::history::event::Fact;
 use crate::history::format::lists::Item;
 use crate::history::format::schema::millis;
 use crate::history::rules::Rule;
 use crate::model::{Alert, Change, Destination, Outcome, Suppression, Timestamp, hash_labels};
 
-impl Tables<'_> {
+impl RowWriter<'_> {
     pub(super) fn forwarded(
         &mut self,
-        fact: &Fact,
+        event: &Fact,
         to: &Destination,
         outcomes: &[(Arc<Alert>, Change, Outcome)],
     ) -> rusqlite::Result<()> {
         let mut items: Vec<(_, Vec<(u64, bool)>)> = Vec::new();
         for (alert, change, outcome) in outcomes {
-            let refusal = match outcome {
+            let rejection = match outcome {
                 // A rejection has its own report, which includes the reason.
                 Outcome::Superseded | Outcome::Rejected => continue,
-                Outcome::Suppressed(Suppression::Relabel) => self.relabelling(fact, to, alert)?,
+                Outcome::Suppressed(Suppression::Relabel) => self.relabelling(event, to, alert)?,
                 _ => 0,
             };
-            let (item, alert) =
-                ((*outcome, refusal), (hash_labels(&alert.labels), *change == Change::Firing));
+            let item = (*outcome, rejection);
+            let alert = (hash_labels(&alert.labels), *change == Change::Firing);
             match items.iter_mut().find(|(other, _)| *other == item) {
                 Some((_, alerts)) => alerts.push(alert),
                 None => items.push((item, vec![alert])),
             }
         }
-        items.iter().try_for_each(|((outcome, refusal), alerts)| {
-            self.put_forwarded(fact.at, &to.url, *outcome, *refusal, alerts)
+        items.iter().try_for_each(|((outcome, rejection), alerts)| {
+            self.put_forwarded(event.at, &to.url, *outcome, *rejection, alerts)
         })
     }
 
@@ -42,21 +42,21 @@ impl Tables<'_> {
     /// unknown.
     fn relabelling(
         &mut self,
-        fact: &Fact,
+        event: &Fact,
         to: &Destination,
         alert: &Alert,
     ) -> rusqlite::Result<i64> {
-        let Some(rule) = fact.rules.relabelling(to.set, &alert.labels) else { return Ok(0) };
-        if let Some(refusal) = self.known.relabelling.get(&rule) {
-            return Ok(*refusal);
+        let Some(rule) = event.rules.relabelling(to.set, &alert.labels) else { return Ok(0) };
+        if let Some(rejection) = self.cache.relabelling.get(&rule) {
+            return Ok(*rejection);
         }
-        let refusal =
-            self.refusal(fact.at, Outcome::Suppressed(Suppression::Relabel).reason(), &rule)?;
-        self.known.relabelling.insert(rule, refusal);
-        Ok(refusal)
+        let rejection =
+            self.rejection(event.at, Outcome::Suppressed(Suppression::Relabel).reason(), &rule)?;
+        self.cache.relabelling.insert(rule, rejection);
+        Ok(rejection)
     }
 
-    fn refusal(&self, at: Timestamp, reason: &str, rule: &Rule) -> rusqlite::Result<i64> {
+    fn rejection(&self, at: Timestamp, reason: &str, rule: &Rule) -> rusqlite::Result<i64> {
         let mut insert = self.transaction.prepare_cached(
             "INSERT INTO refusals (at, reason, rule, file, line) VALUES (?, ?, ?, ?, ?)",
         )?;
@@ -70,9 +70,9 @@ impl Tables<'_> {
         alert: &Alert,
         reason: &str,
     ) -> rusqlite::Result<()> {
-        let refusal = self.refusal(at, reason, &Rule::default())?;
+        let rejection = self.rejection(at, reason, &Rule::default())?;
         let alert = (hash_labels(&alert.labels), !alert.is_resolved_at(at));
-        self.put_forwarded(at, url, Outcome::Rejected, refusal, &[alert])
+        self.put_forwarded(at, url, Outcome::Rejected, rejection, &[alert])
     }
 
     fn put_forwarded(
@@ -80,27 +80,28 @@ impl Tables<'_> {
         at: Timestamp,
         url: &str,
         outcome: Outcome,
-        refusal: i64,
+        rejection: i64,
         alerts: &[(u64, bool)],
     ) -> rusqlite::Result<()> {
-        let (id, who) = (u32::try_from(refusal), u32::try_from(self.alertmanager(url)?));
+        let id = u32::try_from(rejection);
+        let target = u32::try_from(self.alertmanager(url)?);
         let item = Item {
             at: millis(at),
             id: id.unwrap_or_default(),
-            who: who.unwrap_or_default(),
-            what: outcome.index(),
+            target: target.unwrap_or_default(),
+            outcome: outcome.index(),
         };
-        self.known.forwarded.push(self.transaction, item, alerts)
+        self.cache.forwarded.push(self.transaction, item, alerts)
     }
 
     /// Returns the row ID of an Alertmanager. Retention never removes these rows.
     fn alertmanager(&mut self, url: &str) -> rusqlite::Result<i64> {
-        if let Some(id) = self.known.alertmanagers.get(url) {
+        if let Some(id) = self.cache.alertmanagers.get(url) {
             return Ok(*id);
         }
         let insert = "INSERT INTO alertmanagers (url) VALUES (?) ON CONFLICT DO UPDATE SET url = url RETURNING id";
         let id = self.transaction.query_row(insert, [url], |row| row.get(0))?;
-        self.known.alertmanagers.insert(url.to_owned(), id);
+        self.cache.alertmanagers.insert(url.to_owned(), id);
         Ok(id)
     }
 }

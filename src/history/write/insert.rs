@@ -5,72 +5,74 @@ use std::sync::Arc;
 
 use rusqlite::{Transaction, params};
 
-use super::cache::{Known, LastKnown};
+use super::cache::{LastRows, RowCache};
 use crate::engine::{NotifyAnswer, NotifyRequest};
 use crate::history::event::{Fact, Push};
-use crate::history::format::blocks::{self, Kind};
+use crate::history::format::blocks::{self, ChangeKind};
 use crate::history::format::notified;
 use crate::history::format::schema::{UNFINISHED, key, millis};
 use crate::history::rules::Rule;
-use crate::history::types::UNANSWERED;
+use crate::history::types::INTERRUPTED_REASON;
 use crate::model::{Alert, IntegrationId, Receipt, Silence, Timestamp, hash_labels, short};
 
 /// Writes rows within one transaction.
-pub(super) struct Tables<'a> {
+pub(super) struct RowWriter<'a> {
     pub(super) transaction: &'a Transaction<'a>,
-    pub(super) known: &'a mut Known,
-    pub(super) last: LastKnown,
+    pub(super) cache: &'a mut RowCache,
+    pub(super) last: LastRows,
 }
 
-impl<'a> Tables<'a> {
-    pub(super) fn new(transaction: &'a Transaction<'a>, known: &'a mut Known) -> Self {
-        Self { transaction, known, last: LastKnown::default() }
+impl<'a> RowWriter<'a> {
+    pub(super) fn new(transaction: &'a Transaction<'a>, cache: &'a mut RowCache) -> Self {
+        Self { transaction, cache, last: LastRows::default() }
     }
 
-    pub(super) fn fires(
+    pub(super) fn record_firing(
         &mut self,
         key: u64,
         alert: &Alert,
-        kind: Kind,
+        kind: ChangeKind,
         at: Timestamp,
         push: Option<&Push>,
     ) -> rusqlite::Result<()> {
-        self.known.alerts.insert(key, ());
-        let change = blocks::Change { alert: key, since: alert.starts_at, heard_at: at, kind };
-        self.known.block.push(self.transaction, change, alert, push)
+        self.cache.alerts.insert(key, ());
+        let change = blocks::Change { alert: key, since: alert.starts_at, received_at: at, kind };
+        self.cache.block.push(self.transaction, change, alert, push)
     }
 
-    pub(super) fn resolved(
+    pub(super) fn record_resolved(
         &mut self,
         key: u64,
         alert: &Alert,
-        kind: Kind,
+        kind: ChangeKind,
         at: Timestamp,
     ) -> rusqlite::Result<()> {
-        if !self.known.alerts.contains_key(&key) {
-            self.fires(key, alert, Kind::StillFiring, at, None)?;
+        if !self.cache.alerts.contains_key(&key) {
+            self.record_firing(key, alert, ChangeKind::StillFiring, at, None)?;
         }
-        let change = blocks::Change { alert: key, since: alert.ends_at, heard_at: at, kind };
-        self.known.block.push(self.transaction, change, alert, None)
+        let change = blocks::Change { alert: key, since: alert.ends_at, received_at: at, kind };
+        self.cache.block.push(self.transaction, change, alert, None)
     }
 
     /// Records the alert of a notification if it is not known to be in the file. It may have fired
     /// before the history began.
-    fn make_known(&mut self, key: u64, alert: &Alert, at: Timestamp) -> rusqlite::Result<()> {
-        match self.known.alerts.contains_key(&key) {
+    fn ensure_recorded(&mut self, key: u64, alert: &Alert, at: Timestamp) -> rusqlite::Result<()> {
+        match self.cache.alerts.contains_key(&key) {
             true => Ok(()),
-            false if alert.is_resolved_at(at) => self.resolved(key, alert, Kind::Resolved, at),
-            false => self.fires(key, alert, Kind::StillFiring, at, None),
+            false if alert.is_resolved_at(at) => {
+                self.record_resolved(key, alert, ChangeKind::Resolved, at)
+            }
+            false => self.record_firing(key, alert, ChangeKind::StillFiring, at, None),
         }
     }
 
-    pub(super) fn configured(&self, fact: &Fact) -> rusqlite::Result<()> {
+    pub(super) fn configured(&self, event: &Fact) -> rusqlite::Result<()> {
         let mut insert =
             self.transaction.prepare("INSERT INTO configurations VALUES (?, ?, ?, ?, ?)")?;
-        for (kind, file, md5) in fact.rules.files() {
+        for (kind, file, md5) in event.rules.files() {
             let file = std::path::absolute(file).unwrap_or_else(|_| file.clone());
             insert.execute(params![
-                millis(fact.at),
+                millis(event.at),
                 kind.name(),
                 file.to_string_lossy(),
                 md5,
@@ -82,42 +84,42 @@ impl<'a> Tables<'a> {
 
     /// At startup, marks the requests that were in flight as failed. Their responses will never
     /// arrive.
-    pub(super) fn close_unanswered(&mut self, now: Timestamp) -> rusqlite::Result<()> {
+    pub(super) fn fail_in_flight(&mut self, now: Timestamp) -> rusqlite::Result<()> {
         let mut pending = self.transaction.prepare(&format!(
             "UPDATE notifications SET outcome = 'failed', reason = ?1, unconfirmed = TRUE, retried = FALSE \
              WHERE {UNFINISHED} AND answered_at IS NULL RETURNING id"
         ))?;
         let ids = pending
-            .query_map([UNANSWERED], |row| row.get(0))?
+            .query_map([INTERRUPTED_REASON], |row| row.get(0))?
             .collect::<rusqlite::Result<Vec<i64>>>()?;
-        self.known.open.clear();
-        ids.into_iter().try_for_each(|id| self.note(now, id, ("", "failed"), &[]))
+        self.cache.open.clear();
+        ids.into_iter().try_for_each(|id| self.add_to_index(now, id, ("", "failed"), &[]))
     }
 
     pub(super) fn notification(
         &mut self,
-        fact: &Fact,
+        event: &Fact,
         request: &NotifyRequest,
         answer: &NotifyAnswer,
     ) -> rusqlite::Result<()> {
         let is_first = request.attempts == 1 && *answer == NotifyAnswer::Awaited;
-        let known = self.known.open.get(&request.delivery.0).copied();
+        let known = self.cache.open.get(&request.delivery.0).copied();
         let known = match known {
             // An event without a receipt was recovered from the journal, so its row may already
             // exist.
-            None if fact.receipt.is_none() && !is_first => self.unanswered(request)?,
+            None if event.receipt.is_none() && !is_first => self.find_in_flight(request)?,
             known => known,
         };
         if let Some(id) = known.filter(|_| *answer == NotifyAnswer::Awaited) {
-            return self.another_attempt(id, request);
+            return self.record_retry(id, request);
         }
         let is_firing = |alert: &Arc<Alert>| !alert.is_resolved_at(request.flushed_at);
         let some_fire = request.alerts.iter().any(is_firing);
-        let receipt = fact.receipt.as_deref();
+        let receipt = event.receipt.as_deref();
         let (outcome, reason) = match answer {
             NotifyAnswer::Awaited => ("pending", "on its way".to_owned()),
             NotifyAnswer::Withheld => ("withheld", "not sent: --delivery.local=shadow".to_owned()),
-            NotifyAnswer::Accepted => (heard(some_fire), accepted(receipt)),
+            NotifyAnswer::Accepted => (delivered_outcome(some_fire), accepted(receipt)),
             NotifyAnswer::Failed { error, .. } => ("failed", error.clone()),
         };
         let (retried, unconfirmed) = match answer {
@@ -131,7 +133,8 @@ impl<'a> Tables<'a> {
                 "UPDATE notifications SET outcome = ?2, reason = ?3, answered_at = ?4, duration = ?5, attempts = ?6, \
                  unconfirmed = ?7, retried = ?8 WHERE id = ?1",
             )?;
-            let (at, attempts) = (millis(fact.at), request.attempts);
+            let at = millis(event.at);
+            let attempts = request.attempts;
             update.execute(params![
                 id,
                 outcome,
@@ -142,10 +145,10 @@ impl<'a> Tables<'a> {
                 unconfirmed,
                 retried
             ])?;
-            self.note(fact.at, id, ("", outcome), &[])?;
+            self.add_to_index(event.at, id, ("", outcome), &[])?;
             id
         } else {
-            let row = Row {
+            let row = NotificationRow {
                 outcome,
                 receiver: &request.integration.receiver,
                 integration: format!("{}[{}]", request.integration.kind, request.integration.index),
@@ -156,9 +159,9 @@ impl<'a> Tables<'a> {
                 retried,
                 duration,
                 attempts: request.attempts,
-                answered_at: (*answer != NotifyAnswer::Awaited).then(|| millis(fact.at)),
-                rule: Cow::Borrowed(fact.rules.route(request.group.route)),
-                ..Row::default()
+                answered_at: (*answer != NotifyAnswer::Awaited).then(|| millis(event.at)),
+                rule: Cow::Borrowed(event.rules.route(request.group.route)),
+                ..NotificationRow::default()
             };
             let alerts: Vec<_> =
                 request.alerts.iter().map(|alert| (&**alert, is_firing(alert))).collect();
@@ -168,23 +171,23 @@ impl<'a> Tables<'a> {
             NotifyAnswer::Accepted
             | NotifyAnswer::Withheld
             | NotifyAnswer::Failed { is_retried: false, .. } => {
-                self.known.open.remove(&request.delivery.0);
+                self.cache.open.remove(&request.delivery.0);
             }
             NotifyAnswer::Awaited | NotifyAnswer::Failed { .. } => {
-                self.known.open.insert(request.delivery.0, id);
+                self.cache.open.insert(request.delivery.0, id);
             }
         }
         Ok(())
     }
 
     /// Records a retry. The previous attempt's outcome stays until this one has a response.
-    fn another_attempt(&self, id: i64, request: &NotifyRequest) -> rusqlite::Result<()> {
+    fn record_retry(&self, id: i64, request: &NotifyRequest) -> rusqlite::Result<()> {
         let update = "UPDATE notifications SET attempts = ?, answered_at = NULL WHERE id = ?";
         self.transaction.prepare_cached(update)?.execute(params![request.attempts, id]).map(drop)
     }
 
     /// Finds the row of a notification that was in flight when tocsin was killed.
-    fn unanswered(&self, request: &NotifyRequest) -> rusqlite::Result<Option<i64>> {
+    fn find_in_flight(&self, request: &NotifyRequest) -> rusqlite::Result<Option<i64>> {
         let IntegrationId { receiver, kind, index } = &request.integration;
         let mut find = self.transaction.prepare_cached(&format!(
             "SELECT id FROM notifications \
@@ -197,8 +200,9 @@ impl<'a> Tables<'a> {
             |row| row.get(0),
         )?;
         // Two routes may send an alert to the same receiver at the same time.
-        let is_anothers = |id: &i64| self.known.open.values().any(|other| other == id);
-        rows.filter(|id| !id.as_ref().is_ok_and(is_anothers)).last().transpose()
+        let belongs_to_other_delivery =
+            |id: &i64| self.cache.open.values().any(|other| other == id);
+        rows.filter(|id| !id.as_ref().is_ok_and(belongs_to_other_delivery)).last().transpose()
     }
 
     /// Inserts a `notifications` row, and any of its alerts that are not recorded yet. Returns the
@@ -206,13 +210,13 @@ impl<'a> Tables<'a> {
     pub(super) fn insert(
         &mut self,
         at: Timestamp,
-        row: &Row<'_>,
+        row: &NotificationRow<'_>,
         alerts: &[(&Alert, bool)],
     ) -> rusqlite::Result<i64> {
         let keys: Vec<(u64, bool)> =
             alerts.iter().map(|(alert, fires)| (hash_labels(&alert.labels), *fires)).collect();
         for ((key, _), (alert, _)) in keys.iter().zip(alerts) {
-            self.make_known(*key, alert, at)?;
+            self.ensure_recorded(*key, alert, at)?;
         }
         self.last.forget(&keys, row.receiver);
         let first = alerts.first().map(|(alert, _)| *alert);
@@ -245,19 +249,19 @@ impl<'a> Tables<'a> {
             file,
             (*line > 0).then_some(line),
         ])?;
-        self.note(at, id, (row.receiver, row.outcome), &keys)?;
+        self.add_to_index(at, id, (row.receiver, row.outcome), &keys)?;
         Ok(id)
     }
 
     /// Adds a notification to the search index. With no alerts, updates its outcome there.
-    fn note(
+    fn add_to_index(
         &mut self,
         at: Timestamp,
         id: i64,
         (receiver, outcome): (&str, &str),
         alerts: &[(u64, bool)],
     ) -> rusqlite::Result<()> {
-        self.known.notified.push(
+        self.cache.notified.push(
             self.transaction,
             notified::item(millis(at), id, receiver, outcome),
             alerts,
@@ -294,13 +298,13 @@ impl<'a> Tables<'a> {
 }
 
 /// Returns the outcome of a delivered notification.
-pub(super) const fn heard(some_fire: bool) -> &'static str {
+pub(super) const fn delivered_outcome(some_fire: bool) -> &'static str {
     if some_fire { "notified" } else { "resolved" }
 }
 
 /// A row of `notifications`, without its alerts.
 #[derive(Debug, Default)]
-pub(super) struct Row<'a> {
+pub(super) struct NotificationRow<'a> {
     pub(super) outcome: &'static str,
     pub(super) receiver: &'a str,
     pub(super) integration: String,

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use rusqlite::params;
 
-use super::insert::{Row, Tables, matchers};
+use super::insert::{NotificationRow, RowWriter, matchers};
 use crate::engine::{GroupOrigin, MutedAlert, MutedBy};
 use crate::history::event::Fact;
 use crate::history::format::schema::millis;
@@ -14,7 +14,7 @@ use crate::history::rules::{Rule, Rules};
 use crate::model::{Alert, Suppression, hash_labels, short};
 
 /// Alerts, each with whether it is firing.
-type Members<'a> = Vec<(&'a Alert, bool)>;
+type FlaggedAlerts<'a> = Vec<(&'a Alert, bool)>;
 
 /// Returns the reason that the history records for a muted alert, and the rule responsible.
 #[must_use]
@@ -28,32 +28,33 @@ pub fn held_back(
     (row.reason, row.rule.into_owned())
 }
 
-impl Tables<'_> {
+impl RowWriter<'_> {
     /// Writes one row for each silence, rule or interval that has muted alerts of the group since
     /// the last flush.
     pub(super) fn muted(
         &mut self,
-        fact: &Fact,
+        event: &Fact,
         group: &GroupOrigin,
         reason: Suppression,
         alerts: &[MutedAlert],
     ) -> rusqlite::Result<()> {
-        let mut by_cause: BTreeMap<String, (Row<'_>, Members<'_>)> = BTreeMap::new();
+        let mut by_cause: BTreeMap<String, (NotificationRow<'_>, FlaggedAlerts<'_>)> =
+            BTreeMap::new();
         for muted in alerts.iter().filter(|muted| muted.is_new) {
-            let row = row(&fact.rules, group, reason, &muted.by);
+            let row = row(&event.rules, group, reason, &muted.by);
             let key = format!("{} {}", row.rule.line, row.rule.text);
             let (_, alerts) = by_cause.entry(key).or_insert_with(|| (row, Vec::new()));
-            alerts.push((&*muted.alert, !muted.alert.is_resolved_at(fact.at)));
+            alerts.push((&*muted.alert, !muted.alert.is_resolved_at(event.at)));
         }
         for (row, alerts) in by_cause.into_values() {
             let mut new = Vec::new();
             for (alert, firing) in alerts {
-                if !self.is_known_as(&row, alert)? {
+                if !self.is_duplicate(&row, alert)? {
                     new.push((alert, firing));
                 }
             }
             if !new.is_empty() {
-                self.insert(fact.at, &row, &new)?;
+                self.insert(event.at, &row, &new)?;
             }
         }
         Ok(())
@@ -61,7 +62,7 @@ impl Tables<'_> {
 
     /// Returns true if `row` repeats the last row of the alert's current firing. The engine reports
     /// muted alerts again after a restart.
-    fn is_known_as(&self, row: &Row<'_>, alert: &Alert) -> rusqlite::Result<bool> {
+    fn is_duplicate(&self, row: &NotificationRow<'_>, alert: &Alert) -> rusqlite::Result<bool> {
         let Some(last) = self.last.of(hash_labels(&alert.labels), row.receiver) else {
             return Ok(false);
         };
@@ -73,10 +74,15 @@ impl Tables<'_> {
     }
 }
 
-fn row<'a>(rules: &Rules, group: &'a GroupOrigin, reason: Suppression, by: &MutedBy) -> Row<'a> {
-    let row = Row { receiver: &group.receiver, ..Row::default() };
+fn row<'a>(
+    rules: &Rules,
+    group: &'a GroupOrigin,
+    reason: Suppression,
+    by: &MutedBy,
+) -> NotificationRow<'a> {
+    let row = NotificationRow { receiver: &group.receiver, ..NotificationRow::default() };
     match by {
-        MutedBy::Silence(silence) => Row {
+        MutedBy::Silence(silence) => NotificationRow {
             outcome: "silenced",
             reason: format!("silenced by {}", short(&silence.created_by)),
             cause: silence.id.to_string(),
@@ -86,14 +92,14 @@ fn row<'a>(rules: &Rules, group: &'a GroupOrigin, reason: Suppression, by: &Mute
             }),
             ..row
         },
-        MutedBy::Inhibition { rule, source } => Row {
+        MutedBy::Inhibition { rule, source } => NotificationRow {
             outcome: "inhibited",
             reason: format!("inhibited by {}", short(source.name())),
             cause: source.fingerprint().to_string(),
             rule: Cow::Owned(rules.inhibit_rule(*rule)),
             ..row
         },
-        MutedBy::Time(names) => Row {
+        MutedBy::Time(names) => NotificationRow {
             outcome: "muted",
             reason: if reason == Suppression::ActiveTime {
                 format!("muted outside of {}", names.join(", "))

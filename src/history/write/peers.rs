@@ -4,28 +4,28 @@ use std::borrow::Cow;
 
 use xxhash_rust::xxh64::xxh64;
 
-use super::insert::{Row, Tables, heard};
+use super::insert::{NotificationRow, RowWriter, delivered_outcome};
 use crate::engine::PeerNotification;
 use crate::history::event::Fact;
 use crate::history::format::schema::millis;
 use crate::model::{Alert, hash_labels};
 
-impl Tables<'_> {
+impl RowWriter<'_> {
     pub(super) fn notified_by_peer(
         &mut self,
-        fact: &Fact,
+        event: &Fact,
         notification: &PeerNotification,
     ) -> rusqlite::Result<()> {
         let PeerNotification { at, peer, group, integration, alerts } = notification;
         let which = peer.as_ref().map(|peer| format!(": {peer}")).unwrap_or_default();
-        let alerts = alerts.iter().map(|alert| (&**alert, !alert.is_resolved_at(fact.at)));
+        let alerts = alerts.iter().map(|alert| (&**alert, !alert.is_resolved_at(event.at)));
         // The peer's rule engine may have fired first. Queries ignore rows older than the alert, so
         // such alerts get a separate row at their start time.
         let (mut late, known): (Vec<_>, Vec<_>) =
             alerts.partition(|(alert, _)| alert.starts_at > *at);
         let to = xxh64(integration.to_string().as_bytes(), 0);
         let mut is_new = |alert: &Alert| {
-            self.known.by_peers.insert(hash_labels(&alert.labels) ^ to, millis(*at))
+            self.cache.by_peers.insert(hash_labels(&alert.labels) ^ to, millis(*at))
                 != Some(millis(*at))
         };
         // An alert that fires again is still in the peer's old log entry. That is not a second
@@ -34,15 +34,16 @@ impl Tables<'_> {
         for (alert, _) in &known {
             is_new(alert);
         }
-        let began = late.iter().map(|(alert, _)| alert.starts_at).max().unwrap_or(*at).min(fact.at);
+        let began =
+            late.iter().map(|(alert, _)| alert.starts_at).max().unwrap_or(*at).min(event.at);
         for (alerts, at, when) in [(known, *at, ""), (late, began, ", before it fired here")] {
-            let row = Row {
-                outcome: heard(alerts.iter().any(|(_, fires)| *fires)),
+            let row = NotificationRow {
+                outcome: delivered_outcome(alerts.iter().any(|(_, fires)| *fires)),
                 receiver: &group.receiver,
                 integration: format!("{}[{}]", integration.kind, integration.index),
                 reason: format!("by a peer of the cluster{which}{when}"),
-                rule: Cow::Borrowed(fact.rules.route(group.route)),
-                ..Row::default()
+                rule: Cow::Borrowed(event.rules.route(group.route)),
+                ..NotificationRow::default()
             };
             if !alerts.is_empty() {
                 self.insert(at, &row, &alerts)?;

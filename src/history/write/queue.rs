@@ -9,14 +9,15 @@ use crate::history::event::Fact;
 use crate::model::Timestamp;
 
 /// The queue fills up only while the file cannot be written. Further events are dropped.
-const MOST: usize = 64 << 20;
+const MAX_QUEUED_BYTES: usize = 64 << 20;
 /// The writer counts as late once an event has waited this long.
-const LATE: Duration = Duration::from_secs(2);
+const LATE_THRESHOLD: Duration = Duration::from_secs(2);
 /// Events are collected for this long, or until there are this many, and written in one
 /// transaction.
-const GATHERED: (Duration, usize) = (Duration::from_millis(500), 2_000);
+const BATCH_DELAY: Duration = Duration::from_millis(500);
+const BATCH_SIZE: usize = 2_000;
 /// How long a reader waits for the writer to recreate a deleted file.
-const REMADE: Duration = Duration::from_secs(2);
+const RECREATE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The status of the writer.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -28,7 +29,7 @@ pub struct Health {
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct Shared {
+pub(crate) struct Queue {
     state: Mutex<State>,
     changed: Condvar,
 }
@@ -49,31 +50,31 @@ struct State {
     health: Health,
     is_stopping: bool,
     /// Set by a reader that found the file missing, to make the writer recreate it.
-    is_missed: bool,
+    is_file_missing: bool,
     has_stopped: bool,
 }
 
-impl Shared {
+impl Queue {
     /// Adds events, and drops those that do not fit.
-    pub(crate) fn push(&self, mut facts: Vec<Fact>) {
+    pub(crate) fn push(&self, mut events: Vec<Fact>) {
         let mut state = self.lock();
         let before = state.count;
-        let is_late = state.since.is_some_and(|since| since.elapsed() > LATE);
-        let mut room = 0;
-        while room < facts.len() && state.bytes < MOST {
-            state.bytes += facts[room].bytes(is_late);
-            room += 1;
+        let is_late = state.since.is_some_and(|since| since.elapsed() > LATE_THRESHOLD);
+        let mut fitting = 0;
+        while fitting < events.len() && state.bytes < MAX_QUEUED_BYTES {
+            state.bytes += events[fitting].bytes(is_late);
+            fitting += 1;
         }
-        let dropped = facts.len().saturating_sub(room) as u64;
-        facts.truncate(room);
+        let dropped = events.len().saturating_sub(fitting) as u64;
+        events.truncate(fitting);
         state.dropped += dropped;
         state.health.dropped += dropped;
-        state.count += facts.len();
-        if !facts.is_empty() {
+        state.count += events.len();
+        if !events.is_empty() {
             state.since.get_or_insert_with(Instant::now);
-            state.waiting.push(facts);
+            state.waiting.push(events);
         }
-        if [1, GATHERED.1].iter().any(|count| before < *count && *count <= state.count) {
+        if [1, BATCH_SIZE].iter().any(|count| before < *count && *count <= state.count) {
             self.changed.notify_all();
         }
     }
@@ -85,7 +86,8 @@ impl Shared {
     /// Returns why the writer is late, or `None` if it is not.
     pub(crate) fn delay(&self) -> Option<String> {
         let state = self.lock();
-        let is_late = state.taken.or(state.since).is_some_and(|since| since.elapsed() > LATE);
+        let is_late =
+            state.taken.or(state.since).is_some_and(|since| since.elapsed() > LATE_THRESHOLD);
         state.health.error.clone().or_else(|| is_late.then(|| "its writer is behind".to_owned()))
     }
 
@@ -113,17 +115,15 @@ impl Shared {
 
     /// Waits up to `timeout` for events, and returns a batch with the number of dropped events.
     /// Returns `None` at shutdown, once the queue is empty.
-    pub(crate) fn next(&self, patience: Duration) -> Option<(Vec<Vec<Fact>>, u64)> {
+    pub(crate) fn next_batch(&self, timeout: Duration) -> Option<(Vec<Vec<Fact>>, u64)> {
         let mut state = self.lock();
-        if state.count == 0 && !state.is_stopping && !state.is_missed {
-            state = self
-                .changed
-                .wait_timeout(state, patience)
-                .unwrap_or_else(PoisonError::into_inner)
-                .0;
+        if state.count == 0 && !state.is_stopping && !state.is_file_missing {
+            state =
+                self.changed.wait_timeout(state, timeout).unwrap_or_else(PoisonError::into_inner).0;
         }
-        let deadline = Instant::now() + GATHERED.0;
-        while (1..GATHERED.1).contains(&state.count) && !state.is_stopping && !state.is_missed {
+        let deadline = Instant::now() + BATCH_DELAY;
+        while (1..BATCH_SIZE).contains(&state.count) && !state.is_stopping && !state.is_file_missing
+        {
             let left = deadline.saturating_duration_since(Instant::now());
             if left.is_zero() {
                 break;
@@ -141,7 +141,7 @@ impl Shared {
 
     /// Returns the time of the oldest queued event.
     pub(crate) fn first_waiting(&self) -> Option<Timestamp> {
-        self.lock().waiting.iter().flatten().next().map(|fact| fact.at)
+        self.lock().waiting.iter().flatten().next().map(|event| event.at)
     }
 
     /// Sleeps for `length` or until shutdown. Returns true at shutdown.
@@ -160,12 +160,12 @@ impl Shared {
     }
 
     /// Asks the writer to recreate the file, and waits for it.
-    pub(crate) fn miss(&self) {
-        let deadline = Instant::now() + REMADE;
+    pub(crate) fn request_recreate(&self) {
+        let deadline = Instant::now() + RECREATE_TIMEOUT;
         let mut state = self.lock();
-        state.is_missed = true;
+        state.is_file_missing = true;
         self.changed.notify_all();
-        while state.is_missed && !state.has_stopped && Instant::now() < deadline {
+        while state.is_file_missing && !state.has_stopped && Instant::now() < deadline {
             let left = deadline.saturating_duration_since(Instant::now());
             state =
                 self.changed.wait_timeout(state, left).unwrap_or_else(PoisonError::into_inner).0;
@@ -178,7 +178,7 @@ impl Shared {
         if error.is_none() {
             state.taken = None;
         }
-        if std::mem::take(&mut state.is_missed) {
+        if std::mem::take(&mut state.is_file_missing) {
             self.changed.notify_all();
         }
         std::mem::replace(&mut state.health.error, error.clone()).is_some() != error.is_some()

@@ -12,32 +12,32 @@ pub(crate) struct Retention {
     pub(crate) time: Duration,
     pub(crate) bytes: u64,
     /// When the age limit was last enforced. That scan is expensive.
-    pub(crate) looked_at: i64,
+    pub(crate) checked_at: i64,
 }
 
 /// While the file is too large, each step removes a fiftieth of the recorded period.
-const SLICES: i64 = 50;
+const SHRINK_STEPS: i64 = 50;
 /// How many times the age limit is enforced per retention period.
-const LOOKS: i64 = 500;
-const DAY: i64 = 86_400_000;
+const CHECKS_PER_PERIOD: i64 = 500;
+const DAY_MILLIS: i64 = 86_400_000;
 
 impl Retention {
     /// Removes expired rows, then the oldest rows until the file fits. Returns true if rows may
     /// have been removed.
     pub(crate) fn enforce(&mut self, connection: &Connection, now: i64) -> rusqlite::Result<bool> {
-        let kept = i64::try_from(self.time.as_millis()).unwrap_or(i64::MAX);
-        let cutoff = now.saturating_sub(kept);
-        let is_due = now.saturating_sub(self.looked_at) >= kept / LOOKS;
+        let retention = i64::try_from(self.time.as_millis()).unwrap_or(i64::MAX);
+        let cutoff = now.saturating_sub(retention);
+        let is_due = now.saturating_sub(self.checked_at) >= retention / CHECKS_PER_PERIOD;
         if is_due {
-            self.looked_at = now;
-            remove_before(connection, cutoff, DAY)?;
+            self.checked_at = now;
+            remove_before(connection, cutoff, DAY_MILLIS)?;
         }
         let is_too_large = used_bytes(connection)? > self.bytes;
         if is_too_large {
             let mut cutoff = oldest(connection)?.unwrap_or(now);
             while cutoff < now && used_bytes(connection)? > self.bytes {
-                cutoff += (now - cutoff) / SLICES + 1;
-                remove_before(connection, cutoff, DAY.min((now - cutoff) / 10))?;
+                cutoff += (now - cutoff) / SHRINK_STEPS + 1;
+                remove_before(connection, cutoff, DAY_MILLIS.min((now - cutoff) / 10))?;
             }
         }
         // The pragma frees one page per step.
@@ -71,7 +71,7 @@ fn used_bytes(connection: &Connection) -> rusqlite::Result<u64> {
 }
 
 /// Removes the rows before `cutoff`. Rows that newer ones may refer to are kept for `grace` longer.
-fn remove_before(connection: &Connection, cutoff: i64, longer: i64) -> rusqlite::Result<()> {
+fn remove_before(connection: &Connection, cutoff: i64, grace: i64) -> rusqlite::Result<()> {
     let transaction = connection.unchecked_transaction()?;
     let mut removed = 0;
     for statement in [
@@ -106,7 +106,7 @@ fn remove_before(connection: &Connection, cutoff: i64, longer: i64) -> rusqlite:
         // The row of a relabelling rule may be older than the drops that refer to it.
         "DELETE FROM refusals WHERE at < ?1",
     ] {
-        transaction.execute(statement, [cutoff.saturating_sub(longer)])?;
+        transaction.execute(statement, [cutoff.saturating_sub(grace)])?;
     }
     transaction.commit()
 }

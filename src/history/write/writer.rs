@@ -7,14 +7,14 @@ use std::time::Duration;
 use rusqlite::{Connection, TransactionBehavior};
 use tokio::time::Instant;
 
-use super::cache::Known;
-use super::insert::Tables;
-use super::queue::Shared;
+use super::cache::RowCache;
+use super::insert::RowWriter;
+use super::queue::Queue;
 use super::retention::Retention;
 use crate::engine::Report;
 use crate::history::error::FileError;
 use crate::history::event::Fact;
-use crate::history::format::file::{self, FILE, beside, identity};
+use crate::history::format::file::{self, FILE_NAME, identity, with_suffix};
 use crate::history::format::gaps;
 use crate::history::format::schema::{self, millis};
 use crate::history::rebuild::replay_journal;
@@ -22,18 +22,18 @@ use crate::history::rules::Rules;
 use crate::history::types::Settings;
 use crate::model::{HashedMap, Timestamp};
 
-const UPKEEP: Duration = Duration::from_mins(1);
-const PAUSE: Duration = Duration::from_secs(1);
+const RETENTION_INTERVAL: Duration = Duration::from_mins(1);
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// The write-ahead log grows while another program reads the file. Writing pauses beyond this size.
-const LONGEST_LOG: u64 = 64 << 20;
+const MAX_WAL_BYTES: u64 = 64 << 20;
 
 /// How many events recovered from the journal are written per transaction.
-const AT_ONCE: usize = 1000;
+const RECOVERY_BATCH_SIZE: usize = 1000;
 /// Beyond this, the set of recorded alerts is cleared. Alerts that are still active are then
 /// recorded again.
-const MOST_KNOWN: usize = 1_500_000;
+const MAX_KNOWN_ALERTS: usize = 1_500_000;
 /// Beyond this, the times of peer notifications are cleared.
-const MOST_BY_PEERS: usize = 50_000;
+const MAX_PEER_NOTIFICATIONS: usize = 50_000;
 
 pub(crate) struct Writer {
     path: Arc<Path>,
@@ -41,11 +41,11 @@ pub(crate) struct Writer {
     settings: Settings,
     /// The rules of the most recently loaded configuration.
     rules: Rules,
-    shared: Arc<Shared>,
+    queue: Arc<Queue>,
     connection: Option<Connection>,
     /// The identity of the open file, or `None` if it was deleted right after opening.
     file: Option<[u64; 2]>,
-    known: Known,
+    cache: RowCache,
     /// True if events must be recovered from the journal before the next write.
     is_behind: bool,
 }
@@ -56,43 +56,43 @@ impl Writer {
         settings: Settings,
         rules: Rules,
         is_behind: bool,
-        shared: Arc<Shared>,
+        queue: Arc<Queue>,
     ) -> Self {
-        let retention = Retention { time: settings.time, bytes: settings.bytes, looked_at: 0 };
+        let retention = Retention { time: settings.time, bytes: settings.bytes, checked_at: 0 };
         Self {
             path,
             retention,
             settings,
             rules,
-            shared,
+            queue,
             connection: None,
             file: None,
-            known: Known::new(HashedMap::default()),
+            cache: RowCache::new(HashedMap::default()),
             is_behind,
         }
     }
 
     /// Writes queued events until shutdown.
     pub(crate) fn run(mut self) {
-        if !self.path.ends_with(FILE) {
+        if !self.path.ends_with(FILE_NAME) {
             tracing::error!(
                 component = "history",
                 file = %self.path.display(),
-                "{FILE} was written by a newer release and is left untouched; recording to a separate file until tocsin is upgraded"
+                "{FILE_NAME} was written by a newer release and is left untouched; recording to a separate file until tocsin is upgraded"
             );
         }
         // Create the tables at once, so that early queries find them.
         self.write_until_done(&[], 0);
-        let mut kept_at = Instant::now();
-        while let Some((facts, dropped)) = self.shared.next(UPKEEP) {
-            self.write_until_done(&facts, dropped);
-            if kept_at.elapsed() >= UPKEEP {
-                kept_at = Instant::now();
-                self.upkeep();
+        let mut enforced_at = Instant::now();
+        while let Some((events, dropped)) = self.queue.next_batch(RETENTION_INTERVAL) {
+            self.write_until_done(&events, dropped);
+            if enforced_at.elapsed() >= RETENTION_INTERVAL {
+                enforced_at = Instant::now();
+                self.enforce_retention();
             }
         }
         self.close();
-        self.shared.set_stopped();
+        self.queue.set_stopped();
     }
 
     /// Leaves everything in the database file, so that it is a complete backup without its
@@ -112,13 +112,13 @@ impl Writer {
 
     /// Retries until the write succeeds or tocsin shuts down. New events wait in the queue
     /// meanwhile.
-    fn write_until_done(&mut self, facts: &[Vec<Fact>], dropped: u64) {
+    fn write_until_done(&mut self, events: &[Vec<Fact>], dropped: u64) {
         loop {
-            let error = match self.write(facts, dropped) {
+            let error = match self.write(events, dropped) {
                 Ok(()) => None,
                 Err(error) => Some(error.to_string()),
             };
-            if self.shared.set_error(error.clone()) {
+            if self.queue.set_error(error.clone()) {
                 match &error {
                     Some(err) => tracing::error!(
                         component = "history",
@@ -128,17 +128,17 @@ impl Writer {
                     None => tracing::info!(component = "history", "The history is written again"),
                 }
             }
-            if error.is_none() || self.shared.pause(PAUSE) {
+            if error.is_none() || self.queue.pause(RETRY_DELAY) {
                 return;
             }
         }
     }
 
-    fn write(&mut self, facts: &[Vec<Fact>], dropped: u64) -> Result<(), FileError> {
-        match self.write_or_reset(facts, dropped) {
+    fn write(&mut self, events: &[Vec<Fact>], dropped: u64) -> Result<(), FileError> {
+        match self.write_or_reset(events, dropped) {
             Err(error) if error.is_damage() => {
                 self.connection = None;
-                self.known = Known::new(HashedMap::default());
+                self.cache = RowCache::new(HashedMap::default());
                 let aside = file::set_aside(&self.path)?;
                 tracing::error!(
                     component = "history",
@@ -146,56 +146,57 @@ impl Writer {
                     err = %error,
                     "The history file is damaged; renamed it and rebuilding the history from the journal"
                 );
-                self.write_or_reset(facts, dropped)
+                self.write_or_reset(events, dropped)
             }
             result => result,
         }
     }
 
     /// After an error, forgets the rows that were rolled back.
-    fn write_or_reset(&mut self, facts: &[Vec<Fact>], dropped: u64) -> Result<(), FileError> {
-        let open = self.known.open.clone();
-        self.write_once(facts, dropped).inspect_err(|_| self.known = Known::new(open))
+    fn write_or_reset(&mut self, events: &[Vec<Fact>], dropped: u64) -> Result<(), FileError> {
+        let open = self.cache.open.clone();
+        self.write_once(events, dropped).inspect_err(|_| self.cache = RowCache::new(open))
     }
 
-    fn write_once(&mut self, facts: &[Vec<Fact>], dropped: u64) -> Result<(), FileError> {
+    fn write_once(&mut self, events: &[Vec<Fact>], dropped: u64) -> Result<(), FileError> {
         self.open()?;
-        if let Some(fact) =
-            facts.iter().flatten().rfind(|fact| matches!(fact.report, Report::Configured))
+        if let Some(event) =
+            events.iter().flatten().rfind(|event| matches!(event.report, Report::Configured))
         {
-            self.rules = fact.rules.clone();
+            self.rules = event.rules.clone();
         }
         if let Some(connection) = self.connection.as_ref().filter(|_| self.is_behind) {
-            let (since, now) =
-                (schema::until(connection)?.unwrap_or_default(), (self.settings.clock)());
-            let first = facts.iter().flatten().next().map(|fact| fact.at);
-            self.recover(since, first.or_else(|| self.shared.first_waiting()).unwrap_or(now))?;
+            let since = schema::until(connection)?.unwrap_or_default();
+            let now = (self.settings.clock)();
+            let first = events.iter().flatten().next().map(|event| event.at);
+            self.recover(since, first.or_else(|| self.queue.first_waiting()).unwrap_or(now))?;
             self.is_behind = false;
         }
-        self.commit(facts, dropped)
+        self.commit(events, dropped)
     }
 
     /// Recovers the events between two times from the journal. Records a gap if the journal does
     /// not reach back to `since`.
     fn recover(&mut self, since: Timestamp, until: Timestamp) -> Result<(), FileError> {
         let Settings { directory, time, memory, .. } = self.settings.clone();
-        let (mut facts, mut written) = (Vec::new(), Ok(()));
+        let mut events = Vec::new();
+        let mut written = Ok(());
         // If the journal is unreadable, the history starts empty.
         let replayed = replay_journal(&directory, since.max(until - time), memory, |engine| {
             let reports = engine.take_reports();
             if !reports.is_empty() {
                 let rules = self.rules.under(engine.delivery().plan());
-                facts.extend(
+                events.extend(
                     reports
                         .into_iter()
                         .filter(|(at, _)| since < *at && *at < until)
                         .map(|(at, report)| Fact::new(at, report, &rules)),
                 );
             }
-            if facts.len() >= AT_ONCE {
-                written = self.commit(&[std::mem::take(&mut facts)], 0);
+            if events.len() >= RECOVERY_BATCH_SIZE {
+                written = self.commit(&[std::mem::take(&mut events)], 0);
             }
-            written.is_ok() && !self.shared.pause(Duration::ZERO)
+            written.is_ok() && !self.queue.pause(Duration::ZERO)
         });
         written?;
         let found = replayed.ok().and_then(|times| Some(*times.first()?.start())).unwrap_or(until);
@@ -204,7 +205,7 @@ impl Writer {
         {
             gaps::write(connection, gaps::DROPPED, [since, found].map(millis), 0)?;
         }
-        self.commit(&[facts], 0)
+        self.commit(&[events], 0)
     }
 
     fn open(&mut self) -> Result<(), FileError> {
@@ -217,7 +218,7 @@ impl Writer {
                 // Closing the connection wrote some pages to the truncated file.
                 drop(std::fs::remove_file(&self.path));
             }
-            self.known = Known::new(HashedMap::default());
+            self.cache = RowCache::new(HashedMap::default());
         }
         if self.connection.is_none() {
             let connection = file::open(&self.path)?;
@@ -228,38 +229,38 @@ impl Writer {
         Ok(())
     }
 
-    fn commit(&mut self, facts: &[Vec<Fact>], dropped: u64) -> Result<(), FileError> {
+    fn commit(&mut self, events: &[Vec<Fact>], dropped: u64) -> Result<(), FileError> {
         let Some(connection) = &mut self.connection else { return Ok(()) };
-        check_log(connection, &self.path)?;
-        if facts.iter().all(Vec::is_empty) && dropped == 0 {
+        check_wal_size(connection, &self.path)?;
+        if events.iter().all(Vec::is_empty) && dropped == 0 {
             return Ok(());
         }
         let transaction = connection.transaction_with_behavior(TransactionBehavior::Immediate)?;
         if dropped > 0 {
             // The dropped events came after all the queued ones.
             let now = (self.settings.clock)();
-            let since = facts.iter().flatten().next_back().map_or(now, |fact| fact.at);
+            let since = events.iter().flatten().next_back().map_or(now, |event| event.at);
             gaps::write(&transaction, gaps::DROPPED, [since, now].map(millis), dropped)?;
         }
-        Tables::new(&transaction, &mut self.known).put(facts)?;
+        RowWriter::new(&transaction, &mut self.cache).write_batch(events)?;
         transaction.commit()?;
-        if self.known.alerts.len() > MOST_KNOWN {
-            self.known.alerts.clear();
+        if self.cache.alerts.len() > MAX_KNOWN_ALERTS {
+            self.cache.alerts.clear();
         }
-        if self.known.by_peers.len() > MOST_BY_PEERS {
-            self.known.by_peers.clear();
+        if self.cache.by_peers.len() > MAX_PEER_NOTIFICATIONS {
+            self.cache.by_peers.clear();
         }
         Ok(())
     }
 
-    fn upkeep(&mut self) {
+    fn enforce_retention(&mut self) {
         let Some(connection) = &self.connection else { return };
         match self.retention.enforce(connection, millis((self.settings.clock)())) {
             // Retention may have removed rows that are still needed. Forget them, so that they are
             // written again.
             Ok(true) => {
-                self.known.alerts.clear();
-                self.known.relabelling.clear();
+                self.cache.alerts.clear();
+                self.cache.relabelling.clear();
             }
             Ok(false) => {}
             Err(error) => {
@@ -269,13 +270,13 @@ impl Writer {
     }
 }
 
-fn check_log(connection: &Connection, path: &Path) -> Result<(), FileError> {
-    let log = beside(path, "-wal");
+fn check_wal_size(connection: &Connection, path: &Path) -> Result<(), FileError> {
+    let log = with_suffix(path, "-wal");
     let length = || std::fs::metadata(&log).map_or(0, |file| file.len());
-    if length() > LONGEST_LOG {
+    if length() > MAX_WAL_BYTES {
         file::checkpoint(connection)?;
-        if length() > LONGEST_LOG {
-            return Err(FileError::LogFull);
+        if length() > MAX_WAL_BYTES {
+            return Err(FileError::WalTooLarge);
         }
     }
     Ok(())

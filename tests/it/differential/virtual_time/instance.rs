@@ -6,8 +6,10 @@ use std::sync::Arc;
 
 use clap::{Args as _, FromArgMatches as _};
 use http::{Method, StatusCode};
-use tocsin::api::answer::{self, Answer};
-use tocsin::api::{Route, alerts, groups, intake, operations, receivers, route, silences};
+use tocsin::api::http::response::{self, Response};
+use tocsin::api::http::route::{Route, route};
+use tocsin::api::v1::operations;
+use tocsin::api::v2::{alerts, groups, intake, receivers, silences};
 use tocsin::config::AlertmanagerFile;
 use tocsin::daemon::{Options, Pushed, load_templates};
 use tocsin::engine::{Cluster, DeliveryEvent, Engine, Event, Plan, PlanDefinition};
@@ -110,7 +112,7 @@ impl Instance {
         method: &Method,
         uri: &str,
         body: &[u8],
-    ) -> Answer {
+    ) -> Response {
         let (path, query) =
             uri.split_once('?').map_or((uri, None), |(path, query)| (path, Some(query)));
         let mode = self.options.features.matcher_mode;
@@ -143,16 +145,16 @@ impl Instance {
                 let id = path.rsplit('/').next().unwrap_or_default();
                 let handled = self.engine.handle(now, Event::SilenceExpired(id.into()));
                 handled.silence.expect("a result").expect("a known silence");
-                answer::empty(StatusCode::OK)
+                response::empty(StatusCode::OK)
             }
             other => panic!("{method} {uri} is not supported in virtual time: {other:?}"),
         }
     }
 
-    fn push(&mut self, now: Timestamp, body: &[u8]) -> Answer {
+    fn push(&mut self, now: Timestamp, body: &[u8]) -> Response {
         let posted = match decode_alerts(body) {
             Ok(posted) => posted,
-            Err(error) => return answer::undecodable(&error),
+            Err(error) => return response::undecodable(&error),
         };
         let mut alerts = Vec::new();
         let mut invalid = Vec::new();
@@ -173,10 +175,10 @@ impl Instance {
         )
     }
 
-    fn set_silence(&mut self, now: Timestamp, body: &[u8]) -> Answer {
+    fn set_silence(&mut self, now: Timestamp, body: &[u8]) -> Response {
         let silence = match decode_silence(body) {
             Ok(silence) => Box::new(silence),
-            Err(error) => return answer::undecodable(&error),
+            Err(error) => return response::undecodable(&error),
         };
         self.silences_set += 1;
         let new_id = uuid::Uuid::from_u128(self.silences_set).to_string().into();
