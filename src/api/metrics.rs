@@ -48,24 +48,24 @@ impl AlertmanagerMetrics {
     fn new(registry: &Registry) -> Result<Self, prometheus::Error> {
         let durations = HistogramOpts::new(
             "alertmanager_http_request_duration_seconds",
-            "How long HTTP requests took.",
+            "Time to handle an HTTP request, by handler, method and status code.",
         );
         let durations = durations.buckets(DEFAULT_BUCKETS.to_vec());
         let sizes = HistogramOpts::new(
             "alertmanager_http_response_size_bytes",
-            "How large HTTP answers were.",
+            "Body size of HTTP responses outside API v2, before compression.",
         );
         let sizes = sizes.buckets(exponential_buckets(100.0, 10.0, 7)?);
         let received = Opts::new(
             "alertmanager_alerts_received_total",
-            "Alerts received, invalid ones included.",
+            "Alerts pushed to the API, by status. Includes invalid alerts.",
         );
         let received = IntCounterVec::new(received.const_label("version", "v2"), &["status"])?;
         for status in ["firing", "resolved"] {
             received.with_label_values(&[status]);
         }
         let invalid =
-            Opts::new("alertmanager_alerts_invalid_total", "Received alerts that were invalid.");
+            Opts::new("alertmanager_alerts_invalid_total", "Pushed alerts that failed validation.");
         Ok(Self {
             durations: register(
                 registry,
@@ -90,11 +90,11 @@ impl ApiMetrics {
         let buckets = vec![0.001, 0.005, 0.025, 0.1, 0.5, 2.5, 10.0];
         let durations = HistogramOpts::new(
             "tocsin_http_request_duration_seconds",
-            "How long HTTP requests took, the wait for the disk included.",
+            "Time to handle an HTTP request, including the wait for the journal.",
         );
         let received = counters(
             "tocsin_alerts_received_total",
-            "Alerts received by push, invalid ones included.",
+            "Alerts pushed to the API, by status. Includes invalid alerts.",
             &["status"],
         )?;
         for status in ["firing", "resolved"] {
@@ -102,23 +102,23 @@ impl ApiMetrics {
         }
         let in_flight = Opts::new(
             "alertmanager_http_requests_in_flight",
-            "GET requests that are being answered.",
+            "GET requests in progress that count towards --web.get-concurrency.",
         );
         let over_limit = Opts::new(
             "alertmanager_http_concurrency_limit_exceeded_total",
-            "GET requests refused because of too many others.",
+            "GET requests rejected because --web.get-concurrency was reached.",
         );
         Ok(Self {
             alertmanager: AlertmanagerMetrics::new(registry)?,
             connections: register(
                 registry,
-                IntGauge::new("tocsin_http_connections", "Open connections.")?,
+                IntGauge::new("tocsin_http_connections", "Open HTTP connections.")?,
             )?,
             displaced: register(
                 registry,
                 IntCounter::new(
                     "tocsin_http_connections_displaced_total",
-                    "Connections that kept us waiting and were closed for new ones at --web.max-connections.",
+                    "Idle or slow connections closed to admit new ones at --web.max-connections.",
                 )?,
             )?,
             in_flight: register(
@@ -131,7 +131,7 @@ impl ApiMetrics {
             )?,
             requests: counters(
                 "tocsin_http_requests_total",
-                "HTTP requests.",
+                "HTTP requests handled, by handler, method and status code.",
                 &["handler", "method", "code"],
             )?,
             durations: register(
@@ -143,7 +143,7 @@ impl ApiMetrics {
                 registry,
                 IntCounter::new(
                     "tocsin_alerts_invalid_total",
-                    "Received alerts that failed validation.",
+                    "Pushed alerts that failed validation.",
                 )?,
             )?,
             relabel_dropped: counters(
@@ -155,7 +155,7 @@ impl ApiMetrics {
                 registry,
                 IntCounter::new(
                     "tocsin_requests_looped_total",
-                    "Pushes that came through this tocsin before and were refused.",
+                    "Pushes rejected because they had already passed through this tocsin.",
                 )?,
             )?,
         })

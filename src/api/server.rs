@@ -354,10 +354,10 @@ async fn serve_connection(
         ended = serve_requests(connection, &activity, &monitor, api, web, stop) => ended,
         () = activity.displaced() => {
             metrics.displaced.inc();
-            Err("it made room for a new connection".into())
+            Err("closed to admit a new connection (--web.max-connections)".into())
         }
-        () = monitor.too_slow(|| get_limit.is_reached()) => Err("the client does not take its answer".into()),
-        () = header_timeout => Err("no request came".into()),
+        () = monitor.too_slow(|| get_limit.is_reached()) => Err("the client reads its response too slowly".into()),
+        () = header_timeout => Err("timed out waiting for the first request".into()),
     };
     metrics.connections.dec();
     if let Err(error) = ended {

@@ -13,13 +13,14 @@ pub enum HistoryError {
     File(#[from] FileError),
     #[error(transparent)]
     Io(#[from] std::io::Error),
-    #[error("the search takes too long: ask for less")]
+    #[error("the search timed out; use more specific matchers")]
     Timeout,
     #[error(
-        "the history is that of another version of tocsin: make the copy with the program that runs there"
+        "the server uses a different history format; run the export with the same tocsin \
+                version as the server"
     )]
     IncompatibleVersion,
-    #[error("the connection ended before all of the history had come")]
+    #[error("the connection closed before the whole history was received")]
     Truncated,
 }
 
@@ -33,7 +34,8 @@ pub enum FileError {
     #[error("{} is damaged and cannot be renamed: {source}", path.display())]
     SetAside { path: PathBuf, source: std::io::Error },
     #[error(
-        "another program has had the file open for too long: close it, and read a copy (tocsin history export)"
+        "another program has kept the history file open for too long; close it and query \
+                a copy from `tocsin history export` instead"
     )]
     WalTooLarge,
 }

@@ -126,13 +126,13 @@ impl fmt::Display for Gap {
             Self::Downtime(since, end) => {
                 write!(
                     f,
-                    "tocsin stopped at {} or later, and was back at {}",
+                    "tocsin stopped at {} or later and restarted at {}",
                     shown(since),
                     shown(end)
                 )
             }
             Self::Queued(since, why) if since.is_zero() => {
-                write!(f, "the history is not written yet ({why})")
+                write!(f, "the history has not been written yet ({why})")
             }
             Self::Queued(since, why) => {
                 write!(f, "the history has nothing after {} ({why})", shown(since))

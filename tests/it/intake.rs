@@ -358,7 +358,7 @@ async fn a_full_store_rejects_only_new_alerts() {
     assert_eq!(response.headers()["retry-after"], "60");
     assert_eq!(
         response.text().await.expect("a body"),
-        "\"the store is full: 3 unknown alerts were not accepted\"\n"
+        "\"the alert store is full: 3 new alerts were rejected\"\n"
     );
     assert_eq!(tocsin.push(&firing(0..10)).await, Ok(200), "known alerts can be resent");
     assert_eq!(tocsin.firing("n").await, numbers(0..10));

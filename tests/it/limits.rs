@@ -334,7 +334,7 @@ async fn a_user_removed_from_the_web_config_is_rejected_immediately() {
         (Some(200), Some(401)),
         "a bad file changes nothing"
     );
-    tocsin.wait_for_log(&["The web configuration cannot be used", "basic_auth_users"]).await;
+    tocsin.wait_for_log(&["Invalid web configuration", "basic_auth_users"]).await;
 }
 
 #[tokio::test]

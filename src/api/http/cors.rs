@@ -76,19 +76,20 @@ impl Origins {
                     return self.check_own_ui();
                 } else {
                     return Some(format!(
-                        "{host:?} is not known as a name of this tocsin: give it in --web.external-url, or allow \
-                         {origin:?} by --web.cors.origin"
+                        "{host:?} is not a known hostname of this tocsin. Set it in --web.external-url, \
+                or allow {origin:?} with --web.cors.origin."
                     ));
                 }
             }
         }
         Some(format!(
-            "pages of {origin:?} may not change anything here: allow them by --web.cors.origin"
+            "Cross-origin request from {origin:?} rejected. Allow the origin with \
+                --web.cors.origin."
         ))
     }
 
     fn check_own_ui(&self) -> Option<String> {
-        let why = "this page changes nothing here (--web.page=read-only): use amtool or the API";
+        let why = "The web UI is read-only (--web.page=read-only). Use amtool or the API.";
         self.is_ui_read_only.then(|| why.to_owned())
     }
 

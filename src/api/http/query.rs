@@ -53,9 +53,9 @@ async fn run_on_worker<T: Send + 'static>(
     let failed =
         |why: &str| Err(Box::new(response::json_string(StatusCode::INTERNAL_SERVER_ERROR, why)));
     if let Err(error) = thread::Builder::new().name("matching".to_owned()).spawn(job) {
-        return failed(&format!("no thread for the answer: {error}"));
+        return failed(&format!("cannot start a query thread: {error}"));
     }
-    receiver.await.unwrap_or_else(|_| failed("the answer could not be made: the log says why"))
+    receiver.await.unwrap_or_else(|_| failed("the query failed; see tocsin's log for the cause"))
 }
 
 /// The decoded query parameters of a request.

@@ -44,9 +44,9 @@ pub enum BodyError {
     /// The memory budget for all bodies is exhausted.
     #[error("too many bytes of request bodies in flight, try again later")]
     Busy,
-    #[error("the request body has not come within {0:?}")]
+    #[error("the request body was not received within {0:?}")]
     Timeout(Duration),
-    #[error("the request body broke off: {0}")]
+    #[error("cannot read the request body: {0}")]
     Broken(String),
 }
 

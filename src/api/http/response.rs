@@ -127,6 +127,7 @@ pub(crate) fn with_guard<T: Send + 'static>(response: Response, guard: T) -> Res
 pub(crate) fn no_alertmanager_config() -> Response {
     json_string(
         StatusCode::NOT_FOUND,
-        "no alertmanager.yml is loaded: silences have no effect here",
+        "no alertmanager.yml is loaded: tocsin only forwards alerts, so send this request \
+                to an Alertmanager",
     )
 }

@@ -93,7 +93,7 @@ impl Web {
                 }
             }
             Ok(Err(error)) if is_new => {
-                tracing::error!(component = "web", err = %error, "The web configuration cannot be used, going on with the last good one");
+                tracing::error!(component = "web", err = %error, "Invalid web configuration; keeping the last valid one");
             }
             Ok(Err(_)) | Err(_) => {}
         }

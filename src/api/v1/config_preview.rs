@@ -66,7 +66,7 @@ where
         let Some(delivery) = &live.delivery else {
             return Err(error_response(
                 StatusCode::NOT_FOUND,
-                "No alertmanager.yml is loaded: there are no routes here.",
+                "No alertmanager.yml is loaded, so there are no routes.",
             ));
         };
         let before = delivery.plan();
@@ -107,7 +107,7 @@ fn compare(
     if comparison.started.elapsed() > MATCH_TIMEOUT {
         return Err(error_response(
             StatusCode::BAD_REQUEST,
-            "these routes take too long: write simpler expressions",
+            "matching the routes timed out; use simpler regular expressions",
         ));
     }
     Ok(comparison.into_json())

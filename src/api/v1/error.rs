@@ -12,14 +12,11 @@ pub(super) fn error_response(status: StatusCode, why: &str) -> Box<Response> {
 }
 
 pub(super) fn shutting_down() -> Box<Response> {
-    error_response(StatusCode::SERVICE_UNAVAILABLE, "tocsin is stopping")
+    error_response(StatusCode::SERVICE_UNAVAILABLE, "tocsin is shutting down")
 }
 
 pub(super) fn history_disabled() -> Box<Response> {
-    error_response(
-        StatusCode::NOT_FOUND,
-        "No history is kept: tocsin runs with --history.enabled=false.",
-    )
+    error_response(StatusCode::NOT_FOUND, "The history is disabled (--history.enabled=false).")
 }
 
 pub(super) fn history_error(error: &HistoryError) -> Box<Response> {

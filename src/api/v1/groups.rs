@@ -135,7 +135,8 @@ impl ListOptions {
             known.ok_or_else(|| {
                 error_response(
                     StatusCode::BAD_REQUEST,
-                    &format!("{word:?} is no state of an alert"),
+                    &format!("unknown alert state {word:?}; use firing, acknowledged, silenced, inhibited or \
+                muted"),
                 )
             })
         };
@@ -143,7 +144,9 @@ impl ListOptions {
             states: states.map(state).collect::<Result<_, _>>()?,
             group: text("group").map(str::to_owned),
             limit: limit
-                .map_err(|_error| error_response(StatusCode::BAD_REQUEST, "limit is no number"))?
+                .map_err(|_error| {
+                    error_response(StatusCode::BAD_REQUEST, "limit must be a non-negative integer")
+                })?
                 .min(MAX_ROWS),
             expand: text("expand").map(str::to_owned),
         })

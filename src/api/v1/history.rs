@@ -51,7 +51,9 @@ fn find(
         |name| query.last(name).map(str::trim).filter(|text| !text.is_empty()).map(str::to_owned);
     let hours = text("hours").map_or(Ok(0), |hours| hours.parse::<u32>());
     let hours = hours
-        .map_err(|_error| error_response(StatusCode::BAD_REQUEST, "hours is no number"))?
+        .map_err(|_error| {
+            error_response(StatusCode::BAD_REQUEST, "hours must be a non-negative integer")
+        })?
         .min(MAX_HOURS);
     let search = Search {
         labels: filter(query, mode)?,
@@ -60,10 +62,9 @@ fn find(
         outcome: text("outcome"),
         since: time(query, "since")?,
         until: time(query, "at")?,
-        limit: text("limit")
-            .map(|text| text.parse())
-            .transpose()
-            .map_err(|_error| error_response(StatusCode::BAD_REQUEST, "limit is no number"))?,
+        limit: text("limit").map(|text| text.parse()).transpose().map_err(|_error| {
+            error_response(StatusCode::BAD_REQUEST, "limit must be a non-negative integer")
+        })?,
         hours_from: (hours > 0).then(|| this_hour(clock::now()) - HOUR * (hours - 1)),
     };
     let gaps = history.gaps().map_err(|error| history_error(&error))?;
@@ -94,8 +95,9 @@ fn notes(gaps: &[Gap], search: &Search, has_peers: bool, has_local_silences: boo
     // tocsin sends nothing while it is down, so downtime is a gap only if peers may have notified.
     let is_relevant =
         |gap: &&Gap| gap.touches(since, until) && (has_peers || !matches!(gap, Gap::Downtime(..)));
-    let peers = "Of what other members of the cluster send only changes are here, and not all: each has its own history.";
-    let silences = "The Alertmanagers notify. What is silenced here may not be there, where an alert may have other labels.";
+    let peers = "Notifications sent by cluster peers may be missing: each has its own history.";
+    let silences = "The Alertmanagers send the notifications. An alert that is silenced in tocsin \
+                may not be silenced there, because its labels may differ.";
     let others =
         [has_peers.then_some(peers), has_local_silences.then_some(silences)].into_iter().flatten();
     gap_notes(gaps.iter().filter(is_relevant))

@@ -20,7 +20,7 @@ pub(crate) async fn get(daemon: &Handle, path: &str, headers: &HeaderMap) -> Res
         let unknown = || {
             error_response(
                 StatusCode::NOT_FOUND,
-                &format!("The history has nothing under the number {id}."),
+                &format!("The history has no notification with ID {id}."),
             )
         };
         let number = id.parse().map_err(|_error| unknown())?;

@@ -22,7 +22,7 @@ pub(crate) fn filter(query: &Query, mode: MatcherMode) -> Result<Matchers, Box<R
 pub(super) fn time(query: &Query, name: &str) -> Result<Option<Timestamp>, Box<Response>> {
     let text = query.last(name).filter(|text| !text.is_empty());
     text.map(Timestamp::parse).transpose().map_err(|error| {
-        error_response(StatusCode::BAD_REQUEST, &format!("{name} is no time: {error}"))
+        error_response(StatusCode::BAD_REQUEST, &format!("{name} is not a valid time: {error}"))
     })
 }
 

@@ -20,7 +20,7 @@ pub(crate) async fn show(
     let Some(delivery) = daemon.delivery().await else {
         return *error_response(
             StatusCode::NOT_FOUND,
-            "No alertmanager.yml is loaded: there are no routes here.",
+            "No alertmanager.yml is loaded, so there are no routes.",
         );
     };
     let query = Query::new(query);
@@ -47,7 +47,7 @@ fn labels(filter: &str, mode: MatcherMode) -> Result<LabelSet, Box<Response>> {
     let matchers =
         matchers.map_err(|error| error_response(StatusCode::BAD_REQUEST, &error.to_string()))?;
     if let Some(other) = matchers.iter().find(|matcher| matcher.kind() != MatchType::Equal) {
-        let why = format!("{other} says no label: write the alert's labels as name=\"value\"");
+        let why = format!("{other} is not a label. Write the alert's labels as name=\"value\".");
         return Err(error_response(StatusCode::BAD_REQUEST, &why));
     }
     Ok(matchers.iter().map(|matcher| (matcher.name(), matcher.value())).collect())

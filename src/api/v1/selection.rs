@@ -35,7 +35,7 @@ impl Selection {
         let mut found = Vec::new();
         for (index, alert, entry) in table.alerts() {
             if index % TIMEOUT_CHECK_EVERY == 0 && started.elapsed() > MATCH_TIMEOUT {
-                let why = "the filters take too long: write simpler expressions";
+                let why = "the filters timed out; use simpler regular expressions";
                 return Err(error_response(StatusCode::BAD_REQUEST, why));
             }
             if self.matchers.passes_filter(&alert.alert.labels)

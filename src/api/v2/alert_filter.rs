@@ -78,7 +78,7 @@ impl AlertFilter {
         let mut selected = Vec::new();
         for view in alerts {
             if !self.labels.is_empty() && self.started.elapsed() > MATCH_TIMEOUT {
-                return Err(bad_request("the filters take too long: write simpler expressions"));
+                return Err(bad_request("the filters timed out; use simpler regular expressions"));
             }
             if self.labels.passes_filter(&view.alert.labels)
                 && self.wants_status(|| view.status(delivery, now))

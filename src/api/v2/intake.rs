@@ -84,10 +84,11 @@ impl Intake {
         }
         if looped {
             if metrics.looped.get() == 0 {
-                tracing::info!(component = "intake", path = %path, "Alerts came back to where they had been: this tocsin forwards to one that forwards to it. They are left out");
+                tracing::info!(component = "intake", path = %path, "Forwarding loop detected: ignoring alerts that already passed through this \
+                tocsin. Check the alertmanagers of each tocsin in the path");
             }
             metrics.looped.inc();
-            let message = "these alerts came through this tocsin: it has them";
+            let message = "forwarding loop: these alerts already passed through this tocsin";
             return response::json_string(StatusCode::LOOP_DETECTED, message);
         }
         let now = clock::now();
@@ -190,13 +191,13 @@ pub fn answer_push(pushed: Pushed, invalid: &[String]) -> Response {
     };
     match pushed {
         Pushed::Full(rejected) => retry_later(
-            &format!("the store is full: {rejected} unknown alerts were not accepted"),
+            &format!("the alert store is full: {rejected} new alerts were rejected"),
             "60",
         ),
-        Pushed::Stopping => retry_later("tocsin is stopping: nothing was accepted", "1"),
+        Pushed::Stopping => retry_later("tocsin is shutting down: no alerts were accepted", "1"),
         Pushed::Stale => retry_later(
-            "tocsin did not run for a while, and these alerts may be out of date: nothing was accepted, send \
-             them as they are now",
+            "tocsin was suspended, so these alerts may be stale and were not accepted; resend \
+                their current state",
             "1",
         ),
         Pushed::Accepted if invalid.is_empty() => response::empty(StatusCode::OK),

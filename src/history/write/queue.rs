@@ -88,7 +88,11 @@ impl Queue {
         let state = self.lock();
         let is_late =
             state.taken.or(state.since).is_some_and(|since| since.elapsed() > LATE_THRESHOLD);
-        state.health.error.clone().or_else(|| is_late.then(|| "its writer is behind".to_owned()))
+        state
+            .health
+            .error
+            .clone()
+            .or_else(|| is_late.then(|| "the history writer is lagging".to_owned()))
     }
 
     pub(crate) fn stop_within(&self, timeout: Duration) {

@@ -123,9 +123,12 @@ impl Writer {
                     Some(err) => tracing::error!(
                         component = "history",
                         err,
-                        "The history cannot be written: tocsin explain and history will not know what happens now"
+                        "The history cannot be written; recent events will be missing from tocsin explain \
+                and tocsin history"
                     ),
-                    None => tracing::info!(component = "history", "The history is written again"),
+                    None => {
+                        tracing::info!(component = "history", "Writing the history has resumed")
+                    }
                 }
             }
             if error.is_none() || self.queue.pause(RETRY_DELAY) {
@@ -211,7 +214,7 @@ impl Writer {
     fn open(&mut self) -> Result<(), FileError> {
         if self.connection.is_some() && (self.file.is_none() || self.file != identity(&self.path)) {
             // SQLite would keep writing to the deleted file.
-            tracing::warn!(component = "history", file = %self.path.display(), "The history was deleted: it is made anew from the journal");
+            tracing::warn!(component = "history", file = %self.path.display(), "The history file was deleted; rebuilding it from the journal");
             let is_emptied = std::fs::metadata(&self.path).is_ok_and(|file| file.len() == 0);
             self.connection = None;
             if is_emptied {
@@ -264,7 +267,7 @@ impl Writer {
             }
             Ok(false) => {}
             Err(error) => {
-                tracing::warn!(component = "history", err = %error, "Old history cannot be removed");
+                tracing::warn!(component = "history", err = %error, "Failed to remove expired history");
             }
         }
     }
