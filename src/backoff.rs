@@ -1,20 +1,20 @@
-//! The pause between attempts, the same everywhere: half as long again after each one, and drawn anew each time, so
-//! that those who failed together do not come back together.
+//! Exponential backoff between retries. Each delay is 1.5 times the previous one, with jitter so
+//! that clients that failed together do not retry together.
 
 use std::time::Duration;
 
-/// How pauses grow. Whoever uses it counts its failures, and begins at 0 again after a success.
+/// A backoff policy. The caller counts consecutive failures and resets the count after a success.
 #[derive(Clone, Copy, Debug)]
 pub struct Backoff {
-    /// The mean of the first pause.
+    /// The mean of the first delay.
     pub first: Duration,
-    /// The mean of the longest ones.
+    /// The upper limit for the mean delay.
     pub longest: Duration,
 }
 
 impl Backoff {
-    /// The pause after `failures` failures before the last one. `random`, from 0 to 1, makes it shorter or longer by
-    /// up to a half.
+    /// Returns the delay before a retry. `failures` is 0 for the first retry. `random`, from 0 to
+    /// 1, scales the delay by 0.5 to 1.5.
     #[must_use]
     pub fn pause(self, failures: u32, random: f64) -> Duration {
         let growth = 1.5_f64.powi(i32::try_from(failures.min(100)).unwrap_or(100));

@@ -1,15 +1,15 @@
-//! Long computations, where they hold up nobody. The runtime may have one thread that looks at the sockets; while that one
-//! computes, the others sleep, and no request is read.
+//! Runs CPU-heavy work without stalling the Tokio runtime. If the one worker that polls the sockets
+//! is busy computing while the others are parked, no request is read.
 
 use std::future::{Future, poll_fn};
 use std::pin::pin;
 
 use tokio::runtime::{Handle, RuntimeFlavor};
 
-/// From how many bytes of text on a computation is long.
+/// The input size from which work counts as CPU-heavy.
 pub const LARGE: usize = 256 << 10;
 
-/// Computes while another thread takes over what this one had to do, where the runtime can.
+/// Runs `compute` with `block_in_place`, or directly on a current-thread runtime.
 pub fn in_place<T>(compute: impl FnOnce() -> T) -> T {
     match Handle::current().runtime_flavor() {
         RuntimeFlavor::MultiThread => tokio::task::block_in_place(compute),
@@ -17,7 +17,7 @@ pub fn in_place<T>(compute: impl FnOnce() -> T) -> T {
     }
 }
 
-/// Does so with all that a future computes, if it is about so many `bytes` of text.
+/// Polls `future` with `block_in_place` if its input of `bytes` is large.
 pub async fn in_place_if_large<F: Future>(bytes: usize, future: F) -> F::Output {
     if bytes < LARGE {
         return future.await;

@@ -1,9 +1,10 @@
-//! Compressed bytes, as journal and history keep what alerts say: their length in four bytes, then a block of LZ4. Alerts that
-//! come together are much alike, and to compress them costs less than to write them.
+//! LZ4 compression for the journal and history. The format is a four-byte length followed by an LZ4
+//! block. Alerts in a batch are similar, so compressing them costs less than writing them
+//! uncompressed.
 
 use lz4_flex::block::{compress_into, decompress, get_maximum_output_size, uncompressed_size};
 
-/// Compresses one after the other. To make room each time would be a quarter of the work.
+/// Reuses its output buffer. Allocating one per call would be a quarter of the work.
 #[derive(Debug, Default)]
 pub struct Compressor(Vec<u8>);
 
@@ -16,16 +17,16 @@ impl Compressor {
         }
         let (start, rest) = self.0.split_at_mut(length.len());
         start.copy_from_slice(&length);
-        // There is room for everything.
+        // This cannot fail: the buffer has the worst-case size.
         let compressed = compress_into(bytes, rest).unwrap_or_default();
         &self.0[..length.len() + compressed]
     }
 }
 
-/// `None` if they are damaged.
+/// Decompresses a block. Returns `None` if it is corrupt.
 pub fn expand(compressed: &[u8]) -> Option<Vec<u8>> {
     let (length, rest) = uncompressed_size(compressed).ok()?;
-    // LZ4 makes at most 255 bytes of one.
+    // LZ4 expands by at most 255:1, so a larger length is corrupt and must not be allocated.
     (length <= rest.len().saturating_mul(255)).then_some(())?;
     decompress(rest, length).ok()
 }

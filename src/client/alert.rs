@@ -1,44 +1,45 @@
-//! Alerts as a rule engine keeps them (Prometheus's `rules.Alert`).
+//! The state that a rule engine keeps for each alert (Prometheus's `rules.Alert`).
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use crate::model::{self, LabelSet, Timestamp};
 
-/// Where an alert is in its life.
+/// The lifecycle state of an alert.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum AlertState {
-    /// The condition holds, but not yet for as long as the rule's `for`. Never sent.
+    /// The condition holds, but not yet for the rule's `for` duration. Pending alerts are not sent.
     Pending,
-    /// The condition has held long enough.
+    /// The condition has held for the rule's `for` duration.
     Firing,
-    /// The condition holds no more.
+    /// The condition has stopped holding: the alert is resolved.
     Inactive,
 }
 
-/// One alert of a rule, with what has been sent of it. Times are those of the evaluations, not of the clock.
+/// One alert of a rule and its send state. All times are evaluation timestamps, not wall clock
+/// readings.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Alert {
-    /// Where it is in its life.
+    /// The lifecycle state.
     pub state: AlertState,
-    /// What identifies it, `alertname` included.
+    /// The labels that identify the alert, including `alertname`.
     pub labels: LabelSet,
-    /// What describes it.
+    /// The annotations that describe the alert.
     pub annotations: LabelSet,
-    /// Since when the condition holds.
+    /// When the condition started to hold.
     pub active_at: Timestamp,
-    /// Since when it fires; [`Timestamp::ZERO`] while it is pending.
+    /// When the alert started firing, or [`Timestamp::ZERO`] while it is pending.
     pub fired_at: Timestamp,
-    /// When the condition ended; [`Timestamp::ZERO`] before.
+    /// When the alert resolved, or [`Timestamp::ZERO`] if it has not.
     pub resolved_at: Timestamp,
-    /// The evaluation that was last sent; [`Timestamp::ZERO`] if none was.
+    /// The evaluation at which the alert was last sent, or [`Timestamp::ZERO`] if it never was.
     pub last_sent_at: Timestamp,
-    /// Until when the last sending said that it fires.
+    /// When the last sent state expires unless it is resent.
     pub valid_until: Timestamp,
 }
 
 impl Alert {
-    /// A pending alert whose condition began to hold at `active_at`.
+    /// Creates a pending alert whose condition started to hold at `active_at`.
     #[must_use]
     pub fn pending(labels: LabelSet, annotations: LabelSet, active_at: Timestamp) -> Self {
         Self {
@@ -53,20 +54,20 @@ impl Alert {
         }
     }
 
-    /// The condition has held long enough at the evaluation `at`.
+    /// Marks the alert as firing since the evaluation `at`.
     pub fn fire(&mut self, at: Timestamp) {
         self.state = AlertState::Firing;
         self.fired_at = at;
     }
 
-    /// The condition holds no more at the evaluation `at`.
+    /// Marks the alert as resolved at the evaluation `at`.
     pub fn resolve(&mut self, at: Timestamp) {
         self.state = AlertState::Inactive;
         self.resolved_at = at;
     }
 
-    /// Whether it has to be sent after the evaluation `at`: a resolved one that was not sent yet at once, anything else
-    /// when more than `resend_delay` has gone by. The comparison is strict, as in Prometheus.
+    /// Returns true if the alert must be sent after the evaluation `at`. A new resolve is due at
+    /// once. A resend is due when strictly more than `resend_delay` has passed, as in Prometheus.
     #[must_use]
     pub fn is_due(&self, at: Timestamp, resend_delay: Duration) -> bool {
         match self.state {
@@ -75,8 +76,8 @@ impl Alert {
         }
     }
 
-    /// Notes that it is sent after the evaluation `at`, and gives what to send: it starts when it fired and ends
-    /// when it was resolved or else after four times the longer of `interval` and `resend_delay`.
+    /// Records a send at the evaluation `at` and returns the alert to send. A firing alert ends
+    /// after four times the longer of `interval` and `resend_delay`.
     pub(super) fn send(
         &mut self,
         at: Timestamp,
@@ -98,8 +99,8 @@ impl Alert {
     }
 }
 
-/// The link to an expression in Prometheus's interface at `external_url`, as its own alerts carry it. The
-/// expression is escaped as by Go's `url.QueryEscape`.
+/// Builds the `generatorURL` that Prometheus gives its alerts: a link to `expression` in the web UI
+/// at `external_url`. The expression is escaped like Go's `url.QueryEscape` does.
 #[must_use]
 pub fn generator_url(external_url: &str, expression: &str) -> String {
     const HEX: &[u8; 16] = b"0123456789ABCDEF";

@@ -1,4 +1,4 @@
-//! Queries and changes over API v2, as amtool makes them.
+//! A client for the API v2 operations that amtool uses.
 
 use bytes::Bytes;
 use http::{HeaderValue, Method, StatusCode, header};
@@ -13,16 +13,16 @@ use crate::model::{
 };
 use crate::net::{Request, SendError};
 
-/// How large an answer may be, in bytes: some hundred thousand alerts.
+/// Enough for several hundred thousand alerts.
 const MAX_ANSWER: usize = 512 << 20;
-/// How much of an answer that is no JSON an error shows, in characters.
+/// How much of a non-JSON response body an error message includes.
 const SHOWN: usize = 300;
 
-/// One operation of the API, by the names of its document.
+/// An operation as named in the OpenAPI specification.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Operation {
     method: Method,
-    /// As the document writes it, with `{silenceID}` for an id.
+    /// The path template, with `{silenceID}` as a placeholder.
     path: &'static str,
     id: &'static str,
 }
@@ -40,51 +40,53 @@ const GET_SILENCE: Operation =
 const DELETE_SILENCE: Operation =
     Operation { method: Method::DELETE, path: "/silence/{silenceID}", id: "deleteSilence" };
 
-/// Why an operation failed. The texts are those of amtool, but name what the server said where amtool drops it.
+/// A failed operation. The messages match amtool's, but include the server's response where amtool
+/// omits it.
 #[derive(Debug, thiserror::Error)]
 pub enum ApiError {
-    /// There is no answer.
+    /// The request got no response.
     #[error("{method} {url}: {source}")]
     Send {
-        /// The method of the request.
+        /// The request method.
         method: Method,
-        /// Where it went. Without user and password.
+        /// The request URL, without credentials.
         url: Box<Url>,
-        /// Why.
+        /// The underlying error.
         source: SendError,
     },
-    /// The operation's document knows the answer for a failure: 400, 404 and 500 with a JSON text or nothing.
+    /// A failure that the OpenAPI specification declares: 400, 404 or 500, with a JSON string or an
+    /// empty body.
     #[error("[{method} {path}][{}] {id}{}{}", .status.as_u16(), failure_name(*.status), spaced(.payload))]
     Refused {
-        /// The method of the operation.
+        /// The request method.
         method: Method,
-        /// The path of the operation, with `{silenceID}` for an id.
+        /// The path template, with `{silenceID}` as a placeholder.
         path: &'static str,
-        /// The operation's name.
+        /// The operation ID.
         id: &'static str,
-        /// The answer's status.
+        /// The response status.
         status: StatusCode,
-        /// The answer's body, a JSON text, or empty.
+        /// The response body: a JSON string, or empty.
         payload: String,
     },
-    /// Any other status that is no success, or an answer that is none of the API's.
+    /// Any other error status, or a response that does not follow the API.
     #[error("[{method} {path}] {id} (status {}): {message}", .status.as_u16())]
     Unexpected {
-        /// The method of the operation.
+        /// The request method.
         method: Method,
-        /// The path of the operation, with `{silenceID}` for an id.
+        /// The path template, with `{silenceID}` as a placeholder.
         path: &'static str,
-        /// The operation's name.
+        /// The operation ID.
         id: &'static str,
-        /// The answer's status.
+        /// The response status.
         status: StatusCode,
-        /// What the answer says, or what is wrong with it.
+        /// The server's message, or why the response is invalid.
         message: String,
     },
 }
 
 impl ApiError {
-    /// Whether the server does not know what the request is about.
+    /// Returns true if the requested object does not exist.
     #[must_use]
     pub fn is_not_found(&self) -> bool {
         matches!(self, Self::Refused { status: StatusCode::NOT_FOUND, .. })
@@ -103,24 +105,24 @@ fn spaced(payload: &str) -> String {
     if payload.is_empty() { String::new() } else { format!(" {payload}") }
 }
 
-/// Which alerts to show. A state that is not asked for is left out.
+/// A filter for alerts. States that are set to false are excluded.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct AlertQuery {
-    /// Those that are neither silenced, inhibited nor muted.
+    /// Include alerts that are not silenced, inhibited or muted.
     pub active: bool,
-    /// Those that another alert inhibits.
+    /// Include inhibited alerts.
     pub inhibited: bool,
-    /// Those that a silence silences.
+    /// Include silenced alerts.
     pub silenced: bool,
-    /// Those that have no state yet.
+    /// Include alerts that have not been processed yet.
     pub unprocessed: bool,
-    /// A regular expression that the name of a receiver matches; any if empty.
+    /// A regular expression for the receiver name. Empty matches every receiver.
     pub receiver: String,
-    /// Matchers as texts, which the server reads.
+    /// Label matchers, which the server parses.
     pub filter: Vec<String>,
 }
 
-/// A client of API v2 for one piece of work: all its requests end at one deadline.
+/// An API v2 client for one task. All its requests share one deadline.
 #[derive(Debug, Clone)]
 pub struct ApiV2 {
     http: HttpClient,
@@ -129,26 +131,27 @@ pub struct ApiV2 {
 }
 
 impl ApiV2 {
-    /// A client of the server at `endpoint`. `http` brings the credentials, and the socket if it is one.
+    /// Creates a client for the server at `endpoint`. `http` supplies the credentials and, if there
+    /// is one, the Unix socket.
     #[must_use]
     pub fn new(http: HttpClient, endpoint: Endpoint, deadline: Instant) -> Self {
         Self { http, endpoint, deadline }
     }
 
-    /// What the server says of itself.
+    /// Returns the server's status.
     ///
     /// # Errors
     ///
-    /// There is no answer, or none of the API's.
+    /// The request fails or the response is invalid.
     pub async fn status(&self) -> Result<AlertmanagerStatus, ApiError> {
         self.query(&GET_STATUS, self.url(&GET_STATUS)).await
     }
 
-    /// Alerts, in the server's order.
+    /// Returns the matching alerts in the server's order.
     ///
     /// # Errors
     ///
-    /// There is no answer, or the server refuses the query.
+    /// The request fails or the server rejects the query.
     pub async fn alerts(&self, query: &AlertQuery) -> Result<Vec<GettableAlert>, ApiError> {
         let mut url = self.url(&GET_ALERTS);
         let states = [
@@ -167,42 +170,42 @@ impl ApiV2 {
         self.query(&GET_ALERTS, url).await
     }
 
-    /// Adds alerts.
+    /// Posts alerts.
     ///
     /// # Errors
     ///
-    /// There is no answer, or the server refuses some of the alerts; it keeps the others.
+    /// The request fails or the server rejects some alerts. It still accepts the valid ones.
     pub async fn post_alerts(&self, alerts: &[PostableAlert]) -> Result<(), ApiError> {
         let url = self.url(&POST_ALERTS);
         self.exchange(&POST_ALERTS, url, json(&POST_ALERTS, alerts)?).await.map(drop)
     }
 
-    /// Silences in every state that have all these matchers, in the server's order. The server reads the texts.
+    /// Returns the silences, in any state, that have all the matchers in `filter`.
     ///
     /// # Errors
     ///
-    /// There is no answer, or the server refuses the query.
+    /// The request fails or the server rejects the query.
     pub async fn silences(&self, filter: &[String]) -> Result<Vec<GettableSilence>, ApiError> {
         let mut url = self.url(&GET_SILENCES);
         append_filter(&mut url, filter);
         self.query(&GET_SILENCES, url).await
     }
 
-    /// The silence with this id, whatever its state.
+    /// Returns the silence with this ID, in any state.
     ///
     /// # Errors
     ///
-    /// There is no answer, or no such silence.
+    /// The request fails or the silence does not exist.
     pub async fn silence(&self, id: &str) -> Result<GettableSilence, ApiError> {
         self.query(&GET_SILENCE, self.silence_url(id)).await
     }
 
-    /// Creates or changes a silence, and gives the id it has then: a change that cannot be made in place ends the
-    /// old silence and makes a new one.
+    /// Creates or updates a silence and returns its ID. If an update cannot be made in place, the
+    /// server expires the old silence and returns a new ID.
     ///
     /// # Errors
     ///
-    /// There is no answer, or the server refuses the silence.
+    /// The request fails or the server rejects the silence.
     pub async fn post_silence(&self, silence: &PostableSilence) -> Result<String, ApiError> {
         #[derive(serde::Deserialize)]
         struct Created {
@@ -214,11 +217,11 @@ impl ApiV2 {
         read(&POST_SILENCES, &answer).map(|created: Created| created.id)
     }
 
-    /// Ends a silence now.
+    /// Expires a silence.
     ///
     /// # Errors
     ///
-    /// There is no answer, or no such silence.
+    /// The request fails or the silence does not exist.
     pub async fn delete_silence(&self, id: &str) -> Result<(), ApiError> {
         self.exchange(&DELETE_SILENCE, self.silence_url(id), Bytes::new()).await.map(drop)
     }
@@ -243,7 +246,7 @@ impl ApiV2 {
         read(operation, &self.exchange(operation, url, Bytes::new()).await?)
     }
 
-    /// One request; gives the body of its answer if that is a success.
+    /// Sends one request and returns the body of a 2xx response.
     async fn exchange(
         &self,
         operation: &Operation,
@@ -288,7 +291,7 @@ fn append_filter(url: &mut Url, filter: &[String]) {
 
 fn without_credentials(url: &Url) -> Url {
     let mut url = url.clone();
-    // They fail for URLs without a host only, which have no credentials.
+    // These calls fail only for URLs without a host, which have no credentials.
     let _ = url.set_username("").and_then(|()| url.set_password(None));
     url
 }
@@ -314,8 +317,8 @@ fn unexpected(operation: &Operation, status: StatusCode, message: String) -> Api
     ApiError::Unexpected { method, path, id, status, message }
 }
 
-/// What an answer that is no success says: handlers answer a JSON text, the framework an object with `message`,
-/// proxies anything.
+/// Converts an error response. Handlers return a JSON string, go-openapi returns an object with
+/// `message`, and a proxy may return anything.
 fn refusal(operation: &Operation, status: StatusCode, body: &[u8]) -> ApiError {
     #[derive(serde::Deserialize)]
     struct Framework {

@@ -1,4 +1,5 @@
-//! The connection behind an `ApiV2`. A wrapper keeps the internal HTTP client and its configuration out of the public API.
+//! The connection behind an `ApiV2`. A wrapper keeps the internal HTTP client and its configuration
+//! out of the public API.
 
 use super::Endpoint;
 use crate::net::{self, ClientOptions, NetError};
@@ -7,14 +8,14 @@ use crate::net::{self, ClientOptions, NetError};
 #[derive(Debug, Clone)]
 pub struct HttpClient(pub(crate) net::HttpClient);
 
-/// Why an [`HttpClient`] cannot be built.
+/// An error from building an [`HttpClient`].
 #[derive(Debug, thiserror::Error)]
 #[error(transparent)]
 pub struct HttpClientError(NetError);
 
 impl HttpClient {
-    /// A client that connects to `endpoint` without a proxy and trusts the system's certificates. A user and password in
-    /// the endpoint's URL are sent as basic authentication.
+    /// A client that connects to `endpoint` without a proxy and trusts the system's certificates. A
+    /// user and password in the endpoint's URL are sent as basic authentication.
     ///
     /// # Errors
     ///

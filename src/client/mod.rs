@@ -1,11 +1,12 @@
-//! API v2 from the other side: what a rule engine needs to hand its alerts to tocsin, or to an Alertmanager.
+//! Clients for sending alerts to tocsin or Alertmanager and for querying API v2.
 //!
-//! [`Client::send_alerts`] does what Prometheus does after every evaluation of a rule: it sends what is due
-//! ([`Alert::is_due`]), with an end that moves on by four intervals as long as the alert fires, so that a rule
-//! engine that dies takes its alerts with it. A push goes over a Unix socket or HTTP, in batches, and is repeated
-//! with growing pauses while nobody answers.
+//! [`Client::send_alerts`] does what Prometheus does after each rule evaluation: it sends the
+//! alerts that are due ([`Alert::is_due`]). Each send moves a firing alert's end four intervals
+//! ahead, so the alerts of a dead rule engine expire. Alerts go in batches over a Unix socket or
+//! HTTP, and failed requests are retried with backoff.
 //!
-//! [`ApiV2`] asks and changes what the API shows, as amtool does: each request once, all before one deadline.
+//! [`ApiV2`] queries and changes alerts and silences like amtool does, without retries and within
+//! one deadline.
 
 #![warn(missing_docs)]
 

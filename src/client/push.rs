@@ -1,4 +1,4 @@
-//! Pushing alerts: what is due, batches, and what to do when nobody answers.
+//! Sends the alerts that are due, in batches and with retries.
 
 use std::error::Error;
 use std::sync::Arc;
@@ -15,17 +15,17 @@ use super::{Alert, Endpoint};
 use crate::backoff::Backoff;
 use crate::model::{self, Timestamp, push_alerts};
 
-/// How a [`Client`] pushes.
+/// Settings for a [`Client`].
 #[derive(Debug, Clone)]
 pub struct PushOptions {
-    /// How long a firing alert is not sent again (Prometheus's `--rules.alert.resend-delay`).
+    /// The minimum time between resends of an alert (Prometheus's `--rules.alert.resend-delay`).
     pub resend_delay: Duration,
-    /// How many alerts go into one request.
+    /// The maximum number of alerts per request.
     pub batch_size: usize,
-    /// How long to wait for one answer.
+    /// The timeout for one request.
     pub timeout: Duration,
-    /// How long a push is tried again while there is no answer or one that says "later". Should be shorter than
-    /// the rule's interval: whatever is not delivered by then is due again at the next evaluation.
+    /// How long to retry a push that fails temporarily. Keep it below the rule's interval:
+    /// undelivered alerts are due again at the next evaluation.
     pub give_up_after: Duration,
 }
 
@@ -40,32 +40,33 @@ impl Default for PushOptions {
     }
 }
 
-/// How much of an answer's text an error shows, in bytes.
+/// How much of a response body an error message includes.
 const MAX_ANSWER: usize = 4096;
 const BACKOFF: Backoff =
     Backoff { first: Duration::from_millis(50), longest: Duration::from_secs(5) };
 
-/// Why alerts were not accepted.
+/// A failed push.
 #[derive(Debug, thiserror::Error)]
 pub enum PushError {
-    /// No answer, or none but "later", until it was time to give up.
+    /// Every attempt failed temporarily until [`PushOptions::give_up_after`] ran out.
     #[error("{url}: gave up after {attempts} attempts: {reason}")]
     Unavailable {
-        /// Where the alerts were to go.
+        /// The push URL.
         url: Url,
-        /// How often it was tried.
+        /// The number of attempts.
         attempts: u32,
-        /// What went wrong the last time.
+        /// The error of the last attempt.
         reason: String,
     },
-    /// The receiver refuses alerts for what they are. It keeps the valid ones of a batch and names the others.
+    /// The server rejected invalid alerts. It accepts the valid alerts of the batch and reports the
+    /// others.
     #[error("{url}: refused with status {status}: {message}")]
     Refused {
-        /// Where the alerts went.
+        /// The push URL.
         url: Url,
-        /// The status of the answer.
+        /// The response status.
         status: u16,
-        /// The body of the answer.
+        /// The response body.
         message: String,
     },
 }
@@ -79,7 +80,8 @@ pub struct Client {
 }
 
 impl Client {
-    /// A client for `endpoint`, such as `unix:/run/tocsin/tocsin.sock` or `http://127.0.0.1:9095`.
+    /// Creates a client for `endpoint`, such as `unix:/run/tocsin/tocsin.sock` or
+    /// `http://127.0.0.1:9095`.
     ///
     /// # Errors
     ///
@@ -96,13 +98,14 @@ impl Client {
         Ok(Self { http: http.build()?, url: endpoint.url("/api/v2/alerts"), options })
     }
 
-    /// Sends those alerts of a rule that are due after its evaluation `at`, and returns how many these were; without
-    /// any there is no request. `interval` is that of the rule's group, `generator_url` where its alerts lead.
+    /// Sends the alerts of a rule that are due after the evaluation `at` and returns their number.
+    /// If none is due, no request is made. `interval` is the rule group's evaluation interval.
     ///
     /// # Errors
     ///
-    /// With [`PushError::Unavailable`] the alerts that did not arrive stay due. With [`PushError::Refused`] those
-    /// of the batch count as sent, for they would be refused again; the batches after it were sent.
+    /// After [`PushError::Unavailable`], the undelivered alerts stay due. After
+    /// [`PushError::Refused`], the rejected batch counts as sent because a retry would fail too,
+    /// and the remaining batches have been sent.
     pub async fn send_alerts(
         &self,
         at: Timestamp,
@@ -137,11 +140,11 @@ impl Client {
         refused.map_or(Ok(due.len()), Err)
     }
 
-    /// Posts alerts as they are, in one request, until they are accepted, refused, or it is time to give up.
+    /// Posts `alerts` unchanged in one request, and retries temporary failures.
     ///
     /// # Errors
     ///
-    /// As of [`Self::send_alerts`].
+    /// See [`Self::send_alerts`].
     pub async fn push(&self, alerts: &[model::Alert]) -> Result<(), PushError> {
         let mut body = Vec::with_capacity(alerts.len() * 1024);
         push_alerts(alerts, &mut body);
@@ -161,7 +164,7 @@ impl Client {
         }
     }
 
-    /// One request: `None` if it was accepted, else why it should be tried again.
+    /// Makes one request. Returns `None` on success, or the reason to retry.
     async fn attempt(&self, body: Bytes) -> Result<Option<String>, PushError> {
         let request =
             self.http.post(self.url.clone()).header(CONTENT_TYPE, "application/json").body(body);
@@ -183,7 +186,7 @@ impl Client {
     }
 }
 
-/// The status, and the beginning of the text that came with it.
+/// Sends the request and returns the status and the start of the response body.
 async fn answer(request: RequestBuilder) -> Result<(StatusCode, String), reqwest::Error> {
     let mut answer = request.send().await?;
     let mut text = Vec::new();
@@ -196,7 +199,7 @@ async fn answer(request: RequestBuilder) -> Result<(StatusCode, String), reqwest
     Ok((answer.status(), String::from_utf8_lossy(&text).trim().to_owned()))
 }
 
-/// What is at the bottom of an error: the layers above it only say that a request was sent.
+/// Returns the innermost error. The outer ones only report that the request failed.
 fn cause(error: &dyn Error) -> String {
     error.source().map_or_else(|| error.to_string(), cause)
 }

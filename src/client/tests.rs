@@ -20,7 +20,7 @@ fn firing(name: &str, since: i64) -> Alert {
     alert
 }
 
-/// A receiver that answers with the given statuses in turn, then with 200, and keeps the bodies.
+/// A mock server that records request bodies. It responds with the given statuses, then with 200.
 #[derive(Clone, Default)]
 struct Receiver {
     statuses: Arc<Mutex<Vec<u16>>>,
@@ -74,7 +74,7 @@ impl Receiver {
     }
 }
 
-/// The length of the first request in `bytes` and its body, once it is complete.
+/// Returns the length and body of the first request in `bytes`, once it is complete.
 fn split_request(bytes: &[u8]) -> Option<(usize, String)> {
     let text = std::str::from_utf8(bytes).unwrap();
     let (head, rest) = text.split_once("\r\n\r\n")?;
@@ -140,7 +140,8 @@ async fn repeats_after_the_delay_and_ends_at_once() {
         }
         assert_eq!(client.send_alerts(at(now), second, "", &mut pending).await.unwrap(), 0);
     }
-    // The delay has to be exceeded, so every third second; the end at 17 waits for nothing.
+    // The delay must be exceeded, so resends come every third second. The resolve at 17 is
+    // immediate.
     assert_eq!(sent_at, [10, 13, 16, 17, 20]);
     let bodies = receiver.bodies();
     assert!(bodies[2].contains(r#""endsAt":"1970-01-01T00:00:24.000Z""#), "{}", bodies[2]);

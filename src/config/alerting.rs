@@ -1,4 +1,4 @@
-//! The `alerting:` part of a `prometheus.yml`, resolved.
+//! The `alerting` section of a `prometheus.yml`.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use super::relabel::RelabelConfigs;
 use super::yaml::Fields;
 use crate::model::NameValidation;
 
-/// `alerting`: what happens to every alert, and who gets it.
+/// `alerting`: alert relabeling and the Alertmanagers to send to.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct AlertingConfig {
     /// `alert_relabel_configs`: run once over every alert, after the external labels are added.
@@ -21,33 +21,32 @@ pub struct AlertingConfig {
     pub alertmanagers: Vec<AlertmanagerConfig>,
 }
 
-/// One entry of `alerting.alertmanagers`: how to find Alertmanagers and how to talk to them.
+/// An entry of `alerting.alertmanagers`: discovery and HTTP settings for a set of Alertmanagers.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct AlertmanagerConfig {
     /// `scheme`, `http` by default; becomes `__scheme__` of each target.
     pub scheme: String,
     /// `path_prefix` as written, empty by default; goes into `__alerts_path__` of each target.
     pub path_prefix: String,
-    /// `timeout` of one request, answer included; 10 seconds by default.
+    /// `timeout` for one request, including the response. Defaults to 10s.
     #[serde(serialize_with = "super::discovery::serialize_duration")]
     pub timeout: Duration,
     /// `relabel_configs`: run over each discovered target.
     pub relabel_configs: RelabelConfigs,
     /// `alert_relabel_configs`: run over the alerts for this set only.
     pub alert_relabel_configs: RelabelConfigs,
-    /// Where the Alertmanagers are: static targets first, then files, HTTP and DNS, each in the order of the file.
+    /// The discovery mechanisms, grouped by kind and then in file order.
     pub service_discovery: Vec<SdConfig>,
     /// The HTTP client keys of the entry.
     pub http_client: HttpClientConfig,
     /// `sigv4`; excludes any other authentication.
     pub sigv4: Option<SigV4Config>,
-    /// Where the entry begins.
     #[serde(skip)]
     pub position: Position,
 }
 
 impl AlertmanagerConfig {
-    /// The identity of the entry: two entries with one hash are one set.
+    /// Identifies the entry. Entries with the same hash form one set.
     #[must_use]
     pub fn hash(&self) -> ConfigHash {
         ConfigHash::of(self)
@@ -109,7 +108,7 @@ impl AlertmanagerConfig {
     }
 }
 
-/// Alertmanager's API v2 is the only one there is.
+/// Accepts only `api_version: v2`.
 fn check_api_version(fields: &mut Fields<'_>) {
     let Some(version) = fields.value_of("api_version").filter(|version| !version.is_null()) else {
         return;

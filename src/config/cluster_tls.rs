@@ -1,4 +1,4 @@
-//! The file of `--cluster.tls-config`: TLS between the members of a cluster, on both sides.
+//! The `--cluster.tls-config` file: mutual TLS between cluster peers.
 
 use std::path::Path;
 
@@ -7,30 +7,30 @@ use super::http::TlsConfig;
 use super::web::ServerTls;
 use super::yaml::{Fields, read};
 
-/// How members of a cluster present themselves to each other, and whom they believe.
+/// The server and client TLS settings of a cluster peer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ClusterTls {
     /// `tls_server_config`: for connections that peers open.
     pub server: ServerTls,
-    /// `tls_client_config`: for connections to peers; by default the system's roots are believed.
+    /// `tls_client_config`: for connections to peers. Trusts the system's root CAs by default.
     pub client: TlsConfig,
 }
 
 impl ClusterTls {
-    /// Reads a file. Relative paths in it are joined to its directory.
+    /// Reads and parses a file. Relative paths are resolved against its directory.
     ///
     /// # Errors
     ///
-    /// The file cannot be read, or a part of it is wrong.
+    /// The file is unreadable or invalid.
     pub fn load(path: &Path) -> Result<Self, ConfigError> {
         Self::parse(path, &read_file(path)?)
     }
 
-    /// Reads the text of the file `path`.
+    /// Parses `text`, the contents of `path`.
     ///
     /// # Errors
     ///
-    /// A part of it is wrong; the server's side is missing.
+    /// The text is invalid or has no `tls_server_config`.
     pub fn parse(path: &Path, text: &str) -> Result<Self, ConfigError> {
         read(path, text, |root| root.fields(Self::decode)?)
     }
@@ -53,7 +53,7 @@ impl ClusterTls {
     }
 }
 
-/// Unlike a web server's, this block may not be empty: without a certificate there is no TLS.
+/// Unlike in the web config, this block must not be empty: TLS needs a certificate.
 fn decode_server(fields: &mut Fields<'_>) -> Option<ServerTls> {
     let parts =
         ["cert_file", "cert", "key_file", "key", "client_ca_file", "client_ca", "client_auth_type"];

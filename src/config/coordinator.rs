@@ -1,4 +1,4 @@
-//! One configuration for the whole program, replaced as a whole or not at all.
+//! Loads the configuration and reloads it atomically.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -9,36 +9,37 @@ use super::kind::FileKind;
 use super::prometheus::PrometheusConfig;
 use crate::model::{MatcherMode, Timestamp};
 
-/// The current configuration: a file of each kind at most.
+/// The current configuration, with at most one file of each kind.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Config {
-    /// From a `prometheus.yml`: alerts are forwarded.
+    /// From a `prometheus.yml`. Enables forwarding.
     pub prometheus: Option<Arc<PrometheusConfig>>,
-    /// From an `alertmanager.yml`: alerts are routed and notified here.
+    /// From an `alertmanager.yml`. Enables routing and notifications.
     pub alertmanager: Option<Arc<AlertmanagerFile>>,
-    /// What it was read from, with the MD5 of each.
+    /// The source files, each with its MD5.
     pub files: Vec<(FileKind, PathBuf, String)>,
 }
 
-/// Where environment variables come from: their value by name, if they are set.
+/// Looks up an environment variable.
 pub type Environment = dyn Fn(&str) -> Option<String> + Send + Sync;
 
-/// What a subscriber has made ready: run once every subscriber is. It must not fail and must not wait.
+/// Applies what a subscriber has prepared. Runs once all subscribers have prepared, and must not
+/// fail or block.
 pub type Commit = Box<dyn FnOnce() + Send>;
 
-/// Why a subscriber cannot work with a configuration.
+/// A subscriber's reason for rejecting a configuration.
 pub type Refusal = Box<dyn std::error::Error + Send + Sync>;
 
 type Prepare = Box<dyn FnMut(&Arc<Config>) -> Result<Commit, Refusal> + Send>;
 
-/// Knows the files, reads them again on request, and hands the result to its subscribers (Alertmanager's
-/// `config.Coordinator`, which stops halfway when a subscriber fails).
+/// Reloads the config files on request and passes the result to its subscribers.
 ///
-/// A reload reads all files and checks them; then every subscriber prepares, building whatever can fail, such as
-/// HTTP clients; then all of them commit. The first error ends it with nothing changed.
+/// A reload parses and validates all files. Then every subscriber prepares by building whatever can
+/// fail, such as HTTP clients. Then all of them commit. Any error aborts the reload with nothing
+/// changed, whereas Alertmanager's `config.Coordinator` stops halfway.
 pub struct Coordinator {
     paths: Vec<PathBuf>,
-    /// What each file was when it was first in force, and has to stay; empty before.
+    /// The kind of each file, fixed by the first successful load. Empty until then.
     kinds: Vec<FileKind>,
     environment: Box<Environment>,
     matcher_mode: MatcherMode,
@@ -47,24 +48,24 @@ pub struct Coordinator {
     status: ReloadStatus,
 }
 
-/// How the last reloads went.
+/// The result of recent reloads.
 #[derive(Debug, Clone, Default)]
 pub struct ReloadStatus {
     /// The error of the last reload; `None` if it succeeded or there was none yet.
     pub last_error: Option<ConfigError>,
     /// When a reload last succeeded; `None` if none has.
     pub last_success: Option<Timestamp>,
-    /// The first 48 bits of the MD5 of the files in use, little-endian: what `alertmanager_config_hash` shows. With
-    /// an `alertmanager.yml` it is the hash of that file alone, as there.
+    /// The value of `alertmanager_config_hash`: the first 48 bits of the MD5 of the active files,
+    /// little-endian. It equals Alertmanager's if `alertmanager.yml` is the only file.
     pub hash: u64,
-    /// Whether alerts can reach anybody by the configuration in use ([`Config::delivers`]).
+    /// [`Config::delivers`] for the active configuration.
     pub delivers: bool,
-    /// Whether the configuration in use has an entry of Alertmanagers.
+    /// [`Config::forwards`] for the active configuration.
     pub forwards: bool,
 }
 
 impl Coordinator {
-    /// A coordinator of these files, with an empty configuration until the first reload.
+    /// Creates a coordinator for these files. The configuration is empty until the first reload.
     #[must_use]
     pub fn new(paths: Vec<PathBuf>, environment: Box<Environment>) -> Self {
         Self {
@@ -78,8 +79,7 @@ impl Coordinator {
         }
     }
 
-    /// The coordinator with another way to read the matchers and label names of an `alertmanager.yml`
-    /// (`--enable-feature`).
+    /// Sets how matchers and label names in `alertmanager.yml` are parsed (`--enable-feature`).
     #[must_use]
     pub fn with_matcher_mode(mut self, mode: MatcherMode) -> Self {
         self.matcher_mode = mode;
@@ -91,19 +91,19 @@ impl Coordinator {
         &self.paths
     }
 
-    /// The configuration in use.
+    /// The active configuration.
     #[must_use]
     pub fn current(&self) -> &Arc<Config> {
         &self.current
     }
 
-    /// How the last reloads went.
     #[must_use]
     pub fn status(&self) -> &ReloadStatus {
         &self.status
     }
 
-    /// Adds a subscriber. `prepare` gets each new configuration; what it returns runs if no subscriber refuses.
+    /// Adds a subscriber. `prepare` receives each new configuration, and the closure it returns
+    /// runs if no subscriber rejects that configuration.
     pub fn subscribe(
         &mut self,
         prepare: impl FnMut(&Arc<Config>) -> Result<Commit, Refusal> + Send + 'static,
@@ -111,7 +111,7 @@ impl Coordinator {
         self.subscribers.push(Box::new(prepare));
     }
 
-    /// Reads the files and applies them. On an error everything stays as it was, and the error is kept in the status
+    /// Reads the files and applies them. On error nothing changes, and the status keeps the error
     /// until a reload succeeds.
     pub fn reload(&mut self, now: Timestamp) -> Result<(), ConfigError> {
         let result = self.try_reload();
@@ -148,8 +148,8 @@ impl Coordinator {
 }
 
 impl Config {
-    /// Whether any alert can reach anybody by it: there is an entry of Alertmanagers, or a route leads to a receiver
-    /// with an integration.
+    /// Returns true if an alert can be delivered anywhere: Alertmanagers are configured, or a route
+    /// uses a receiver with an integration.
     #[must_use]
     pub fn delivers(&self) -> bool {
         let notifies = |file: &Arc<AlertmanagerFile>| {
@@ -160,7 +160,7 @@ impl Config {
         self.forwards() || self.alertmanager.as_ref().is_some_and(notifies)
     }
 
-    /// Whether there is an entry of Alertmanagers.
+    /// Returns true if `alerting.alertmanagers` has an entry.
     #[must_use]
     pub fn forwards(&self) -> bool {
         self.prometheus.as_ref().is_some_and(|file| !file.alerting.alertmanagers.is_empty())
@@ -182,7 +182,8 @@ struct Loaded {
     hash: u64,
 }
 
-/// Reads all files. The faults of all of them are reported together. `kinds` are what they were, if they were read before.
+/// Reads all files and reports their errors together. `kinds` holds each file's kind from the first
+/// successful load, if there was one.
 fn load(
     paths: &[PathBuf],
     kinds: &[FileKind],
@@ -240,7 +241,7 @@ mod tests {
 
     use super::*;
 
-    /// A directory with a good file, its coordinator, and what the subscribers did.
+    /// A coordinator over a temporary directory, with a log of subscriber calls.
     struct Bench {
         directory: tempfile::TempDir,
         coordinator: Coordinator,
@@ -263,7 +264,8 @@ mod tests {
             std::fs::write(self.directory.path().join(name), text).unwrap();
         }
 
-        /// A subscriber that notes what it does, and refuses configurations whose label `bad` names it.
+        /// Adds a subscriber that logs its calls and rejects a config whose label `bad` equals
+        /// `name`.
         fn subscribe(&mut self, name: &'static str) {
             let done = Arc::clone(&self.done);
             self.coordinator.subscribe(move |config| {
@@ -387,7 +389,7 @@ mod tests {
         bench.write("a.yml", ROUTING);
         bench.coordinator.reload(at(3)).unwrap();
 
-        // What was never in force fixes nothing.
+        // Only a successful load fixes a file's kind.
         let mut bench = Bench::new(&[("a.yml", "alerting: 1")]);
         bench.coordinator.reload(at(1)).unwrap_err();
         bench.write("a.yml", ROUTING);
@@ -425,7 +427,7 @@ mod tests {
         assert!(config.alertmanager.is_some() && config.prometheus.is_some());
         bench.done();
 
-        // A fault in one file holds the other back, and the faults of both are reported.
+        // An error in one file blocks the other, and the errors of both are reported.
         bench.write("a.yml", &routing("1x"));
         bench.write("p.yml", &labels("cluster: b"));
         assert!(

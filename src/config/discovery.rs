@@ -1,4 +1,4 @@
-//! Where targets come from: the discovery sections of a configuration, resolved.
+//! The service discovery sections of a `prometheus.yml`.
 
 mod consul;
 mod kubernetes;
@@ -18,8 +18,8 @@ use super::url::Url;
 use super::yaml::{Decode, Fields, Value};
 use crate::model::LabelSet;
 
-/// One source of targets. `static_configs` of one entry are together one source; every element of another
-/// section is a source of its own.
+/// One source of targets. `static_configs` of one entry are together one source; every element of
+/// another section is a source of its own.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum SdConfig {
@@ -45,21 +45,20 @@ pub struct StaticConfig {
     /// `labels` of all targets of the group.
     #[serde(serialize_with = "serialize_labels")]
     pub labels: LabelSet,
-    /// Where the group begins.
     #[serde(skip)]
     pub position: Position,
 }
 
-/// Targets from files that are watched and read again.
+/// Targets from watched files.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct FileSdConfig {
-    /// `files`: patterns with wildcards in the last segment only, joined to the configuration's directory. The
-    /// names end in .json, .yml or .yaml. Never empty.
+    /// `files`: patterns ending in .json, .yml or .yaml, with wildcards in the last segment only.
+    /// Resolved against the config's directory. Never empty.
     pub files: Vec<PathBuf>,
-    /// `refresh_interval`: the files are read again this often, whatever the watcher says; 5 minutes by default.
+    /// `refresh_interval`: how often the files are reread even without a change event. Defaults to
+    /// 5m.
     #[serde(serialize_with = "serialize_duration")]
     pub refresh_interval: Duration,
-    /// Where the section's element begins.
     #[serde(skip)]
     pub position: Position,
 }
@@ -69,12 +68,11 @@ pub struct FileSdConfig {
 pub struct HttpSdConfig {
     /// `url`: http or https, with a host.
     pub url: Url,
-    /// `refresh_interval`, also the limit of one request; a minute by default.
+    /// `refresh_interval`, which is also the request timeout. Defaults to 1m.
     #[serde(serialize_with = "serialize_duration")]
     pub refresh_interval: Duration,
-    /// The HTTP client keys beside them.
+    /// The inline HTTP client settings.
     pub http_client: HttpClientConfig,
-    /// Where the section's element begins.
     #[serde(skip)]
     pub position: Position,
 }
@@ -86,12 +84,11 @@ pub struct DnsSdConfig {
     pub names: Vec<String>,
     /// `type` of the records, SRV by default.
     pub record_type: DnsRecordType,
-    /// `port` of the targets; SRV records bring their own and this is then ignored, otherwise it is not 0.
+    /// `port` of the targets. Ignored for SRV records and non-zero for all other types.
     pub port: u16,
-    /// `refresh_interval`, 30 seconds by default.
+    /// `refresh_interval`. Defaults to 30s.
     #[serde(serialize_with = "serialize_duration")]
     pub refresh_interval: Duration,
-    /// Where the section's element begins.
     #[serde(skip)]
     pub position: Position,
 }
@@ -112,7 +109,7 @@ pub enum DnsRecordType {
     Ns,
 }
 
-/// The sections that Prometheus has and we have not.
+/// The Prometheus discovery mechanisms that tocsin does not support.
 const NOT_BUILT: [&str; 31] = [
     "aws_sd_configs",
     "azure_sd_configs",
@@ -148,7 +145,8 @@ const NOT_BUILT: [&str; 31] = [
 ];
 
 impl SdConfig {
-    /// Reads all discovery sections of a mapping: static first, then file, HTTP, DNS, Kubernetes and Consul.
+    /// Reads all discovery sections of a mapping: static first, then file, HTTP, DNS, Kubernetes
+    /// and Consul.
     pub(super) fn decode_all(fields: &mut Fields<'_>) -> Vec<Self> {
         let statics = section(fields, "static_configs", StaticConfig::decode);
         let mut sources = if statics.is_empty() { Vec::new() } else { vec![Self::Static(statics)] };
@@ -176,7 +174,7 @@ impl SdConfig {
     }
 }
 
-/// The elements of a discovery section; an empty one is a fault.
+/// Decodes the elements of a discovery section. A null element is an error.
 fn section<T>(
     fields: &mut Fields<'_>,
     key: &'static str,
@@ -204,8 +202,8 @@ impl StaticConfig {
         })
     }
 
-    /// Records a fault for each target that is no address but a URL, or has a login in it, which would show wherever the
-    /// target is named.
+    /// Rejects targets that are URLs or contain credentials. Credentials would leak wherever the
+    /// target is shown.
     pub(super) fn check_addresses(fields: &mut Fields<'_>) {
         for group in fields.items("static_configs") {
             let targets = group.entries().into_iter().filter(|(key, _)| *key == "targets");
@@ -226,7 +224,7 @@ impl StaticConfig {
     }
 }
 
-/// A mapping of label names to values; any name that is not empty will do.
+/// Decodes a label mapping. Any non-empty name is valid.
 fn decode_labels(value: &Value<'_>) -> LabelSet {
     let entries = value.entries().into_iter().filter_map(|(name, value)| {
         if name.is_empty() {
@@ -238,7 +236,7 @@ fn decode_labels(value: &Value<'_>) -> LabelSet {
     entries.collect()
 }
 
-/// The interval at `refresh_interval`, which must not be zero.
+/// Decodes `refresh_interval`, which must not be zero.
 fn refresh_interval(fields: &mut Fields<'_>, default: Duration) -> Duration {
     let interval = fields.get_or("refresh_interval", default);
     if interval.is_zero() {
@@ -272,8 +270,7 @@ impl FileSdConfig {
     }
 }
 
-/// Whether a pattern ends in a known suffix and has wildcards in its last segment only (Prometheus's
-/// `patFileSDName`).
+/// Returns true if the pattern has a supported extension and wildcards only in its last segment.
 fn is_file_pattern(pattern: &str) -> bool {
     let suffixes = ["json", "yml", "yaml", "JSON", "YML", "YAML"];
     let suffixed = pattern.rsplit_once('.').is_some_and(|(_, suffix)| suffixes.contains(&suffix));
@@ -338,7 +335,7 @@ impl Decode for DnsRecordType {
     }
 }
 
-/// Labels as a JSON object in the order of their names.
+/// Serializes labels as a map, sorted by name.
 fn serialize_labels<S: serde::Serializer>(
     labels: &LabelSet,
     serializer: S,
@@ -346,7 +343,7 @@ fn serialize_labels<S: serde::Serializer>(
     serializer.collect_map(labels)
 }
 
-/// Durations as Prometheus writes them.
+/// Serializes a duration in Prometheus syntax.
 pub(super) fn serialize_duration<S: serde::Serializer>(
     duration: &Duration,
     serializer: S,

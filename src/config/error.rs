@@ -1,4 +1,4 @@
-//! What is wrong with a configuration, and where.
+//! Configuration errors with their file positions.
 
 use std::fmt;
 use std::io::Read as _;
@@ -10,49 +10,38 @@ use annotate_snippets::{AnnotationKind, Level, Renderer, Snippet};
 use super::position::Position;
 use super::yaml::MOST_BYTES;
 
-/// Why a configuration cannot be used. Displays as lines of the form `file:line:column: key: message`, one for
-/// each fault, which never hold a secret.
+/// A configuration that cannot be used. Diagnostics display as one `file:line:column: key: message`
+/// line each and never contain a secret.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum ConfigError {
     /// The file cannot be read.
     #[error("{}: {source}", .path.display())]
-    Read {
-        path: PathBuf,
-        /// What the system says.
-        source: Arc<std::io::Error>,
-    },
-    /// The file says something that cannot be.
+    Read { path: PathBuf, source: Arc<std::io::Error> },
+    /// The file is invalid.
     #[error("{}", lines(.0))]
     Faults(Vec<Fault>),
     /// Two files of one kind were given.
     #[error("{} and {} are both {kind} files: give one of each kind", .first.display(), .second.display())]
     TwoOfOneKind {
-        /// What both are: `prometheus.yml` or `alertmanager.yml`.
+        /// `prometheus.yml` or `alertmanager.yml`.
         kind: &'static str,
         /// The file given first.
         first: PathBuf,
         second: PathBuf,
     },
-    /// A file is no longer what it was when it was first read.
+    /// A file changed its kind after the first successful load.
     #[error(
         "{}: was {was} and is now {is}: a file keeps its kind while tocsin runs (restart it if this is meant)",
         .path.display()
     )]
-    KindChanged {
-        /// The file.
-        path: PathBuf,
-        /// What it was.
-        was: &'static str,
-        /// What it is now.
-        is: &'static str,
-    },
-    /// A part of the program cannot work with the configuration, for this reason.
+    KindChanged { path: PathBuf, was: &'static str, is: &'static str },
+    /// A subscriber rejected the configuration.
     #[error("{0}")]
     Refused(Arc<dyn std::error::Error + Send + Sync>),
 }
 
 impl ConfigError {
-    /// A fault at a place of a file that was read before, such as a certificate that cannot be loaded.
+    /// Creates an error for a problem found after parsing, such as an unreadable certificate.
     #[must_use]
     pub fn at(position: &Position, message: impl Into<String>) -> Self {
         let message = message.into();
@@ -65,7 +54,7 @@ impl ConfigError {
         }])
     }
 
-    /// The faults with their places, in the order of the file; empty for the other errors.
+    /// Returns the diagnostics in file order. Empty for errors without a position.
     #[must_use]
     pub fn faults(&self) -> &[Fault] {
         match self {
@@ -74,8 +63,8 @@ impl ConfigError {
         }
     }
 
-    /// The error for a terminal: each fault with the line of the file it is about. Of the line only the key or value
-    /// at fault is shown, and a secret never is.
+    /// Renders the error for a terminal, with a source snippet for each diagnostic. A snippet shows
+    /// only the offending key or value, and never a secret.
     #[must_use]
     pub fn render(&self, colour: bool) -> String {
         let faults = self.faults();
@@ -92,14 +81,14 @@ fn lines(faults: &[Fault]) -> String {
     faults.iter().map(Fault::to_string).collect::<Vec<_>>().join("\n")
 }
 
-/// One thing that is wrong with a file. Displays as `file:line:column: key: message (help)`.
+/// One error or warning in a file. Displays as `file:line:column: key: message (help)`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Fault {
     pub position: Position,
-    /// The key with those above it, such as `alerting.alertmanagers[0].timeout`; empty for the file as a whole.
+    /// The key path, such as `alerting.alertmanagers[0].timeout`. Empty for the whole file.
     pub path: String,
     pub message: String,
-    /// What would be right, if that can be said.
+    /// How to fix it, if known.
     pub help: Option<String>,
     pub(super) line: Option<ShownLine>,
 }
@@ -138,18 +127,18 @@ impl fmt::Display for Fault {
     }
 }
 
-/// What may be shown of a line: indentation and the key before the fault, and the fault itself unless it is about a
-/// secret. Everything else of a line might be one.
+/// A source line that is safe to print: the indentation, the key, and the offending text unless it
+/// is a secret. The rest is elided because it might contain one.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct ShownLine {
     text: String,
-    /// The part at fault, in bytes of `text`.
+    /// The byte range of the offending part of `text`.
     start: usize,
     end: usize,
 }
 
 impl ShownLine {
-    /// The line of `text` at `position`, of which `width` characters are at fault.
+    /// Extracts the line at `position`. The offending part is `width` characters long.
     pub(super) fn new(text: &str, position: &Position, width: u32, secret: bool) -> Option<Self> {
         let line = text.lines().nth(position.line() as usize - 1)?;
         let byte =
@@ -171,7 +160,7 @@ impl ShownLine {
     }
 }
 
-/// Whether this is the beginning of a line up to a value: spaces, list dashes, at most one plain key.
+/// Returns true if `text` has only indentation, list dashes and at most one plain key.
 fn is_key_prefix(text: &str) -> bool {
     let text = text.trim_start_matches([' ', '\t', '-']);
     let key = text.trim_end();
@@ -181,7 +170,8 @@ fn is_key_prefix(text: &str) -> bool {
     text.is_empty() || (plain && text.contains(':'))
 }
 
-/// Reads a file as text. Of one that is too large for a configuration only as much is read as shows that it is.
+/// Reads a UTF-8 file. Reading stops one byte past the size limit, which is enough for the parser
+/// to reject the file.
 pub(super) fn read_file(path: &Path) -> Result<String, ConfigError> {
     let read = || {
         let mut bytes = Vec::new();

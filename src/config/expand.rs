@@ -1,8 +1,10 @@
-//! Environment variables in texts, as Go's `os.Expand` replaces them.
+//! Environment variable expansion, compatible with Go's `os.Expand`.
 
-/// Replaces `$name` and `${name}` by what `variable` gives for the name. A bare name is the longest run of ASCII
-/// letters, digits and underscores, or one of the shell's special characters; in braces any text up to `}` is a name.
-/// A `$` that no name follows stays, `${}` and a `${` without its `}` vanish.
+/// Replaces `$name` and `${name}` with the result of `variable`.
+///
+/// A bare name is the longest run of ASCII letters, digits and underscores, or one special shell
+/// character. In braces, everything up to `}` is the name. A `$` without a name is kept. `${}` and
+/// an unclosed `${` are removed.
 pub(super) fn expand(text: &str, mut variable: impl FnMut(&str) -> String) -> String {
     let mut expanded = String::with_capacity(text.len());
     let mut rest = text;
@@ -22,7 +24,7 @@ pub(super) fn expand(text: &str, mut variable: impl FnMut(&str) -> String) -> St
     expanded
 }
 
-/// What follows a `$`, and how many bytes of the text it takes.
+/// The token after a `$`, with its width in bytes.
 enum Name<'a> {
     None,
     Broken { width: usize },

@@ -1,10 +1,10 @@
-//! Patterns of file names, as Go has them.
+//! Glob patterns, compatible with Go's `path/filepath`.
 
 use std::fs;
 use std::path::{Component, Path, PathBuf};
 
-/// The files that match a pattern, sorted: `*`, `?` and `[a-z]` within a path segment, as Go's `filepath.Glob`.
-/// A directory that cannot be read has none.
+/// Returns the sorted paths that match, like Go's `filepath.Glob`. `*`, `?` and `[a-z]` match
+/// within one path segment. Unreadable directories are skipped.
 pub(crate) fn files(pattern: &Path) -> Vec<PathBuf> {
     let mut found = vec![PathBuf::new()];
     for component in pattern.components() {
@@ -33,7 +33,7 @@ fn matching(directory: &Path, pattern: &str) -> Vec<PathBuf> {
     names.filter(|name| matches(pattern, name)).map(|name| directory.join(name)).collect()
 }
 
-/// Whether a pattern is whole: one that is not matches nothing.
+/// Returns true if the pattern is well-formed.
 pub(crate) fn is_valid(pattern: &Path) -> bool {
     let Some(pattern) = pattern.to_str() else { return true };
     let pattern: Vec<char> = pattern.chars().collect();
@@ -47,12 +47,12 @@ pub(crate) fn is_valid(pattern: &Path) -> bool {
     true
 }
 
-/// Whether a name matches (Go's `filepath.Match`). A broken pattern matches nothing.
+/// Returns true if `name` matches, like Go's `filepath.Match`. A malformed pattern matches nothing.
 #[must_use]
 pub(crate) fn matches(pattern: &str, name: &str) -> bool {
     let pattern: Vec<char> = pattern.chars().collect();
     let name: Vec<char> = name.chars().collect();
-    // Where to go on when the text after the last star does not fit: one character further.
+    // The backtracking point: on a mismatch, the last star consumes one more character.
     let mut retry: Option<(usize, usize)> = None;
     let (mut p, mut n) = (0, 0);
     while n < name.len() || p < pattern.len() {
@@ -84,7 +84,8 @@ pub(crate) fn matches(pattern: &str, name: &str) -> bool {
     true
 }
 
-/// Whether the first element of a pattern takes a character, and how long the element is; `None` if it is broken.
+/// Matches `c` against the first element of the pattern. Returns the result and the element's
+/// length, or `None` if it is malformed.
 fn one(pattern: &[char], c: char) -> Option<(bool, usize)> {
     match pattern {
         [] => Some((false, 0)),
@@ -96,7 +97,7 @@ fn one(pattern: &[char], c: char) -> Option<(bool, usize)> {
     }
 }
 
-/// The same for what follows `[`.
+/// Like [`match_element`], for the character class after a `[`.
 fn class(pattern: &[char], c: char) -> Option<(bool, usize)> {
     let negated = pattern.first() == Some(&'^');
     let mut at = usize::from(negated);

@@ -1,4 +1,4 @@
-//! Durations as Go's `time.ParseDuration` reads them, which a few keys use instead of Prometheus's.
+//! Decodes and prints config durations. Most keys use Prometheus syntax, and a few use Go's.
 
 use std::time::Duration;
 
@@ -7,12 +7,12 @@ use serde::{Serialize, Serializer};
 use super::yaml::{Decode, Value, always};
 use crate::model::parse_go_duration;
 
-/// A duration such as `300ms`, `1.5h` or `1h15m30.918273645s`; negative ones count as zero.
+/// A duration in Go syntax, such as `300ms` or `1.5h`. Negative values become zero.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(super) struct GoDuration(pub(super) Duration);
 
 impl Decode for GoDuration {
-    /// A plain whole number counts nanoseconds, as go-yaml takes it.
+    /// As in go-yaml, a bare integer is a number of nanoseconds.
     fn decode(value: &Value<'_>) -> Option<Self> {
         if let Some(nanos) = value.scalar().and_then(super::yaml::Scalar::as_integer) {
             return Some(Self(Duration::from_nanos(u64::try_from(nanos).unwrap_or(0))));
@@ -32,7 +32,7 @@ impl Decode for GoDuration {
     }
 }
 
-/// A duration as Go prints it (`1m30s`, `500ms`), zero included.
+/// Serializes a duration in Go syntax (`1m30s`, `500ms`), even if it is zero.
 pub(super) fn serialize_go_duration<S: Serializer>(
     duration: &Duration,
     serializer: S,
@@ -40,7 +40,7 @@ pub(super) fn serialize_go_duration<S: Serializer>(
     always(&print(*duration), serializer)
 }
 
-/// A duration as Go prints it; nothing for zero.
+/// Serializes a duration in Go syntax, and omits zero.
 pub(super) fn serialize_go_duration_if_set<S: Serializer>(
     duration: &Duration,
     serializer: S,

@@ -6,10 +6,10 @@ use serde::Serialize;
 
 use super::secret::Secret;
 
-/// The MD5 of an entry's JSON after all defaults are resolved. Secrets count (an entry with another password is
-/// another entry) but appear in no JSON; positions do not count.
+/// The MD5 of an entry's JSON with defaults applied. Secrets affect the hash without appearing in
+/// the JSON. File positions do not affect it.
 ///
-/// Sets of Alertmanagers are keyed by it, so that a set survives a reload wherever its entry moves.
+/// Alertmanager sets are keyed by this hash, so a set survives a reload that moves its entry.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ConfigHash([u8; 16]);
 
@@ -19,8 +19,8 @@ impl ConfigHash {
     pub fn of<T: Serialize + ?Sized>(entry: &T) -> Self {
         let mut digest = md5::Context::new();
         let (written, secrets) = Secret::counted(|| serde_json::to_writer(&mut digest, entry));
-        // Only a map with keys that are not texts cannot be written, and no configuration has one; its name is
-        // then hashed instead of a part of it, which keeps the hash a function of the entry.
+        // Serialization fails only for maps with non-string keys, which no config has. Hashing the
+        // error keeps the result deterministic.
         if let Err(error) = written {
             digest.consume(error.to_string());
         }

@@ -1,4 +1,4 @@
-//! What a configuration file is: a `prometheus.yml` or an `alertmanager.yml`.
+//! Detects whether a file is a `prometheus.yml` or an `alertmanager.yml`.
 
 use std::path::Path;
 
@@ -9,7 +9,6 @@ use super::suggest::nearest;
 use super::yaml::{NodeKind, Value, known_keys, read};
 use crate::model::MatcherMode;
 
-/// What a file is, by its keys.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FileKind {
     /// A `prometheus.yml`.
@@ -22,20 +21,20 @@ const HELP: &str =
     "an alertmanager.yml has `route` and `receivers`, a prometheus.yml has `alerting`";
 
 impl FileKind {
-    /// Tells the kind of the file `path` by the keys that only one of the two has, first those of the top level, then
-    /// those of `global`. A file without any of them, because it is empty or was cut off, is an error: taken for the
-    /// wrong kind it would switch off all notifications.
+    /// Detects the kind from keys that only one format has, first at the top level and then in
+    /// `global`. An empty or truncated file without such keys is an error, because a wrong guess
+    /// would turn off all notifications.
     pub fn of(path: &Path, text: &str) -> Result<Self, ConfigError> {
         let mut kind = None;
         let faults = read(path, text, |root| {
             kind = Self::of_root(root);
             kind
         });
-        // Other faults of the file are found when it is read as what it is.
+        // Other errors are reported when the file is parsed as its kind.
         kind.map_or(faults, Ok)
     }
 
-    /// The name that such a file usually has.
+    /// The conventional file name.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -59,7 +58,7 @@ impl FileKind {
         kind
     }
 
-    /// A mistyped key counts if no other tells.
+    /// Misspelled keys are considered only if no exact key decides.
     fn by_top_level(keys: &[&str]) -> Option<Self> {
         let alertmanager =
             known_keys(|fields| AlertmanagerFile::decode(fields, MatcherMode::default()));
@@ -79,7 +78,8 @@ impl FileKind {
             .or_else(|| having(|known, key| nearest(key, known.iter().copied()).is_some()))
     }
 
-    /// What Alertmanager does not know there is Prometheus's: its keys grow with every release.
+    /// Treats keys that Alertmanager lacks as Prometheus's, because Prometheus adds global keys
+    /// with every release.
     fn by_global(global: &Value<'_>) -> Option<Self> {
         let alertmanager = known_keys(GlobalConfig::decode);
         let entries = global.entries();

@@ -1,5 +1,5 @@
-//! The configuration files, read strictly into resolved values that keep their position, so that a fault found
-//! later still names file, line and column. Secrets are a type that cannot print.
+//! Strict parsing of the configuration files. Values keep their position, so that errors found
+//! later can still name the file, line and column. Secrets have a type that cannot be printed.
 
 mod alerting;
 pub mod alertmanager;

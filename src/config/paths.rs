@@ -1,9 +1,9 @@
-//! Paths of a configuration file.
+//! Resolves relative paths in a configuration file.
 
 use std::path::{Component, Path, PathBuf};
 
-/// Joins a path to the directory of the file that names it, unless it is absolute or empty. A joined path is cleaned
-/// as Go's `filepath.Join` does: no `.`, no `name/..`, so that a file beside `prometheus.yml` keeps its bare name.
+/// Resolves `path` against `directory`, unless it is absolute or empty. Like Go's `filepath.Join`,
+/// this removes `.` and `name/..`, so a file next to `prometheus.yml` keeps its bare name.
 #[must_use]
 pub(super) fn join_directory(directory: &Path, path: &str) -> PathBuf {
     if path.is_empty() || path.starts_with('/') {

@@ -1,15 +1,14 @@
-//! Where a value stands in its file.
+//! Source positions of config values.
 
 use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::path::Path;
 use std::sync::Arc;
 
-/// The file, line and column of a value, kept with it so that a fault found after reading (a missing certificate,
-/// a receiver nobody defined) still names its place. Displays as `file:line:column`.
+/// The file, line and column of a value, for errors that are found after parsing, such as a missing
+/// certificate. Displays as `file:line:column`.
 ///
-/// All positions are equal to each other and hash alike: where a value stands is no part of what it is, so
-/// configurations that hold positions compare by their contents.
+/// All positions compare and hash as equal, so that configurations compare by content alone.
 #[derive(Clone)]
 pub struct Position {
     file: Arc<Path>,
@@ -18,7 +17,7 @@ pub struct Position {
 }
 
 impl Position {
-    /// A place in `file`; `line` and `column` count from 1, a column counts characters.
+    /// `line` and `column` start at 1. Columns count characters.
     #[must_use]
     pub fn new(file: Arc<Path>, line: u32, column: u32) -> Self {
         Self { file, line, column }
@@ -44,7 +43,7 @@ impl Position {
 }
 
 impl Default for Position {
-    /// The place of a value that was not read from a file, such as one built in a test.
+    /// The position of a value that did not come from a file, such as one built in a test.
     fn default() -> Self {
         Self { file: Arc::from(Path::new("(built in)")), line: 1, column: 1 }
     }

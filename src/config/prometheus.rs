@@ -1,8 +1,8 @@
-//! `prometheus.yml`, as far as it concerns alerts on their way out.
+//! The parts of `prometheus.yml` that concern sending alerts.
 //!
-//! A file that Prometheus runs on is read unchanged. The keys of the top level and everything inside `alerting` are
-//! checked; of `global` the two keys that concern us; the rest is taken as it is, since it grows with every release of
-//! Prometheus and says nothing to us.
+//! Any file that Prometheus runs with loads unchanged. tocsin validates the top-level keys, the
+//! `alerting` section and two keys of `global`. It ignores the rest, which changes with every
+//! Prometheus release.
 
 use std::path::Path;
 
@@ -16,16 +16,16 @@ use crate::model::{LabelSet, NameValidation};
 /// The part of a `prometheus.yml` that a notifier needs.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct PrometheusConfig {
-    /// `global.external_labels`, environment variables replaced. A label whose value came out empty is here and is
-    /// never attached to an alert.
+    /// `global.external_labels`, with environment variables expanded. Labels that expand to an
+    /// empty value are kept here but never attached to an alert.
     pub external_labels: LabelSet,
-    /// `global.metric_name_validation_scheme`: which label names relabelling takes for valid.
+    /// `global.metric_name_validation_scheme`: which label names are valid in relabeling.
     pub name_validation: NameValidation,
     /// `alerting`.
     pub alerting: AlertingConfig,
 }
 
-/// The keys of the top level that say nothing to a notifier.
+/// Top-level sections that a notifier ignores.
 const OTHER_SECTIONS: [&str; 9] = [
     "runtime",
     "rule_files",
@@ -39,7 +39,7 @@ const OTHER_SECTIONS: [&str; 9] = [
 ];
 
 impl PrometheusConfig {
-    /// Reads the text of the file `path`; relative paths in it are joined to its directory.
+    /// Parses `text`, the contents of `path`. Relative paths are resolved against its directory.
     pub fn parse(
         path: &Path,
         text: &str,
@@ -87,7 +87,7 @@ impl PrometheusConfig {
     }
 }
 
-/// Reads a mapping of external labels and replaces the environment variables in their values.
+/// Decodes external labels and expands environment variables in their values.
 fn external_labels(
     value: &Value<'_>,
     names: NameValidation,

@@ -1,4 +1,4 @@
-//! Relabelling rules of a file, checked and ready to run.
+//! Decodes and compiles relabeling rules.
 
 use std::fmt;
 
@@ -12,7 +12,7 @@ use crate::model::{
     NameValidation, Regex, RelabelAction, RelabelConfig, RelabelError, RelabelRule,
 };
 
-/// The rules of one list in their order, as written and as compiled.
+/// A list of relabeling rules, both as configured and compiled.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct RelabelConfigs {
     rules: Vec<RelabelRule>,
@@ -28,19 +28,19 @@ impl RelabelConfigs {
         &self.rules
     }
 
-    /// The rules as the file writes them, and which label names are valid in them.
+    /// The rules as configured, with the label name validation scheme.
     #[must_use]
     pub fn written(&self) -> (&[RelabelConfig], NameValidation) {
         (&self.written, self.names)
     }
 
-    /// Where each rule stands.
+    /// The position of each rule.
     #[must_use]
     pub fn positions(&self) -> &[Position] {
         &self.positions
     }
 
-    /// Reads the list at `key`; `null_rule` is said of a null element. `names` says which label names are valid.
+    /// Decodes the list at `key`. `null_rule` is the error message for a null element.
     pub(super) fn decode_at(
         fields: &mut Fields<'_>,
         key: &'static str,
@@ -121,7 +121,7 @@ impl Decode for Regex {
         regex.map_err(|error| value.fault(error.to_string())).ok()
     }
 
-    /// The expression that matches only the empty text.
+    /// As in Prometheus, null is the regex that matches only the empty string.
     fn null() -> Option<Self> {
         Self::relabel("").ok()
     }
@@ -140,7 +140,7 @@ impl Serialize for RelabelConfigs {
     }
 }
 
-/// A rule as it counts in a hash.
+/// The form of a rule that goes into the config hash.
 struct Written<'a> {
     config: &'a RelabelConfig,
     names: NameValidation,

@@ -1,4 +1,4 @@
-//! Texts that must never show.
+//! A string type that cannot be printed.
 
 use std::cell::RefCell;
 use std::fmt;
@@ -6,42 +6,41 @@ use std::sync::Arc;
 
 use serde::{Serialize, Serializer};
 
-/// What stands in place of a secret wherever one is printed (prometheus/common `secretToken`).
+/// The placeholder for secrets, the same as in Prometheus and Alertmanager.
 const ELIDED: &str = "<secret>";
 
 thread_local! {
-    /// While a configuration is hashed on this thread: takes in the secrets that its JSON leaves out.
+    /// Receives the secrets that serialization redacts, while this thread hashes a config.
     static COUNTED: RefCell<Option<md5::Context>> = const { RefCell::new(None) };
 }
 
-/// A password, token or key. It cannot be printed: `Debug` and `Serialize` write `<secret>`, and there is no
-/// `Display`. Who needs the text for a request calls [`Secret::expose`].
+/// A password, token or key. `Debug` and `Serialize` write `<secret>`, and there is no `Display`.
+/// Call [`Secret::expose`] to get the value.
 ///
-/// An empty secret prints as the empty text, so that people see that nothing was set.
+/// An empty secret prints as an empty string, which shows that it is not set.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Secret(Arc<str>);
 
 impl Secret {
-    /// Wraps a text.
     #[must_use]
     pub fn new(text: &str) -> Self {
         Self(Arc::from(text))
     }
 
-    /// The text itself, for the request or handshake that needs it. Never log, store or display the result.
+    /// Returns the value for use in a request or handshake. Never log, store or display it.
     #[must_use]
     pub fn expose(&self) -> &str {
         &self.0
     }
 
-    /// Whether the text is empty, which the configuration takes for "not set".
+    /// An empty secret counts as not set.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// Runs `serialise`, which writes values that may hold secrets, and returns its result with the MD5 of the
-    /// secrets met on the way: they are counted in where they stand and yet appear in no output.
+    /// Runs `serialize` and returns its result with the MD5 of the secrets it visited. This lets
+    /// secrets affect a hash without appearing in any output.
     pub(super) fn counted<R>(serialise: impl FnOnce() -> R) -> (R, md5::Digest) {
         COUNTED.set(Some(md5::Context::new()));
         let result = serialise();
@@ -49,11 +48,11 @@ impl Secret {
         (result, counted.finalize())
     }
 
-    /// Counts the text in, if a configuration is being hashed.
+    /// Adds the value to the digest, if a config is being hashed.
     pub(super) fn count(&self) {
         COUNTED.with_borrow_mut(|counted| {
             if let Some(digest) = counted {
-                // The length first: two secrets never hash as two others that join to the same text.
+                // The length prefix keeps ("ab", "c") distinct from ("a", "bc").
                 digest.consume(self.0.len().to_le_bytes());
                 digest.consume(self.0.as_bytes());
             }

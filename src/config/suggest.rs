@@ -1,7 +1,7 @@
-//! The nearest right word for a wrong one.
+//! "Did you mean" suggestions for misspelled keys.
 
-/// The candidate that is closest to `word`, if one is close enough to be meant: at most a third of its letters
-/// inserted, left out, replaced or swapped with their neighbour.
+/// Returns the candidate closest to `word`, ignoring case, if the edit distance is at most a third
+/// of the word's length (1 to 4 edits).
 pub(super) fn nearest<'a>(
     word: &str,
     candidates: impl IntoIterator<Item = &'a str>,

@@ -1,4 +1,4 @@
-//! Whole files, good and bad, and what the fixtures of this room share.
+//! Tests for `prometheus.yml`, and helpers that the config tests share.
 
 use std::fmt::Write as _;
 use std::path::Path;
@@ -6,13 +6,14 @@ use std::path::Path;
 use super::{AlertmanagerFile, ConfigError, PrometheusConfig, SdConfig};
 use crate::model::{LabelSet, MatcherMode};
 
-/// The cases of a fixture: a line `=== name`, then the text.
+/// Splits a fixture into cases. Each starts with a line `=== name`.
 pub(super) fn cases(fixture: &'static str) -> Vec<(&'static str, &'static str)> {
     let cases = fixture.split("=== ").skip(1);
     cases.map(|case| case.split_once('\n').expect("a name, then a text")).collect()
 }
 
-/// The errors of each case, without the file's name; none may show the secret that the fixtures use.
+/// Collects each case's errors without the file name, and asserts that none leaks the fixture
+/// secret.
 pub(super) fn faults(
     cases: &[(&'static str, &'static str)],
     error: impl Fn(&str) -> ConfigError,

@@ -1,4 +1,4 @@
-//! URLs of a configuration file.
+//! URL types for config values.
 
 use std::fmt;
 
@@ -7,8 +7,8 @@ use serde::{Serialize, Serializer};
 use super::secret::Secret;
 use super::yaml::{Decode, Value};
 
-/// A URL as written in the file, with its parsed form. Wherever it is printed a password in it shows as `xxxxx`
-/// (Go's `url.Redacted`).
+/// A URL in both its original and its parsed form. When printed, the password is replaced with
+/// `xxxxx`, as in Go's `url.Redacted`.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Url {
     text: String,
@@ -21,13 +21,13 @@ impl Url {
         Ok(Self { parsed: url::Url::parse(text)?, text: text.to_owned() })
     }
 
-    /// The text as the file has it. It may hold a password: print the value itself instead.
+    /// The original string. It may contain a password, so use `Display` for output.
     #[must_use]
     pub fn as_written(&self) -> &str {
         &self.text
     }
 
-    /// The parsed URL, for requests. It may hold a password: print the value itself instead.
+    /// The parsed URL, for requests. It may contain a password, so use `Display` for output.
     #[must_use]
     pub fn parsed(&self) -> &url::Url {
         &self.parsed
@@ -35,7 +35,7 @@ impl Url {
 }
 
 impl Url {
-    /// The URL for messages: without a password, and without the query, in which tokens stand.
+    /// Formats the URL for messages. Redacts the password and the query, which may contain tokens.
     #[must_use]
     pub fn without_query(&self) -> String {
         let shown = self.to_string();
@@ -46,14 +46,14 @@ impl Url {
     }
 }
 
-/// The URL of a service that is notified, as Go reads one: a placeholder such as `<NAMESPACE>` may stand for the host,
-/// and a port may be too large. Alertmanager loads it, so it is none of the file's faults; that nothing can be sent
-/// there is found when the receiver is built, and costs that one alone.
+/// An integration's URL, validated as leniently as Go does: the host may be a placeholder such as
+/// `<NAMESPACE>`, and the port may be out of range. Alertmanager loads such files, so tocsin does
+/// too. An unusable URL fails only its own integration, when that is built.
 #[derive(Clone, PartialEq, Eq)]
 pub struct ServiceUrl(String);
 
 impl ServiceUrl {
-    /// Checks what Alertmanager checks.
+    /// Applies the same validation as Alertmanager.
     pub fn new(text: &str) -> Result<Self, UrlError> {
         let Some((scheme, rest)) = text.split_once("://") else {
             let has_scheme =
@@ -74,18 +74,18 @@ impl ServiceUrl {
         }
     }
 
-    /// The URL that requests can be sent to.
+    /// Parses the URL strictly, for sending requests.
     pub fn parse(&self) -> Result<url::Url, url::ParseError> {
         url::Url::parse(&self.0)
     }
 
-    /// The text as the file has it. It may hold a password: print the value itself instead.
+    /// The original string. It may contain a password, so use `Display` for output.
     #[must_use]
     pub fn as_written(&self) -> &str {
         &self.0
     }
 
-    /// The URL with a path that ends in a slash.
+    /// Appends a slash to the path unless it has one.
     #[must_use]
     pub(super) fn with_trailing_slash(self) -> Self {
         let (path, rest) = self.0.split_at(self.0.find(['?', '#']).unwrap_or(self.0.len()));
@@ -93,7 +93,7 @@ impl ServiceUrl {
     }
 }
 
-/// What `url.Parse` lets stand for a host and its port.
+/// Returns true if Go's `url.Parse` accepts this host and port.
 fn is_host_of_go(host: &str) -> bool {
     let port = match host.strip_prefix('[') {
         Some(address) => address.split_once(']').map(|(_, port)| port),
@@ -110,19 +110,17 @@ fn is_host_of_go(host: &str) -> bool {
     port.is_some_and(is_port) && host.bytes().all(may_stand)
 }
 
-/// Why a text is not the URL of an HTTP server, in Alertmanager's words.
+/// An invalid HTTP URL. The scheme and host messages match Alertmanager's.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum UrlError {
-    /// It is no URL at all.
     #[error("not a URL: {0}")]
     Syntax(#[from] url::ParseError),
-    /// It is meant to be replaced by something else.
+    /// The value starts with `$`, like an unexpanded variable.
     #[error("not a URL: variables are not replaced here, nor by Alertmanager")]
     Variable,
-    /// It is a URL of something else.
+    /// The scheme is not `http` or `https`.
     #[error("unsupported scheme {0:?} for URL")]
     Scheme(String),
-    /// It names no host.
     #[error("missing host for URL")]
     Host,
 }
@@ -137,12 +135,12 @@ impl UrlError {
     }
 }
 
-/// A URL that is a secret as a whole, such as a chat's webhook.
+/// A URL that is itself a secret, such as a chat webhook.
 #[derive(Clone, PartialEq, Eq)]
 pub struct SecretUrl(Secret);
 
 impl SecretUrl {
-    /// Checks a URL. The text `<secret>` is accepted too, so that a printed configuration can be read again.
+    /// Validates a URL. `<secret>` is accepted too, so that a printed config can be parsed again.
     pub fn new(text: &str) -> Result<Self, UrlError> {
         if text != "<secret>" {
             ServiceUrl::new(text)?;
@@ -150,7 +148,7 @@ impl SecretUrl {
         Ok(Self(Secret::new(text)))
     }
 
-    /// The URL itself, for the request. Never log, store or display it.
+    /// Returns the URL for a request. Never log, store or display it.
     #[must_use]
     pub fn expose(&self) -> &str {
         self.0.expose()
@@ -220,7 +218,7 @@ impl fmt::Display for Url {
         if shown.set_password(Some("xxxxx")).is_err() {
             return f.write_str("<secret>");
         }
-        // The parser writes a path where none was written.
+        // The parser adds a `/` to a URL without a path.
         let has_path =
             self.text.split_once("://").is_some_and(|(_, rest)| rest.contains(['/', '?', '#']));
         let shown = shown.as_str();
@@ -236,7 +234,7 @@ impl fmt::Debug for Url {
 
 impl Serialize for Url {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        // A password counts in a hash although only its place shows.
+        // The password is redacted in the output but must still affect the config hash.
         if let Some(password) = self.parsed.password() {
             Secret::new(password).count();
         }
@@ -264,7 +262,7 @@ mod tests {
             assert!(error(text).starts_with("not a URL: "), "{text}");
         }
         assert!(SecretUrl::new("<secret>").is_ok() && SecretUrl::new("x").is_err());
-        // Nothing can be sent there, and yet Alertmanager loads them.
+        // Alertmanager loads these URLs although they are unusable.
         for text in ["http://svc.<NAMESPACE>.svc/webhook", "http://x:99999/", "http://10.0.0.256/"]
         {
             assert!(ServiceUrl::new(text).unwrap().parse().is_err(), "{text}");

@@ -1,8 +1,8 @@
-//! Watching files through their directories.
+//! Watches files for changes through their parent directories.
 //!
-//! A watch on a file itself ends when the file is replaced by renaming another over it, which is what editors do, and
-//! sees nothing of a Kubernetes ConfigMap, where `file -> ..data/file` and `..data` is the link that changes. So the
-//! directory is watched, any event in it counts, and whoever was woken reads again and compares.
+//! A watch on the file itself ends when an editor renames a new file over it. It also misses
+//! Kubernetes ConfigMap updates, which only swap the `..data` symlink. So any event in the
+//! directory triggers a reread, and the contents decide whether something changed.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -13,28 +13,27 @@ use ::notify::{RecommendedWatcher, RecursiveMode, Watcher as _};
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 
-/// Events that follow each other within this time are one change.
+/// Events less than this far apart are one change.
 const QUIET: Duration = Duration::from_millis(50);
 
 /// A change is reported after this time even if events keep coming.
 const LONGEST: Duration = Duration::from_millis(500);
 
-/// For so long nothing may have changed in any of the files before a change is reported: whoever writes a file in pieces,
-/// over a network or with `rsync --inplace`, pauses in between, and half a file may well be a good one that pages the
-/// wrong people.
+/// How long all files must stay unchanged before a change is reported. Writers such as
+/// `rsync --inplace` pause between chunks, and half a file may be a valid config that pages the
+/// wrong team.
 const STILL: Duration = Duration::from_secs(2);
 
 /// A directory that cannot be watched.
 #[derive(Debug, thiserror::Error)]
 #[error("cannot watch {}: {source}", .directory.display())]
 pub struct WatchError {
-    /// The directory; empty if watching as a whole is impossible.
+    /// Empty if the watcher itself could not be created.
     pub directory: PathBuf,
-    /// What the system says.
     pub source: ::notify::Error,
 }
 
-/// Tells when something happens in a set of directories.
+/// Reports file system events in a set of directories.
 pub struct DirectoryWatcher {
     watcher: RecommendedWatcher,
     events: Arc<Notify>,
@@ -42,13 +41,13 @@ pub struct DirectoryWatcher {
 }
 
 impl DirectoryWatcher {
-    /// A watcher of no directory yet.
+    /// Creates a watcher with no directories.
     pub fn new() -> Result<Self, WatchError> {
         let events = Arc::new(Notify::new());
         let woken = Arc::clone(&events);
         let watcher = ::notify::recommended_watcher(
             move |event: Result<::notify::Event, ::notify::Error>| {
-                // Reading is no change; an error may hide one (the queue of events has overflowed).
+                // Ignore reads. An error, such as an event queue overflow, may hide a change.
                 if !event.is_ok_and(|event| event.kind.is_access()) {
                     woken.notify_one();
                 }
@@ -58,15 +57,17 @@ impl DirectoryWatcher {
         Ok(Self { watcher, events, directories: BTreeSet::new() })
     }
 
-    /// Watches from now on the directories of these files, and no others; a file that is a link is watched where it
-    /// leads to as well. The last part of a path may be a pattern. A directory that was removed and made again is
-    /// watched again only after this call, so call it whenever the files were read. Directories that cannot be watched
-    /// are returned; the others are watched.
+    /// Replaces the watched set with the directories of `files` and of their symlink targets. The
+    /// last path segment may be a pattern. Returns an error for each directory that cannot be
+    /// watched.
+    ///
+    /// Call this after every read, because a directory that was deleted and recreated needs a new
+    /// watch.
     pub fn watch<P: AsRef<Path>>(&mut self, files: &[P]) -> Vec<WatchError> {
         let wanted: BTreeSet<PathBuf> =
             files.iter().flat_map(|file| directories(file.as_ref())).collect();
         for directory in self.directories.difference(&wanted) {
-            // It may be gone already, which is as good.
+            // This fails if the directory was deleted, which also ends the watch.
             let _gone = self.watcher.unwatch(directory);
         }
         let mut errors = Vec::new();
@@ -80,14 +81,13 @@ impl DirectoryWatcher {
         errors
     }
 
-    /// Waits until something has changed in the directories, and for the rest of the changes that come with it. A
-    /// change that came since the last call counts. Can be cancelled without losing a change that was not reported.
+    /// Waits for a debounced change, including one that happened since the last call. Cancel safe.
     pub async fn changed(&self) {
         self.events.notified().await;
-        // Cancelled while it settles, the next call must still report it.
+        // If this call is cancelled while debouncing, the next one must still report the change.
         let mut unreported = Unreported { events: &self.events, reported: false };
         let settled = async { while timeout(QUIET, self.events.notified()).await.is_ok() {} };
-        // Quiet or not, it is reported now.
+        // On timeout, report the change even though events are still arriving.
         let _settled = timeout(LONGEST, settled).await;
         unreported.reported = true;
     }
@@ -106,7 +106,7 @@ impl Drop for Unreported<'_> {
     }
 }
 
-/// The directory of a file, and of what it links to.
+/// Returns the parent directories of a file and of its symlink target.
 fn directories(file: &Path) -> Vec<PathBuf> {
     let parent = |path: &Path| match path.parent() {
         Some(parent) if parent.as_os_str().is_empty() => PathBuf::from("."),
@@ -117,8 +117,8 @@ fn directories(file: &Path) -> Vec<PathBuf> {
     std::iter::once(parent(file)).chain(target).collect()
 }
 
-/// Tells when the contents of files have changed and nobody writes them any more: by their directories, and by reading
-/// them again at an interval where the system reports nothing (network file systems).
+/// Reports when file contents have changed and writing has finished. It also polls, because network
+/// file systems deliver no events.
 pub struct FileWatcher {
     files: Vec<PathBuf>,
     known: Vec<Option<md5::Digest>>,
@@ -127,7 +127,7 @@ pub struct FileWatcher {
     still: Duration,
 }
 
-/// By what a file shows that somebody is writing it.
+/// The state that shows whether a file is still being written.
 #[derive(Clone, PartialEq)]
 struct Stamp {
     modified: Option<SystemTime>,
@@ -135,8 +135,8 @@ struct Stamp {
 }
 
 impl FileWatcher {
-    /// Watches `files`, whose contents as of now count as known: make it before reading them. Without help of the
-    /// system they are compared every `interval`.
+    /// Watches `files` and polls them every `interval`. Their current contents are the baseline, so
+    /// create the watcher before reading them.
     #[must_use]
     pub fn new(files: Vec<PathBuf>, interval: Duration) -> Self {
         let mut directories = match DirectoryWatcher::new() {
@@ -156,16 +156,16 @@ impl FileWatcher {
         watcher
     }
 
-    /// The files are about to be read for another reason: only what changes from now on is reported.
+    /// Resets the baseline. Call this before reading the files for another reason.
     pub fn mark_read(&mut self) {
         self.known = self.stamps().into_iter().map(|stamp| stamp.content).collect();
     }
 
-    /// Waits until the contents of a file differ from those last known and all files have been still for two seconds;
-    /// gives the files that changed. A file that has vanished, or has come, has changed. Can be cancelled.
+    /// Waits until a file differs from the baseline and all files have settled, then returns the
+    /// changed files. Creation and deletion count as changes. Cancel safe.
     pub async fn changed(&mut self) -> Vec<PathBuf> {
         loop {
-            // Before waiting: a call that was cancelled may have used up the event.
+            // Compare before waiting, because a cancelled call may have consumed the event.
             let mut stamps = self.stamps();
             if !self.differing(&stamps).is_empty() {
                 loop {
@@ -182,12 +182,13 @@ impl FileWatcher {
                 }
             }
             match &mut self.directories {
-                // What of the two comes first does not matter: the files are compared.
+                // An event and a timeout both lead to a comparison.
                 Some(directories) => _ = timeout(self.interval, directories.changed()).await,
                 None => sleep(self.interval).await,
             }
             if let Some(directories) = &mut self.directories {
-                // Reported when the watcher was made; a directory that is gone now will be tried again.
+                // Watch errors were logged at creation. A missing directory is retried on the next
+                // pass.
                 drop(directories.watch(&self.files));
             }
         }
@@ -301,7 +302,7 @@ mod tests {
         assert_eq!(reports(&mut watcher).await, 1);
     }
 
-    /// A watcher that compares every second, for virtual time.
+    /// Creates a watcher that only polls, once a second, for tests in virtual time.
     fn comparing(file: &Path) -> FileWatcher {
         let mut watcher = FileWatcher::new(vec![file.to_owned()], Duration::from_secs(1));
         watcher.directories = None;
@@ -341,7 +342,7 @@ mod tests {
             _ = watcher.changed() => assert_eq!(fs::read_to_string(&file).unwrap(), "one two three four"),
             () = write => {}
         }
-        // A change that comes back to what was known is none, and neither is one that was read meanwhile.
+        // Neither a reverted change nor one that was marked as read is reported.
         let write = async {
             fs::write(&file, "five").unwrap();
             sleep(Duration::from_millis(1500)).await;

@@ -1,5 +1,5 @@
-//! The web configuration file of Prometheus's exporter toolkit: TLS, client certificates, users and headers of an HTTP
-//! server.
+//! The web configuration file of Prometheus's exporter toolkit: TLS, client certificates, users and
+//! headers of an HTTP server.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -12,22 +12,22 @@ use super::position::Position;
 use super::secret::Secret;
 use super::yaml::{Decode, Fields, Value, read};
 
-/// How the server presents and protects itself (`--web.config.file`).
+/// The contents of `--web.config.file`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct WebConfig {
-    /// `tls_server_config`; without it the server speaks plain HTTP.
+    /// `tls_server_config`. If unset, the server uses plain HTTP.
     pub tls: Option<ServerTls>,
     /// `http_server_config.http2`, true by default: offer HTTP/2, over TLS only.
     pub http2: bool,
-    /// `http_server_config.headers`: added to every answer.
+    /// `http_server_config.headers`: added to every response.
     pub headers: BTreeMap<String, String>,
     /// `rate_limit`; off by default.
     pub rate_limit: Option<RateLimit>,
-    /// `basic_auth_users`: names with the bcrypt hashes of their passwords. None: everybody may ask.
+    /// `basic_auth_users`: user names and bcrypt password hashes. Empty disables authentication.
     pub users: BTreeMap<String, Secret>,
 }
 
-/// `rate_limit`: a bucket of `burst` requests, to which one is added each `interval`.
+/// `rate_limit`: a token bucket of size `burst` that gains one token per `interval`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RateLimit {
     /// The time between two requests; never zero.
@@ -45,14 +45,14 @@ pub struct ServerTls {
     pub key: Source<Secret>,
     /// `client_auth_type`.
     pub client_auth: ClientAuth,
-    /// `client_ca_file`, or else `client_ca`: who signs the certificates of clients.
+    /// `client_ca_file`, or else `client_ca`: the CA for client certificates.
     pub client_ca: Option<Source<String>>,
-    /// `client_allowed_sans`: one of these must be among the names of a client's certificate. `None`: any will do.
+    /// `client_allowed_sans`: a client certificate must have one of these SANs. `None` allows any.
     pub client_allowed_sans: Option<Vec<String>>,
-    /// `cipher_suites` for TLS up to 1.2, by their IANA numbers; empty: the default. Suites that are known and that the
-    /// TLS library does not have are to be passed over.
+    /// `cipher_suites` for TLS 1.2, as IANA numbers. Empty means the default. Suites that the TLS
+    /// library lacks are skipped.
     pub cipher_suites: Vec<u16>,
-    /// `curve_preferences`, by the IANA numbers of their groups; empty: the default.
+    /// `curve_preferences`, as IANA group numbers. Empty means the default.
     pub curve_preferences: Vec<u16>,
     /// `min_version`, TLS 1.2 by default.
     pub min_version: TlsVersion,
@@ -60,28 +60,27 @@ pub struct ServerTls {
     pub max_version: TlsVersion,
     /// `prefer_server_cipher_suites`, true by default.
     pub prefer_server_cipher_suites: bool,
-    /// Where the block begins.
     pub position: Position,
 }
 
-/// What is asked of a client's certificate (Go's `tls.ClientAuthType`).
+/// The policy for client certificates (Go's `tls.ClientAuthType`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum ClientAuth {
-    /// Nothing.
+    /// Not requested.
     #[default]
     None,
-    /// It is asked for; it may be missing and is not verified.
+    /// Optional and not verified.
     Request,
-    /// It must be there and is not verified.
+    /// Required but not verified.
     RequireAny,
-    /// It may be missing; if it is there it is verified.
+    /// Optional, and verified if present.
     VerifyIfGiven,
-    /// It must be there and is verified.
+    /// Required and verified.
     RequireAndVerify,
 }
 
 impl Default for WebConfig {
-    /// What an empty file says: plain HTTP for everybody.
+    /// The settings of an empty file: plain HTTP without authentication.
     fn default() -> Self {
         Self {
             tls: None,
@@ -94,12 +93,12 @@ impl Default for WebConfig {
 }
 
 impl WebConfig {
-    /// Reads a file. Relative paths in it are joined to its directory.
+    /// Reads and parses a file. Relative paths are resolved against its directory.
     pub fn load(path: &Path) -> Result<Self, ConfigError> {
         Self::parse(path, &read_file(path)?)
     }
 
-    /// Reads the text of the file `path`.
+    /// Parses `text`, the contents of `path`.
     pub fn parse(path: &Path, text: &str) -> Result<Self, ConfigError> {
         read(path, text, |root| root.fields(Self::decode))
     }
@@ -128,7 +127,7 @@ impl WebConfig {
     }
 }
 
-/// The headers that may be set, with the values they may have; none listed: any.
+/// The configurable headers and their allowed values. An empty list allows any value.
 const HEADERS: [(&str, &[&str]); 5] = [
     ("Content-Security-Policy", &[]),
     ("Strict-Transport-Security", &[]),
@@ -218,7 +217,7 @@ impl ServerTls {
     }
 }
 
-/// A value from a file or from the configuration itself; the file wins.
+/// Decodes a file key and its inline variant. The file takes precedence.
 fn file_or_inline<T: Decode + Default + PartialEq>(
     fields: &mut Fields<'_>,
     file: &'static str,
@@ -245,7 +244,7 @@ impl ClientAuth {
     }
 }
 
-/// The suites that Go takes for secure, with their IANA numbers.
+/// The cipher suites that Go considers secure, with their IANA numbers.
 const CIPHER_SUITES: [(&str, u16); 13] = [
     ("TLS_AES_128_GCM_SHA256", 0x1301),
     ("TLS_AES_256_GCM_SHA384", 0x1302),

@@ -1,4 +1,5 @@
-//! Instruments that the metrics crate lacks. Each room owns its own metrics; this is what they are made of.
+//! Metric helpers and the collectors that the `prometheus` crate lacks. Each module defines its own
+//! metrics.
 
 mod process;
 mod summary;
@@ -9,13 +10,13 @@ use prometheus::{Gauge, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Opts, 
 pub use process::ProcessMetrics;
 pub use summary::SummaryVec;
 
-/// Registers a collector and gives it back.
+/// Registers a collector and returns it.
 pub fn register<C: Collector + Clone + 'static>(registry: &Registry, collector: C) -> Result<C> {
     registry.register(Box::new(collector.clone()))?;
     Ok(collector)
 }
 
-/// Makes instruments and registers them. Each fails when its name is taken.
+/// Creates and registers metrics. Each method fails if the name is already registered.
 #[derive(Debug, Clone, Copy)]
 pub struct Instruments<'a>(pub &'a Registry);
 
@@ -28,7 +29,7 @@ impl Instruments<'_> {
         register(self.0, IntGaugeVec::new(Opts::new(name, help), labels)?)
     }
 
-    /// A gauge that is no whole number.
+    /// A floating-point gauge.
     pub fn float(self, name: &str, help: &str) -> Result<Gauge> {
         register(self.0, Gauge::new(name, help)?)
     }

@@ -1,4 +1,4 @@
-//! What the process takes of the machine, under the names that exporters in every language give it.
+//! The standard `process_*` metrics.
 
 use std::collections::HashMap;
 use std::fs::{read_dir, read_to_string};
@@ -8,19 +8,19 @@ use prometheus::proto::{Counter, Gauge, Metric, MetricFamily, MetricType};
 use rlimit::Resource;
 use rustix::param::{clock_ticks_per_second, page_size};
 
-/// Reads the figures when somebody asks for them.
+/// Reads the values from `/proc` on each scrape.
 #[derive(Debug)]
 pub struct ProcessMetrics(Vec<Desc>);
 
-/// A name, what it means, and what the figure is now; a name that ends with `_total` is a counter's.
+/// A metric's name, help text and current value. Names ending in `_total` are counters.
 type Figure = (&'static str, &'static str, Option<f64>);
 
 impl ProcessMetrics {
-    /// All figures there are.
+    /// Creates the collector.
     ///
     /// # Errors
     ///
-    /// If a name is not one.
+    /// A metric name is invalid.
     pub fn new() -> prometheus::Result<Self> {
         let describe = |(name, help, _): Figure| {
             Desc::new(name.to_owned(), help.to_owned(), Vec::new(), HashMap::new())
@@ -63,10 +63,10 @@ fn family(name: &str, help: &str, value: f64) -> MetricFamily {
 
 fn figures() -> [Figure; 10] {
     let stat = read_to_string("/proc/self/stat").unwrap_or_default();
-    // The program's name comes second, in brackets, and may be anything.
+    // The second field is the command name in parentheses, which may contain any character.
     let fields: Vec<&str> =
         stat.rsplit(')').next().unwrap_or_default().split_whitespace().collect();
-    // By its number in proc_pid_stat(5).
+    // Fields are numbered as in proc_pid_stat(5).
     let field = |number: usize| fields.get(number - 3)?.parse::<f64>().ok();
     let ticks = clock_ticks_per_second() as f64;
     let seconds = |number| Some(field(number)? / ticks);
@@ -111,13 +111,14 @@ fn figures() -> [Figure; 10] {
     ]
 }
 
-/// In seconds since 1970.
+/// The boot time in Unix seconds.
 fn booted_at() -> Option<f64> {
     let stat = read_to_string("/proc/stat").ok()?;
     stat.lines().find_map(|line| line.strip_prefix("btime "))?.trim().parse().ok()
 }
 
-/// The bytes that came and went, of all processes in the same network namespace: Linux counts no others.
+/// Returns the bytes received and sent. Linux counts them only per network namespace, so they
+/// include other processes.
 fn network() -> [Option<f64>; 2] {
     let counts = read_to_string("/proc/self/net/netstat").unwrap_or_default();
     let mut lines = counts.lines().filter_map(|line| line.strip_prefix("IpExt: "));

@@ -1,4 +1,4 @@
-//! Summaries, which the metrics crate does not have: count, sum, and quantiles over the last minutes.
+//! Summary metrics, which the `prometheus` crate lacks: count, sum and sliding-window quantiles.
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -8,20 +8,21 @@ use prometheus::core::{Collector, Desc};
 use prometheus::proto::{LabelPair, Metric, MetricFamily, MetricType, Quantile, Summary};
 use tokio::time::Instant;
 
-/// Quantiles look back this far (client_golang's default).
+/// The window for quantiles, the same as client_golang's default.
 const WINDOW: Duration = Duration::from_secs(600);
-/// More samples than this are not kept for quantiles: the newest count.
+/// Quantiles use only the newest samples.
 const SAMPLES_MAX: usize = 2048;
 const QUANTILES: [f64; 3] = [0.5, 0.9, 0.99];
 
-/// A summary for each combination of label values, with the quantiles 0.5, 0.9 and 0.99 of the last ten minutes.
+/// A summary for each combination of label values, with the quantiles 0.5, 0.9 and 0.99 of the last
+/// ten minutes.
 #[derive(Debug, Clone)]
 pub struct SummaryVec {
     desc: Desc,
     name: String,
     help: String,
     labels: Vec<String>,
-    /// Held for single observations and for a scrape.
+    /// Locked briefly for each observation and scrape.
     series: Arc<Mutex<BTreeMap<Vec<String>, Series>>>,
 }
 
@@ -33,11 +34,11 @@ struct Series {
 }
 
 impl SummaryVec {
-    /// No series yet, under this name, help and labels.
+    /// Creates a summary without series.
     ///
     /// # Errors
     ///
-    /// If the name or a label is not one.
+    /// The name or a label is invalid.
     pub fn new(name: &str, help: &str, labels: &[&str]) -> prometheus::Result<Self> {
         let labels: Vec<String> = labels.iter().map(|&label| label.to_owned()).collect();
         let desc = Desc::new(name.to_owned(), help.to_owned(), labels.clone(), HashMap::new())?;
@@ -45,13 +46,13 @@ impl SummaryVec {
         Ok(Self { desc, name: name.to_owned(), help: help.to_owned(), labels, series })
     }
 
-    /// Shows a series from the start, with nothing observed.
+    /// Exports a series before its first observation.
     pub fn init(&self, values: &[&str]) {
         let values = values.iter().map(|&value| value.to_owned()).collect();
         self.series.lock().unwrap_or_else(PoisonError::into_inner).entry(values).or_default();
     }
 
-    /// Counts a sample in the series with these label values.
+    /// Records a sample in the series with these label values.
     pub fn observe(&self, values: &[&str], sample: f64) {
         let values = values.iter().map(|&value| value.to_owned()).collect();
         let now = Instant::now();
@@ -65,8 +66,8 @@ impl SummaryVec {
         }
     }
 
-    /// Brings a series to these totals of what was observed elsewhere. For the quantiles the mean of what is new counts
-    /// as one sample.
+    /// Advances a series to totals that were counted elsewhere. For quantiles, the mean of the new
+    /// observations counts as one sample.
     pub fn advance_to(&self, values: &[&str], count: u64, sum: f64) {
         let values = values.iter().map(|&value| value.to_owned()).collect();
         let mut all = self.series.lock().unwrap_or_else(PoisonError::into_inner);
@@ -82,7 +83,6 @@ impl SummaryVec {
         }
     }
 
-    /// Forgets a series.
     pub fn remove(&self, values: &[&str]) {
         let values: Vec<String> = values.iter().map(|&value| value.to_owned()).collect();
         self.series.lock().unwrap_or_else(PoisonError::into_inner).remove(&values);

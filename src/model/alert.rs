@@ -1,11 +1,12 @@
-//! Alerts and the rule by which two states of one alert become one.
+//! Alerts, and how two states of an alert are merged.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use super::{Fingerprint, LabelSet, Timestamp};
 
-/// What annotations say in a sentence, or the empty text.
+/// Returns the first non-empty annotation of `summary`, `message` and `description`, or an empty
+/// string.
 #[must_use]
 pub fn summary(annotations: &LabelSet) -> &str {
     let texts =
@@ -13,8 +14,8 @@ pub fn summary(annotations: &LabelSet) -> &str {
     texts.into_iter().find(|text| !text.is_empty()).unwrap_or_default()
 }
 
-/// Brings the texts of some alerts into the processor's cache. It waits for many places of memory at once no longer than for
-/// one; whoever works on one alert after the other waits for each.
+/// Prefetches the labels and annotations of `alerts` into the CPU cache. The cache misses overlap
+/// here, whereas processing the alerts one by one would wait for each.
 pub fn read_ahead<'a>(alerts: impl Iterator<Item = &'a Alert>) {
     const CACHE_LINE: usize = 64;
     let texts: Vec<_> =
@@ -24,22 +25,22 @@ pub fn read_ahead<'a>(alerts: impl Iterator<Item = &'a Alert>) {
     std::hint::black_box(texts.as_flattened().iter().map(lines).fold(0, |all, byte| all ^ byte));
 }
 
-/// One state of an alert: what a rule engine said of it at `updated_at`.
+/// One state of an alert, as received from a rule engine at `updated_at`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Alert {
     pub labels: LabelSet,
-    /// What describes it; may change from state to state.
+    /// The annotations, which may change from state to state.
     pub annotations: LabelSet,
-    /// Since when it fires.
+    /// When the alert started firing.
     pub starts_at: Timestamp,
-    /// Until when this state holds. With `timeout` it was not given but computed from `resolve_timeout`.
+    /// When the alert ends. Derived from `resolve_timeout` if `timeout` is set.
     pub ends_at: Timestamp,
     /// When this state was accepted.
     pub updated_at: Timestamp,
-    /// Where the alert comes from, or the empty text.
+    /// A link to the alert's source. May be empty.
     pub generator_url: Arc<str>,
-    /// Whether the sender left `endsAt` out. Such a state is passed on without one, so that the receiver's own
-    /// `resolve_timeout` rules.
+    /// Whether the sender omitted `endsAt`. Such an alert is forwarded without it, so that each
+    /// Alertmanager applies its own `resolve_timeout`.
     pub timeout: bool,
 }
 
@@ -50,7 +51,7 @@ impl Alert {
         Fingerprint::of(&self.labels)
     }
 
-    /// How many bytes its texts have.
+    /// The total size of the labels, annotations and generator URL.
     #[must_use]
     pub(crate) fn text_bytes(&self) -> usize {
         self.labels.as_packed().len()
@@ -58,13 +59,14 @@ impl Alert {
             + self.generator_url.len()
     }
 
-    /// The label `alertname`, or the empty text.
+    /// The `alertname` label, or an empty string.
     #[must_use]
     pub fn name(&self) -> &str {
         self.labels.get("alertname").unwrap_or_default()
     }
 
-    /// What it says in a sentence, or the empty text.
+    /// The first non-empty annotation of `summary`, `message` and `description`, or an empty
+    /// string.
     #[must_use]
     pub fn summary(&self) -> &str {
         summary(&self.annotations)
@@ -76,8 +78,9 @@ impl Alert {
         !self.ends_at.is_zero() && self.ends_at <= now
     }
 
-    /// The state after the clock was set back to `now`: it is as old as it was, and what was over stays over. What fires keeps
-    /// its end, since the rule engine's clock may have been right all the time.
+    /// Adjusts the state after the clock stepped back to `now`. Its age is preserved, and a
+    /// resolved alert stays resolved. A firing alert keeps its end, because the rule engine's clock
+    /// may have been right all along.
     #[must_use]
     pub(crate) fn set_back(&self, now: Timestamp, by: Duration) -> Arc<Self> {
         let ends_at = if self.is_resolved_at(now + by) { self.ends_at - by } else { self.ends_at };
@@ -89,23 +92,25 @@ impl Alert {
         })
     }
 
-    /// Whether this state, arriving after `old`, continues it: their times overlap, so they are merged. States
-    /// that do not overlap replace each other (Alertmanager's `provider/mem` Put).
+    /// Returns true if this state overlaps `old` in time. As in Alertmanager, overlapping states
+    /// are merged and others are replaced.
     #[must_use]
     pub(crate) fn overlaps(&self, old: &Self) -> bool {
         (self.ends_at > old.starts_at && self.ends_at < old.ends_at)
             || (self.starts_at > old.starts_at && self.starts_at < old.ends_at)
     }
 
-    /// The state that follows from `self` when `newer` arrives: merged if they overlap, else `newer` alone.
+    /// Returns the state after receiving `newer`: the merge of both if they overlap, otherwise
+    /// `newer`.
     #[must_use]
     pub fn followed_by(&self, newer: Self) -> Self {
         if newer.overlaps(self) { self.merge(newer) } else { newer }
     }
 
-    /// Alertmanager's `Alert.Merge`: the younger state by `updated_at` (the argument, if equal) gives
-    /// annotations, generator URL and timeout flag; the earlier start and, by who is younger, the end are kept. An end
-    /// that was given stays given: left out, an Alertmanager would take it for a shorter one.
+    /// Merges two states with the same result as Alertmanager's `Alert.Merge`. The newer one by
+    /// `updated_at` (`other` on a tie) supplies the annotations, generator URL and timeout flag.
+    /// The earlier start is kept. If the older state's explicit end wins, `timeout` is cleared,
+    /// because an Alertmanager would otherwise apply a shorter `resolve_timeout`.
     #[must_use]
     pub(crate) fn merge(&self, other: Self) -> Self {
         let (older, mut result) =

@@ -1,5 +1,4 @@
-//! What the engine and `forward` say to each other: which alert, which change of it, to which Alertmanager, and
-//! what became of it.
+//! Types shared by the engine and `forward`: alert IDs, changes, destinations and outcomes.
 
 use std::fmt;
 use std::sync::Arc;
@@ -8,16 +7,16 @@ use serde::{Deserialize, Serialize};
 
 use super::{Alert, LabelSet, Timestamp};
 
-/// The number of an alert in the store: given when a label set is first accepted, ascending, never given again,
-/// and the same after recovery.
+/// The ID of an alert in the store, assigned when its label set is first accepted. IDs ascend, are
+/// never reused and survive recovery.
 #[derive(
     Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
 pub struct AlertId(pub u64);
 
 impl AlertId {
-    /// Where it is in a list that ascends by id, or belongs. Ids differ by one at least, so that few places are left for an
-    /// alert that is new, or came in a storm with the others: that saves 4 % of receiving it.
+    /// Binary search in a list sorted by ID. IDs differ by at least one, which narrows the range to
+    /// a few slots for new or consecutive alerts. That saves 4% of intake time.
     pub fn place_in<T>(self, list: &[T], id: impl Fn(&T) -> Self) -> Result<usize, usize> {
         let (Some(first), Some(last)) = (list.first(), list.last()) else { return Err(0) };
         let end = list.len() as u64 - 1;
@@ -28,27 +27,26 @@ impl AlertId {
     }
 }
 
-/// The number of an accepted state: ascending over all alerts in the order of acceptance.
+/// The sequence number of an accepted state, ascending across all alerts.
 ///
-/// A report names the state it is about by this number, so that the answer to an older state is never taken for
-/// that to a newer one.
+/// Outcomes refer to a state by this number, so the response for an older state is never mistaken
+/// for that of a newer one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Sequence(pub u64);
 
-/// What every Alertmanager has to acknowledge: an alert fires, or is resolved. A state that changes neither is a
-/// *repeat*.
+/// A transition that every Alertmanager must accept. A state without one is a *repeat*.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Change {
-    /// It did not fire before, or a new episode has begun.
+    /// The alert started firing, or began a new episode.
     Firing,
-    /// It fired before, or is first heard of when it is over.
+    /// The alert resolved, or was already resolved when first received.
     Resolved,
 }
 
-/// One that has to acknowledge every change: an Alertmanager, by the set it was discovered for and its push URL.
+/// An Alertmanager, identified by its set and its push URL.
 ///
-/// An Alertmanager whose set's configuration changed is another destination: a changed relabelling, credential
-/// or path may mean that it does not have what the old one acknowledged.
+/// Changing the set's configuration creates a new destination. With other relabeling, credentials
+/// or paths, the Alertmanager may lack what the old destination accepted.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Destination {
     /// The hash of the configuration of the set (`config::ConfigHash`).
@@ -65,7 +63,7 @@ impl fmt::Debug for Destination {
 /// Why a change was deliberately not sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Suppression {
-    /// A relabelling rule of the Alertmanager's set dropped the alert.
+    /// A relabeling rule of the Alertmanager set dropped the alert.
     Relabel,
     Silence,
     /// Another alert inhibits it.
@@ -74,44 +72,45 @@ pub enum Suppression {
     MuteTime,
     /// Outside the active time intervals.
     ActiveTime,
-    /// The receiver does not want resolved alerts.
+    /// The integration has `send_resolved: false`.
     SendResolved,
-    /// The notification log says that the receiver has had the same message.
+    /// The notification log shows that the receiver already got the same message.
     NothingNew,
-    /// A peer has notified it, or the alert came from the tocsin that would get it.
+    /// A peer sent the notification, or the alert came from the tocsin it would be forwarded to.
     Peer,
     /// Fallback delivery was not needed: an Alertmanager has the alert.
     FallbackIdle,
-    /// It would have been notified: `--delivery.local=shadow`.
+    /// A notification would have been sent without `--delivery.local=shadow`.
     Shadow,
 }
 
-/// Why a change was given up although nobody refused it.
+/// Why a change was dropped without being rejected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Expiry {
-    /// A firing alert whose `endsAt` has passed unacknowledged, or a resolved one that was not acknowledged in time.
+    /// A firing alert passed its `endsAt` undelivered, or a resolve was not delivered in time.
     TooLate,
-    /// The destination went away (it left service discovery, or its configuration was removed) and what was
-    /// left for it is owed to nobody else.
+    /// The destination left service discovery or the config, and no other destination takes over
+    /// its pending changes.
     DestinationGone,
-    /// The store was full, and a resolved alert had to make room for a new one.
+    /// The store was full, and the resolved alert was evicted for a new one.
     StoreFull,
 }
 
-/// What became of a change at one destination; every accepted change has exactly one of these, or is pending.
+/// The final result of a change at one destination. Every accepted change is pending or has exactly
+/// one outcome.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Outcome {
-    /// The destination has acknowledged it.
+    /// The destination accepted the change.
     Delivered,
-    /// A newer state of the alert took its place before it was acknowledged.
+    /// A newer state of the alert replaced the change before it was delivered.
     Superseded,
-    /// It was decided not to send it.
+    /// The change was deliberately not sent.
     Suppressed(Suppression),
-    /// It could not be delivered while it mattered.
+    /// The change could not be delivered in time.
     Expired(Expiry),
-    /// The destination refused it for good.
+    /// The destination rejected the change permanently.
     Rejected,
-    /// The alert fired and was over before anybody could be notified.
+    /// The alert fired and resolved while no notification was possible.
     Unnoticed,
 }
 
@@ -137,7 +136,7 @@ impl Outcome {
         Self::Suppressed(Suppression::Shadow),
     ];
 
-    /// The place of this outcome in [`Self::ALL`]: its number in the journal, which never changes.
+    /// The index in [`Self::ALL`]. It is stored in the journal and must never change.
     #[must_use]
     pub const fn index(self) -> u8 {
         match self {
@@ -161,13 +160,13 @@ impl Outcome {
         }
     }
 
-    /// The outcome with this number, if there is one.
+    /// The inverse of [`Self::index`].
     #[must_use]
     pub fn from_index(index: u8) -> Option<Self> {
         Self::ALL.get(usize::from(index)).copied()
     }
 
-    /// The value of the metrics' label `outcome`.
+    /// The value of the metric label `outcome`.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -180,7 +179,7 @@ impl Outcome {
         }
     }
 
-    /// The value of the metrics' label `reason`; empty where the outcome says everything.
+    /// The value of the metric label `reason`. Empty for outcomes without a reason.
     #[must_use]
     pub const fn reason(self) -> &'static str {
         match self {
@@ -202,78 +201,74 @@ impl Outcome {
     }
 }
 
-/// A state that was accepted, on its way to the Alertmanagers.
+/// An accepted state, to be forwarded to the Alertmanagers.
 #[derive(Debug, Clone)]
 pub struct Accepted {
     pub id: AlertId,
-    /// Which state of all.
     pub sequence: Sequence,
-    /// The state as it was received; in a batch, as the store has it.
+    /// The state as received or, in a batch, as currently stored.
     pub alert: Arc<Alert>,
-    /// What the state changes; `None` for a repeat.
+    /// `None` for a repeat.
     pub change: Option<Change>,
-    /// The ids of the tocsins it came through, separated by commas; `None` when a rule engine sent it.
+    /// The comma-separated IDs of the tocsins that relayed the alert. `None` if a rule engine sent
+    /// it.
     pub path: Option<Arc<str>>,
 }
 
-/// What became of one state at one destination.
+/// The outcome of one state at one destination.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ForwardOutcome {
     pub id: AlertId,
-    /// Which state of it.
     pub sequence: Sequence,
     /// The change that the state carried; `None` for a repeat.
     pub change: Option<Change>,
-    /// What became of it.
     pub outcome: Outcome,
 }
 
-/// What a destination is owed, in the order in which to send it.
+/// The alerts that are pending for a destination, in send order.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Owed {
-    /// The alerts, at most as many as were asked for.
+    /// At most the requested number of alerts.
     pub ids: Vec<AlertId>,
-    /// Whether there are more: to be asked for once these are sent.
+    /// Whether more alerts are pending, to be requested once these are sent.
     pub more: bool,
-    /// Set while resolves are held back: ask again after this time.
+    /// Set while resolves are held back: the delay before the next request.
     pub ask_again: Option<std::time::Duration>,
 }
 
-/// An alert that an Alertmanager refused for good.
+/// An alert that an Alertmanager rejected permanently.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RejectedAlert {
-    /// Who refused it.
     pub destination: Destination,
-    /// Its labels, as they are in the store.
+    /// The labels as stored, before the set's relabeling.
     pub labels: LabelSet,
-    /// The answer's status and text.
+    /// The response status and body.
     pub reason: Arc<str>,
-    /// When it was refused last.
+    /// The time of the latest rejection.
     pub at: Timestamp,
-    /// How often it was refused.
+    /// The number of rejections.
     pub times: u64,
 }
 
-/// How many changes there were and what became of them, at one destination or at all. Nothing is lost in silence as
-/// long as these counters balance.
+/// Counts changes and their outcomes, for one destination or in total. While the counters balance,
+/// no change has been lost silently.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Balance {
     /// Changes that had to be delivered.
     pub accepted: u64,
-    /// Changes whose outcome is open.
+    /// Changes without an outcome yet.
     pub pending: u64,
-    /// How many changes had which outcome, by [`Outcome::index`].
+    /// The number of changes per outcome, indexed by [`Outcome::index`].
     pub outcomes: [u64; Outcome::ALL.len()],
 }
 
 impl Balance {
-    /// Whether the counters balance: accepted = outcomes + pending.
+    /// Returns true if accepted = outcomes + pending.
     #[must_use]
     pub fn holds(&self) -> bool {
         self.accepted == self.pending + self.outcomes.iter().sum::<u64>()
     }
 
-    /// Adds another's counters to these.
     pub fn add(&mut self, other: &Self) {
         self.accepted += other.accepted;
         self.pending += other.pending;

@@ -1,30 +1,30 @@
-//! Durations as Prometheus and Alertmanager write them in their files (`1h30m`, `90d`, `0s`), and as Go's
-//! `time.ParseDuration` reads them, which flags and a few keys take.
+//! Parses and formats durations in Prometheus syntax (`1h30m`, `90d`) and in Go syntax (`1.5h`),
+//! which flags and a few config keys use.
 
 use std::time::Duration;
 
-/// Why a text is not a duration.
+/// An invalid duration string.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum DurationError {
-    /// The text is empty.
+    /// The string is empty.
     #[error("empty duration string")]
     Empty,
     /// Not digits followed by a unit, or the units are not in descending order.
     #[error("not a valid duration string: {0:?}")]
     Invalid(String),
-    /// A unit that is none of y, w, d, h, m, s, ms.
+    /// A unit other than y, w, d, h, m, s and ms.
     #[error("unknown unit {unit:?} in duration {text:?}")]
     Unit {
-        /// What stands where a unit belongs.
+        /// The unknown unit.
         unit: String,
         text: String,
     },
-    /// More than 292 years, the most that Go's durations hold.
+    /// More than 292 years, the limit of Go's `time.Duration`.
     #[error("duration out of range")]
     Range,
 }
 
-/// The units in the order in which they may stand, with their milliseconds.
+/// The units in their required order, with their length in milliseconds.
 const UNITS: [(&str, u64); 7] = [
     ("y", 365 * 86_400_000),
     ("w", 7 * 86_400_000),
@@ -38,8 +38,8 @@ const UNITS: [(&str, u64); 7] = [
 /// Go's durations are 64-bit nanoseconds.
 const MOST_MILLIS: u64 = (i64::MAX / 1_000_000) as u64;
 
-/// Reads a duration: `0`, or digits with a unit of y (365 d), w, d, h, m, s, ms, each at most once and in this
-/// order (prometheus/common `ParseDuration`).
+/// Parses a duration in Prometheus syntax: `0`, or integers with the units y (365 days), w, d, h,
+/// m, s and ms, each at most once and in that order.
 pub fn parse_duration(text: &str) -> Result<Duration, DurationError> {
     if text.is_empty() {
         return Err(DurationError::Empty);
@@ -80,8 +80,8 @@ pub fn parse_duration(text: &str) -> Result<Duration, DurationError> {
     Ok(Duration::from_millis(total))
 }
 
-/// The duration as Prometheus prints it: `0s`, years and weeks only when nothing else is left over
-/// (`90d` stays `90d`), and less than a millisecond cut off.
+/// Formats a duration like Prometheus does, truncated to milliseconds. Years and weeks are used
+/// only if they divide evenly, so `90d` stays `90d`.
 #[must_use]
 pub fn format_duration(duration: Duration) -> String {
     let mut millis = u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
@@ -113,7 +113,8 @@ const GO_UNITS: [(&str, u64); 8] = [
     ("h", 3_600_000_000_000),
 ];
 
-/// Reads a duration such as `300ms`, `1.5h` or `1h15m30.9s` (Go's `time.ParseDuration`); a negative one is zero.
+/// Parses a duration such as `300ms` or `1.5h`, like Go's `time.ParseDuration`. Negative durations
+/// become zero.
 #[must_use]
 pub fn parse_go_duration(text: &str) -> Option<Duration> {
     let negative = text.starts_with('-');
@@ -139,7 +140,7 @@ pub fn parse_go_duration(text: &str) -> Option<Duration> {
     (total <= i64::MAX as u64).then(|| Duration::from_nanos(total))
 }
 
-/// A decimal number of a unit, in nanoseconds; what is smaller than one is cut off.
+/// Converts a decimal number of `unit`s to nanoseconds, rounding down.
 fn scaled(number: &str, unit: u64) -> Option<u64> {
     let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
     if (whole.is_empty() && fraction.is_empty()) || fraction.contains('.') {
@@ -155,12 +156,12 @@ fn scaled(number: &str, unit: u64) -> Option<u64> {
     Some(nanos)
 }
 
-/// A duration as flags take it: as files have it, or as Go does, with fractions, such as `1.5h`.
+/// Parses a flag value in Prometheus or Go syntax.
 pub fn parse_flag_duration(text: &str) -> Result<Duration, DurationError> {
     parse_duration(text).or_else(|error| parse_go_duration(text).ok_or(error))
 }
 
-/// Like [`parse_flag_duration`]; zero is none.
+/// Like [`parse_flag_duration`], but rejects zero.
 pub fn parse_positive_duration(text: &str) -> Result<Duration, String> {
     let duration = parse_flag_duration(text).map_err(|error| error.to_string())?;
     if duration.is_zero() { Err("must be greater than zero".to_owned()) } else { Ok(duration) }

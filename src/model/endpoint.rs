@@ -2,17 +2,17 @@ use std::path::{Path, PathBuf};
 
 use url::Url;
 
-/// Where an HTTP server is: at a URL, or behind a Unix socket.
+/// The address of an HTTP server: a URL or a Unix socket.
 ///
-/// Written `http://host:port/prefix`, `https://…`, or `unix:/run/tocsin/tocsin.sock`; for a socket a path prefix can
-/// follow after a second colon: `unix:/run/tocsin/tocsin.sock:/prefix`.
+/// The forms are `http://host:port/prefix`, `https://…` and `unix:/run/tocsin/tocsin.sock`. A
+/// socket's path prefix follows a second colon: `unix:/run/tocsin/tocsin.sock:/prefix`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Endpoint {
     socket: Option<PathBuf>,
     base: Url,
 }
 
-/// A text that is no [`Endpoint`].
+/// An invalid [`Endpoint`] string.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{text:?}: {reason}")]
 pub struct EndpointError {
@@ -21,11 +21,11 @@ pub struct EndpointError {
 }
 
 impl Endpoint {
-    /// Reads an endpoint.
+    /// Parses an endpoint.
     ///
     /// # Errors
     ///
-    /// Neither an http or https URL with a host nor `unix:` with a path.
+    /// `text` is neither an HTTP(S) URL with a host nor `unix:` with a path.
     pub fn parse(text: &str) -> Result<Self, EndpointError> {
         let bad = |reason: &str| EndpointError { text: text.to_owned(), reason: reason.to_owned() };
         if let Some(path) = text.strip_prefix("unix:") {
@@ -38,7 +38,7 @@ impl Endpoint {
             }
             let mut base =
                 Url::parse("http://localhost/").map_err(|error| bad(&error.to_string()))?;
-            // A prefix is a path, whatever it looks like.
+            // Always treat the prefix as a path, even if it looks like a URL.
             base.set_path(prefix);
             return Ok(Self { socket: Some(PathBuf::from(path)), base });
         }
@@ -50,7 +50,7 @@ impl Endpoint {
         Ok(Self { socket: None, base })
     }
 
-    /// The Unix socket to connect to, if it is one.
+    /// The socket path, if this is a Unix socket endpoint.
     #[must_use]
     pub fn unix_socket(&self) -> Option<&Path> {
         self.socket.as_deref()

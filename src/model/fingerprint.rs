@@ -1,4 +1,4 @@
-//! Fingerprints: the number by which Prometheus and Alertmanager know a label set.
+//! Fingerprints: the label set hashes that Prometheus and Alertmanager use to identify alerts.
 
 use std::fmt;
 use std::str::FromStr;
@@ -28,8 +28,8 @@ impl Fingerprint {
         Self(hash)
     }
 
-    /// The fingerprints of many. A step waits for the one before, so that four sets beside each other take as long as one: a
-    /// tenth of a list of alerts.
+    /// Computes many fingerprints. Each FNV step depends on the previous one, so hashing four sets
+    /// interleaved takes as long as one. That saves 10% when listing alerts.
     #[must_use]
     pub fn of_all(all: &[&LabelSet]) -> Vec<Self> {
         let (fours, rest) = all.as_chunks::<4>();
@@ -58,7 +58,7 @@ impl Fingerprint {
         found
     }
 
-    /// As it is shown. The general way to print a number would be 3 % of a list of alerts.
+    /// The 16 hexadecimal digits. Going through `fmt` would cost 3% when listing alerts.
     #[must_use]
     pub fn digits(self) -> [u8; 16] {
         std::array::from_fn(|place| {

@@ -1,12 +1,12 @@
 use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
 
-/// By which labels a route groups alerts.
+/// The labels by which a route groups alerts.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum GroupBy {
-    /// By all that an alert has (`...`).
+    /// All labels (`...`).
     All,
-    /// By these; by none, all alerts of the route are one group.
+    /// These labels. An empty list puts all of the route's alerts in one group.
     Labels(Vec<SmolStr>),
 }

@@ -1,4 +1,4 @@
-//! Maps whose keys are hashes or counters already, and the hash by which alerts are found in them.
+//! A fast label set hash, and a map for keys that need no further hashing.
 
 use std::collections::HashMap;
 use std::hash::{BuildHasherDefault, Hasher};
@@ -7,11 +7,11 @@ use xxhash_rust::xxh64::xxh64;
 
 use super::LabelSet;
 
-/// A map from a hash or a counter. It must not be iterated where the order shows.
+/// A map keyed by a hash or a counter. Its iteration order must never affect output.
 pub type HashedMap<V> = HashMap<u64, V, BuildHasherDefault<HashedKey>>;
 
-/// The hash of a label set by which alerts are found in memory and in the history: fast, of the packed form. Whatever is
-/// shown uses the [`Fingerprint`](super::Fingerprint), which costs ten times as much.
+/// Hashes the packed form of a label set, for lookups in memory and in the history. Output for
+/// users has the [`Fingerprint`](super::Fingerprint) instead, which is ten times slower.
 #[must_use]
 pub fn hash_labels(labels: &LabelSet) -> u64 {
     xxh64(labels.as_packed().as_bytes(), 0)
@@ -31,7 +31,8 @@ impl Hasher for HashedKey {
     }
 
     fn write_u64(&mut self, value: u64) {
-        // A map takes the bucket from the low and a tag from the high bits: a counter needs both filled.
+        // `HashMap` takes the bucket from the low bits and a tag from the high bits, so spread
+        // counters over both.
         self.0 = value.wrapping_mul(0x9e37_79b9_7f4a_7c15);
     }
 }

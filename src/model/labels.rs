@@ -1,8 +1,9 @@
 //! Label sets, packed into one allocation.
 //!
-//! A set is one text: for every label, sorted by name, the length of the name, the length of the value, the name
-//! and the value. A length is written in ASCII characters of six bits each, lowest first; bit 6 says that another
-//! character follows. Comparing, cloning and scanning need no second allocation, and equal sets are equal texts.
+//! A set is one string. For each label, sorted by name, it holds the name's length, the value's
+//! length, the name and the value. A length is encoded in ASCII characters of six bits each, lowest
+//! bits first, where bit 6 marks a continuation. Comparing, cloning and scanning do not allocate,
+//! and equal sets are equal strings.
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
@@ -15,10 +16,10 @@ use smol_str::SmolStr;
 
 use super::short;
 
-/// Labels with distinct names in ascending byte order, shared cheaply.
+/// An immutable set of labels with unique names, sorted bytewise. Cheap to clone.
 ///
-/// Serves alert labels, annotations and target labels. An empty value is kept here (annotations may have one);
-/// whoever accepts alerts removes labels with empty values, since Prometheus takes them for absent.
+/// It is used for alert labels, annotations and target labels. Empty values are kept because
+/// annotations may have them. Intake removes empty labels, which Prometheus treats as absent.
 #[derive(Clone, Default, PartialEq, Eq, Hash)]
 pub struct LabelSet(Arc<str>);
 
@@ -35,13 +36,13 @@ impl LabelSet {
         Iter { rest: &self.0 }
     }
 
-    /// How many labels there are.
+    /// The number of labels.
     #[must_use]
     pub fn len(&self) -> usize {
         self.iter().count()
     }
 
-    /// Whether there is no label.
+    /// Returns true if the set has no labels.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
@@ -53,7 +54,8 @@ impl LabelSet {
         &self.0
     }
 
-    /// Appends what Prometheus and Alertmanager hash: names and values, each followed by the byte 0xff.
+    /// Appends what Prometheus and Alertmanager hash: names and values, each followed by the byte
+    /// 0xff.
     pub fn push_separated(&self, text: &mut Vec<u8>) {
         text.reserve(self.0.len());
         for (name, value) in self {
@@ -64,7 +66,8 @@ impl LabelSet {
         }
     }
 
-    /// Reads a packed form; `None` if it is not one, with sorted and distinct names.
+    /// Restores a set from its packed form. Returns `None` if that is malformed, unsorted or has
+    /// duplicate names.
     #[must_use]
     pub fn from_packed(packed: &str) -> Option<Self> {
         let mut rest = packed;
@@ -80,7 +83,7 @@ impl LabelSet {
         Some(Self(Arc::from(packed)))
     }
 
-    /// Builds a set from labels in any order; of two with one name the later wins, as in a Go map.
+    /// Builds a set from labels in any order. If a name repeats, the last value wins.
     #[must_use]
     pub fn from_pairs<N: AsRef<str>, V: AsRef<str>>(pairs: &mut [(N, V)]) -> Self {
         let size =
@@ -97,7 +100,7 @@ impl LabelSet {
         Self(Arc::from(packed))
     }
 
-    /// The labels whose names are wanted.
+    /// Returns the labels whose names satisfy `is_wanted`.
     #[must_use]
     pub fn only(&self, is_wanted: impl Fn(&str) -> bool) -> Self {
         let (mut packed, mut rest) = (String::new(), &*self.0);
@@ -110,7 +113,8 @@ impl LabelSet {
         Self(Arc::from(packed))
     }
 
-    /// As much of it as people need to recognise it: the first labels, with the beginnings of long texts.
+    /// Returns about 2 KiB of the set for display: the first labels, with long names and values
+    /// truncated.
     #[must_use]
     pub fn shortened(&self) -> Self {
         let mut room = 2 << 10;
@@ -126,7 +130,8 @@ impl LabelSet {
             .collect()
     }
 
-    /// Each label with the value that `other` has for its name. Both are gone through once: a set may have thousands.
+    /// Yields each label with the value that `other` has for the same name. This takes one pass
+    /// over both sets, which may have thousands of labels.
     pub fn beside<'a>(
         &'a self,
         other: &'a Self,
@@ -138,8 +143,9 @@ impl LabelSet {
         })
     }
 
-    /// Alertmanager's order of label sets (its `LabelSet.Before`): fewer labels first; then, over the sorted
-    /// union of names, a set that lacks a name comes before one that has it, and values are compared bytewise.
+    /// Compares in the order of Alertmanager's `LabelSet.Before`. Smaller sets come first. Then,
+    /// for each name in sorted order, a set that lacks the name comes first, and values compare
+    /// bytewise.
     #[must_use]
     pub fn compare(&self, other: &Self) -> Ordering {
         self.len().cmp(&other.len()).then_with(|| {
@@ -207,11 +213,10 @@ impl<'a> Iterator for Iter<'a> {
     }
 }
 
-/// Makes one set after the other of labels that come in the order of their names.
+/// Builds a series of label sets from labels that are already sorted by name.
 pub(super) struct SortedLabels<'a> {
     packed: String,
     last: &'a str,
-    /// The set before this one.
     before: LabelSet,
 }
 
@@ -220,7 +225,7 @@ impl<'a> SortedLabels<'a> {
         Self { packed: String::with_capacity(512), last: "", before: LabelSet::default() }
     }
 
-    /// Says where the label is in the set; `None` if it is out of order.
+    /// Appends a label and returns its byte range, or `None` if it is out of order.
     #[inline]
     pub(super) fn push(&mut self, name: &'a str, value: &str) -> Option<Range<usize>> {
         let start = self.place_for(name)?;
@@ -228,7 +233,7 @@ impl<'a> SortedLabels<'a> {
         Some(start..self.packed.len())
     }
 
-    /// The same for the label that was at `place` in the set before.
+    /// Like [`Self::push`], but copies the label from `range` in the previous set.
     #[inline]
     pub(super) fn push_again(
         &mut self,
@@ -248,7 +253,7 @@ impl<'a> SortedLabels<'a> {
             .then_some(self.packed.len())
     }
 
-    /// A set that is the same as the one before shares its text.
+    /// Completes the set. It shares the previous set's allocation if both are equal.
     pub(super) fn finish(&mut self) -> LabelSet {
         if *self.before.0 != *self.packed {
             self.before = LabelSet(Arc::from(self.packed.as_str()));
@@ -293,7 +298,8 @@ fn split_length(packed: &str) -> Option<(usize, &str)> {
 fn split_label(packed: &str) -> Option<(&str, &str, &str)> {
     let (name_length, value_length, rest) = match *packed.as_bytes() {
         [] => return None,
-        // Nearly all: this alone is 4 % of receiving a repeat.
+        // Nearly all lengths fit in one byte. This shortcut saves 4% of intake time for a resent
+        // alert.
         [name @ ..0x40, value @ ..0x40, ..] => (name.into(), value.into(), packed.get(2..)?),
         _ => {
             let (name, rest) = split_length(packed)?;
@@ -306,20 +312,21 @@ fn split_label(packed: &str) -> Option<(&str, &str, &str)> {
     Some((name, value, rest))
 }
 
-/// Changes to a label set, applied when it is built. Setting a label to the empty text deletes it.
+/// Collects changes to a label set. Setting a label to an empty string deletes it.
 ///
-/// Iteration gives the labels of the base in order, then those added, in the order first added (Prometheus's
-/// `labels.Builder`, whose order `labelmap` shows).
+/// Iteration yields the unchanged base labels and then the changed ones in insertion order. This
+/// matches Prometheus's `labels.Builder`, whose order affects `labelmap`.
 #[derive(Debug, Clone)]
 pub struct LabelSetBuilder {
     base: LabelSet,
-    /// What was set, with its place in the order, and what was deleted. A rule may change thousands.
+    /// Each set label with its insertion order, or `None` for a deleted one. A map, because one
+    /// rule may change thousands.
     changes: BTreeMap<SmolStr, Option<(usize, SmolStr)>>,
     next: usize,
 }
 
 impl LabelSetBuilder {
-    /// Starts from `base`; labels of it with an empty value count as deleted.
+    /// Starts from `base`. Its labels with empty values count as deleted.
     #[must_use]
     pub fn new(base: &LabelSet) -> Self {
         let empty = base.iter().filter(|(_, value)| value.is_empty());
@@ -355,7 +362,7 @@ impl LabelSetBuilder {
         self.changes.insert(name.into(), None);
     }
 
-    /// The labels as they stand: those of the base that were neither deleted nor set, then those set.
+    /// Iterates over the unchanged base labels, then over those that were set.
     pub fn iter(&self) -> impl Iterator<Item = (&str, &str)> {
         let added = self.changes.iter().filter_map(|(name, change)| Some((change.as_ref()?, name)));
         let mut added: Vec<_> = added.collect();
@@ -364,7 +371,7 @@ impl LabelSetBuilder {
         base.chain(added.into_iter().map(|((_, value), name)| (&**name, &**value)))
     }
 
-    /// The changed set; the base itself, not a copy, when nothing changed.
+    /// Returns the resulting set. It shares the base's allocation if nothing changed.
     #[must_use]
     pub fn build(&self) -> LabelSet {
         let unchanged = self.changes.values().all(Option::is_none)
@@ -373,7 +380,7 @@ impl LabelSetBuilder {
     }
 }
 
-/// Whether `name` is a label name of the classic kind: `[a-zA-Z_][a-zA-Z0-9_]*`.
+/// Returns true if `name` matches `[a-zA-Z_][a-zA-Z0-9_]*`.
 #[must_use]
 pub fn is_legacy_label_name(name: &str) -> bool {
     let mut bytes = name.bytes();
@@ -381,8 +388,8 @@ pub fn is_legacy_label_name(name: &str) -> bool {
         && bytes.all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
 }
 
-/// A label name of the classic kind made of any text: what may not stand in one becomes `_` (Prometheus's
-/// `SanitizeLabelName`).
+/// Replaces characters that are invalid in a legacy label name with `_`, like Prometheus's
+/// `SanitizeLabelName`.
 #[must_use]
 pub fn to_legacy_label_name(text: &str) -> String {
     text.chars().map(|letter| if letter.is_ascii_alphanumeric() { letter } else { '_' }).collect()

@@ -1,4 +1,4 @@
-//! Entries of the notification log: what an integration was last notified of for a group.
+//! Notification log entries: the last notification per group and integration.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -8,7 +8,8 @@ use serde::{Deserialize, Serialize};
 
 use super::Timestamp;
 
-/// What an integration keeps between the notifications of one group, such as the id of a chat thread.
+/// What an integration keeps between the notifications of one group, such as the id of a chat
+/// thread.
 pub type ReceiverData = BTreeMap<String, ReceiverValue>;
 
 /// A value of [`ReceiverData`].
@@ -19,13 +20,13 @@ pub enum ReceiverValue {
     Float(f64),
 }
 
-/// Which integration of which receiver: `receiver/kind/index`, as Alertmanager writes it in the keys of its log.
+/// Identifies an integration as `receiver/kind/index`, as in Alertmanager's notification log keys.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct IntegrationId {
     pub receiver: Arc<str>,
     /// The integration's kind, such as `webhook`.
     pub kind: Arc<str>,
-    /// Its place among the receiver's integrations of this kind, from 0.
+    /// The zero-based index among the receiver's integrations of this kind.
     pub index: u32,
 }
 
@@ -35,7 +36,7 @@ impl fmt::Display for IntegrationId {
     }
 }
 
-/// What a log entry is about: a group's key and an integration.
+/// The key of a notification log entry.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct LogKey {
     /// The key of the aggregation group.
@@ -50,16 +51,16 @@ impl fmt::Display for LogKey {
     }
 }
 
-/// Who notified what an entry of the log says.
+/// The sender of the notification that a log entry records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum NotifiedBy {
     Us,
-    /// Another member of the cluster, which has said so.
+    /// Another cluster peer, which gossiped the entry.
     Peer,
     /// tocsin 0.1 estimated that an Alertmanager had notified. Its files and peers still carry such
     /// entries; the log ignores them.
     Alertmanager,
-    /// Nobody: a shadow notes what it would have sent. That is nobody else's business.
+    /// Nothing was sent: shadow mode logs what it would have sent. Such entries are not shared.
     Nobody,
 }
 
@@ -69,14 +70,13 @@ pub struct LogEntry {
     pub timestamp: Timestamp,
     /// Until when the entry is kept.
     pub expires_at: Timestamp,
-    /// The hashes of the alerts that fired then, in the order of the notification.
+    /// The hashes of the firing alerts, in notification order.
     pub firing: Arc<[u64]>,
-    /// The hashes of those that were resolved.
+    /// The hashes of the resolved alerts.
     pub resolved: Arc<[u64]>,
-    /// What the integration keeps.
     pub receiver_data: Option<Arc<ReceiverData>>,
     pub by: NotifiedBy,
-    /// Which member of the cluster that was, for people. Only tocsins say so.
+    /// The name of the sending peer, for display. Only tocsin peers set it.
     #[serde(default)]
     pub peer: Option<Arc<str>>,
 }
@@ -95,7 +95,7 @@ impl LogEntry {
     }
 }
 
-/// Below this size two lists are compared by scanning; above, through a set.
+/// Lists up to this length are compared by linear scan instead of through a set.
 const SCANNED: usize = 16;
 
 fn is_subset(part: &[u64], whole: &[u64]) -> bool {

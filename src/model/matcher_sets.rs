@@ -1,4 +1,4 @@
-//! The matchers of a silence: as they were sent, and ready to compare.
+//! The matchers of a silence, both as received and compiled.
 
 use std::fmt;
 use std::ops::{Deref, DerefMut};
@@ -10,14 +10,13 @@ use smol_str::SmolStr;
 use super::matcher::write_matcher;
 use super::{Allowance, MatchType, Matcher, Regex, RegexError, is_legacy_label_name, quote, short};
 
-/// How many matchers a silence may have.
+/// The limit per silence.
 const MOST: usize = 1000;
 
-/// A matcher as a silence carries it: a peer may send one whose regular expression does not compile, and it is
-/// kept and passed on all the same.
+/// An uncompiled silence matcher. A peer may send an invalid regex, which must still be stored and
+/// gossiped.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct SilenceMatcher {
-    /// How it compares.
     pub kind: MatchType,
     pub name: SmolStr,
     /// The value or the regular expression.
@@ -47,8 +46,8 @@ impl fmt::Display for SilenceMatcher {
     }
 }
 
-/// Sets of matchers: every matcher of any one set must match. They are compiled once, by whoever asks first, and all
-/// copies share that.
+/// Matches if all matchers of any one set match. The sets are compiled on first use, and later
+/// clones share the result.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct MatcherSets {
@@ -57,19 +56,19 @@ pub struct MatcherSets {
     compiled: OnceLock<Arc<CompiledSets>>,
 }
 
-/// Sets of matchers, ready to compare.
+/// The compiled form of [`MatcherSets`].
 #[derive(Debug)]
 pub struct CompiledSets {
-    /// By place; an error for a set with a matcher that cannot be used.
+    /// One result per set, in order. A set with an unusable regex is an error.
     pub sets: Vec<Result<Vec<Matcher>, RegexError>>,
-    /// What they have cost together ([`Allowance`]).
+    /// The total compilation cost, in the units of [`Allowance`].
     pub steps: u64,
-    /// What [`MatcherSets::check`] says.
+    /// The cached result of [`MatcherSets::check`].
     pub(super) checked: Result<(), String>,
 }
 
 impl MatcherSets {
-    /// Whether there are not too many, and each regular expression is one; without the cost of compiling them.
+    /// Checks the number of matchers and the regex syntax without compiling anything.
     pub fn check(&self) -> Result<(), String> {
         if self.sets.iter().map(|set| set.len().max(1)).sum::<usize>() > MOST {
             return Err(format!("more than {MOST} matchers"));
@@ -91,7 +90,7 @@ impl MatcherSets {
         Ok(())
     }
 
-    /// The matchers, ready to compare: as many as the [`Allowance`] of one silence lets in.
+    /// Returns the compiled sets. All regexes of a silence share one [`Allowance`].
     pub fn compiled(&self) -> &CompiledSets {
         self.compiled.get_or_init(|| {
             let mut allowance = Allowance::default();

@@ -1,9 +1,8 @@
-//! What things are, as values and as bytes: label sets, fingerprints, alerts and their merge rule, times and
-//! durations, matchers, relabelling, silences, log entries and notifications, and the formats in which they
-//! travel.
+//! The data model: label sets, alerts, times, matchers, relabeling, silences and notifications,
+//! with their wire formats.
 //!
-//! Nothing here does I/O, reads a clock or waits: every function is its arguments. All other rooms may use this
-//! one; it uses none.
+//! Everything here is pure: no I/O, no clock and no waiting. Any module may depend on this one, and
+//! it depends on no other.
 
 mod alert;
 mod change;

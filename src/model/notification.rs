@@ -1,4 +1,5 @@
-//! Notifications: one message for one integration about one aggregation group, and how sending it ended.
+//! A notification, which is one message to one integration about one aggregation group, and its
+//! outcome.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -10,7 +11,7 @@ use smol_str::SmolStr;
 
 use super::{Alert, IntegrationId, LabelSet, ReceiverData, Timestamp};
 
-/// Names one delivery: all attempts to bring one notification to one integration. Never reused.
+/// Identifies all attempts to send one notification to one integration. Never reused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct DeliveryId(pub u64);
 
@@ -20,25 +21,25 @@ impl fmt::Display for DeliveryId {
     }
 }
 
-/// Why a group notifies, or that it does not.
+/// Why a group sends a notification.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum NotificationReason {
-    /// Nothing new, and the repeat interval has not passed.
+    /// No notification: nothing changed, and `repeat_interval` has not passed.
     None,
-    /// The integration knows of no firing alert of the group.
+    /// The integration has not been notified of any firing alert in the group.
     FirstNotification,
-    /// It knows of some, not of all.
+    /// Alerts have started firing since the last notification.
     NewAlertsAdded,
-    /// Some that it may know are resolved.
+    /// Some alerts have resolved since the last notification.
     SomeAlertsResolved,
-    /// All that it knows are resolved.
+    /// All alerts have resolved.
     AllAlertsResolved,
-    /// Nothing new, but the last notification is a `repeat_interval` old.
+    /// Nothing changed, but `repeat_interval` has passed.
     RepeatIntervalElapsed,
 }
 
 impl NotificationReason {
-    /// The text that templates and payloads show.
+    /// The string used in templates and payloads.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -52,32 +53,31 @@ impl NotificationReason {
     }
 }
 
-/// What an integration needs to write and send its message. Cheap to clone.
+/// Everything that an integration needs to render and send a message. Cheap to clone.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Notification {
     pub delivery: DeliveryId,
-    /// Which attempt at it, from 1.
+    /// The attempt number, starting at 1.
     pub attempt: u32,
     pub integration: IntegrationId,
-    /// The group's key, by which receivers recognise an incident.
+    /// The group key, which services use to deduplicate incidents.
     pub group_key: Arc<str>,
-    /// The labels that the alerts share by the route's `group_by`.
+    /// The values of the route's `group_by` labels.
     pub group_labels: LabelSet,
     /// The id of the group's route.
     pub route_id: Arc<str>,
-    /// The route's labels as configured: templates, rendered when the message is written.
+    /// The route's labels as unrendered templates.
     pub route_labels: Arc<BTreeMap<SmolStr, String>>,
-    /// Why the group notifies.
     pub reason: NotificationReason,
-    /// The moment of the group's flush. An alert of [`Self::alerts`] is firing if it was not resolved then.
+    /// The time of the flush. It decides which of [`Self::alerts`] count as resolved.
     pub at: Timestamp,
     /// The alerts to notify, sorted by `job`, `instance` and labels.
     pub alerts: Arc<[Arc<Alert>]>,
-    /// What the integration kept from the last notification of the incident.
+    /// The data that the integration stored with the group's previous notification.
     pub receiver_data: Option<Arc<ReceiverData>>,
-    /// When the attempt must be over.
+    /// The deadline for this attempt.
     pub deadline: Timestamp,
-    /// Whether we only step in for Alertmanagers that have not acknowledged the alerts (`--delivery.local=fallback`).
+    /// Whether this is a fallback notification (`--delivery.local=fallback`).
     pub fallback: bool,
 }
 
@@ -88,7 +88,7 @@ impl Notification {
         alert.is_resolved_at(self.at)
     }
 
-    /// The end that the message shows for `alert`: Go's zero time while it fires.
+    /// The `endsAt` to put in the message: Go's zero time while the alert fires.
     #[must_use]
     pub fn shown_end(&self, alert: &Alert) -> Timestamp {
         if self.is_resolved(alert) { alert.ends_at } else { Timestamp::ZERO }
@@ -100,13 +100,13 @@ impl Notification {
 pub enum FailureReason {
     /// Anything else, such as a refused connection.
     Other,
-    /// A 4xx answer other than those below.
+    /// A 4xx response other than those below.
     ClientError,
-    /// A 5xx answer.
+    /// A 5xx response.
     ServerError,
-    /// We stopped or reloaded.
+    /// tocsin shut down or reloaded.
     ContextCanceled,
-    /// The flush's time ran out before any attempt failed.
+    /// The flush timed out before any attempt failed.
     ContextDeadlineExceeded,
     /// 401 or 403.
     AuthError,
@@ -115,7 +115,7 @@ pub enum FailureReason {
 }
 
 impl FailureReason {
-    /// All of them, for creating metrics.
+    /// All reasons, for initializing metrics.
     pub const ALL: [Self; 7] = [
         Self::Other,
         Self::ClientError,
@@ -140,17 +140,16 @@ impl FailureReason {
     }
 }
 
-/// What the service said to an attempt, for people. It decides nothing.
+/// The service's response to an attempt, for display only.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Receipt {
-    /// The beginning of its answer, without secrets; empty if there was none.
+    /// The start of the response with secrets redacted. Empty if there was none.
     pub answer: String,
     /// How long the attempt took.
     pub duration: Duration,
 }
 
 impl Receipt {
-    /// How much of an answer is kept, in bytes.
     pub const LONGEST: usize = 200;
 
     #[must_use]
@@ -163,23 +162,23 @@ impl Receipt {
 /// How one attempt ended.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum DeliveryOutcome {
-    /// The receiver accepted it. What the integration wants to keep; `None` keeps what there was.
+    /// The service accepted the notification. Holds new receiver data, or `None` to keep the old.
     Delivered(Option<Arc<ReceiverData>>),
-    /// It failed and may succeed later.
+    /// The attempt failed and can be retried.
     Retry {
         error: String,
         reason: FailureReason,
-        /// Whether the request may have arrived all the same: it was sent, and the answer never came.
+        /// Whether the request was sent but got no response, so it may have arrived.
         unconfirmed: bool,
-        /// How long the receiver asks to wait, if it does.
+        /// The retry delay that the service requested, if any.
         after: Option<Duration>,
     },
-    /// It failed for good.
+    /// The attempt failed permanently.
     Failed { error: String, reason: FailureReason, unconfirmed: bool },
 }
 
 impl DeliveryOutcome {
-    /// Why it failed.
+    /// The error message of a failed attempt.
     #[must_use]
     pub fn error(&self) -> Option<&str> {
         match self {

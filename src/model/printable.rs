@@ -1,10 +1,10 @@
-//! Texts that others wrote, made safe for a terminal and for a line of a log.
+//! Makes untrusted strings safe for terminals and log lines.
 
 use std::borrow::Cow;
 use std::fmt::Write as _;
 
-/// The text with everything that a terminal obeys, or that makes it show another order of characters, written out as JSON
-/// escapes it (`\u001b`). Line feeds and tabs stay.
+/// Escapes control characters and bidirectional overrides in JSON style (`\u001b`). Newlines and
+/// tabs are kept.
 #[must_use]
 pub fn printable(text: &str) -> Cow<'_, str> {
     if !text.contains(is_hidden) {
@@ -22,7 +22,7 @@ pub fn printable(text: &str) -> Cow<'_, str> {
     Cow::Owned(shown)
 }
 
-/// The beginning of a long text, for where it is one of many: in a row of a list, or of the history.
+/// Truncates a string to 300 bytes, for list rows and history entries.
 #[must_use]
 pub fn short(text: &str) -> Cow<'_, str> {
     const BYTES: usize = 300;
@@ -33,13 +33,14 @@ pub fn short(text: &str) -> Cow<'_, str> {
     }
 }
 
-/// As [`printable`], with line feeds written out too: what has to stay one line.
+/// Like [`printable`], but also escapes newlines.
 #[must_use]
 pub fn printable_line(text: &str) -> String {
     printable(text).replace('\n', r"\u000a")
 }
 
-/// Control characters but for line feed and tab, line separators, and marks of writing direction.
+/// Returns true for line separators, bidirectional marks, and control characters other than newline
+/// and tab.
 fn is_hidden(character: char) -> bool {
     matches!(character,
         '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')

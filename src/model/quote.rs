@@ -1,18 +1,20 @@
-//! Go's quoted texts, for error texts, matchers, label sets and templates: `strconv`'s `Quote` and `Unquote`.
+//! String quoting compatible with Go's `strconv.Quote` and `Unquote`, for errors, matchers, label
+//! sets and templates.
 
 use std::fmt::Write as _;
 
 use super::LabelSet;
 use super::unicode::is_print;
 
-/// `text` in double quotes, escaped as Go does: short escapes, `\x7f` for control characters and for bytes that are no
-/// UTF-8, `\u2028` and `\U000e0001` for what else does not print. Rust's `{:?}` differs.
+/// Quotes `text` like Go's `%q`, which differs from Rust's `{:?}`. Control characters and invalid
+/// UTF-8 become short escapes or `\x7f`, and other unprintable characters become `\u2028` or
+/// `\U000e0001`.
 #[must_use]
 pub fn quote(text: impl AsRef<[u8]>) -> String {
     quote_with(text.as_ref(), '"', false)
 }
 
-/// `text` between two `delimiter`s; with `ascii`, everything outside ASCII is escaped as well.
+/// Quotes `text` with `delimiter`. If `ascii` is set, non-ASCII characters are escaped too.
 #[must_use]
 pub fn quote_with(text: &[u8], delimiter: char, ascii: bool) -> String {
     let mut quoted = String::with_capacity(text.len() + 2);
@@ -50,13 +52,14 @@ fn push_code(quoted: &mut String, letter: char, digits: usize, code: u32) {
     debug_assert!(written.is_ok(), "writing to a String cannot fail");
 }
 
-/// The text that `literal` stands for; `None` if [`unquote_bytes`] refuses it or the result is not valid UTF-8.
+/// Like [`unquote_bytes`], but also returns `None` if the result is not valid UTF-8.
 #[must_use]
 pub fn unquote(literal: &str) -> Option<String> {
     String::from_utf8(unquote_bytes(literal)?).ok()
 }
 
-/// The value of a Go string literal, interpreted (`"…"`) or raw (`` `…` ``); `None` if it is not one.
+/// Unquotes an interpreted (`"…"`) or raw (`` `…` ``) Go string literal. Returns `None` if it is
+/// malformed.
 #[must_use]
 pub fn unquote_bytes(literal: &str) -> Option<Vec<u8>> {
     if let Some(raw) = literal.strip_prefix('`').and_then(|rest| rest.strip_suffix('`')) {
@@ -80,13 +83,11 @@ pub fn unquote_bytes(literal: &str) -> Option<Vec<u8>> {
 /// One unit of a literal: a character, or a byte given by `\x` or an octal escape.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Unit {
-    /// A character.
     Char(char),
-    /// A byte.
     Byte(u8),
 }
 
-/// The first unit of a literal's inside, and what follows it.
+/// Decodes the first character or escape of a literal's contents, and returns it with the rest.
 #[must_use]
 pub fn unquote_unit(text: &str, delimiter: char) -> Option<(Unit, &str)> {
     let mut characters = text.chars();

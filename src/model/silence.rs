@@ -1,4 +1,4 @@
-//! Silences: which alerts are not notified, from when until when.
+//! Silences, which mute matching alerts for a period of time.
 
 use std::collections::BTreeMap;
 
@@ -13,37 +13,35 @@ use super::{MatcherSets, Timestamp};
 pub struct Silence {
     /// A UUID in lower case; empty while the silence has not been stored yet.
     pub id: SmolStr,
-    /// The silence matches an alert if every matcher of any one set does. API v2 knows silences of one set only.
+    /// The silence matches an alert if every matcher of any one set does. API v2 knows silences of
+    /// one set only.
     pub matcher_sets: MatcherSets,
     pub starts_at: Timestamp,
-    /// Until when it silences.
     pub ends_at: Timestamp,
-    /// When this version was made; of two versions the later wins.
+    /// When this version was created. The later version wins a merge.
     pub updated_at: Timestamp,
     pub created_by: String,
     pub comment: String,
     pub annotations: BTreeMap<String, String>,
-    /// The bytes in which a peer sent this version, with fields that we do not know. They are sent on as they are;
-    /// a local edit drops them.
+    /// The original encoding from a peer, kept if it has unknown fields. It is gossiped unchanged
+    /// and dropped by a local edit.
     pub wire: Option<Bytes>,
 }
 
-/// The annotation that makes a silence an acknowledgement, if it says `true`.
+/// A silence with this annotation set to `true` is an acknowledgement.
 pub const ACKNOWLEDGEMENT: &str = "acknowledgement";
 
-/// What a silence does at a moment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum SilenceState {
-    /// It silences.
     Active,
-    /// It will.
+    /// The start is in the future.
     Pending,
-    /// It did, or was ended.
+    /// The end has passed, or the silence was expired early.
     Expired,
 }
 
 impl SilenceState {
-    /// The word that API v2 and the metric `alertmanager_silences` use.
+    /// The state's name in API v2 and in the metric `alertmanager_silences`.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -55,8 +53,8 @@ impl SilenceState {
 }
 
 impl Silence {
-    /// What is wrong with a silence that a user sets, in Alertmanager's words. It is not asked of what peers send: all
-    /// members of a cluster must end with the same silences.
+    /// Validates a silence from a user, with Alertmanager's error messages. Silences from peers are
+    /// not validated, because all peers must converge on the same state.
     pub fn validate(&self, now: Timestamp, classic_mode: bool) -> Result<(), String> {
         if self.starts_at >= self.ends_at {
             return Err("Failed to create silence: start time must be before end time".to_owned());
@@ -88,7 +86,7 @@ impl Silence {
                 Ok(matchers) => matchers,
                 Err(error) => return invalid(&error.to_string()),
             };
-            // A negative matcher never counts.
+            // As in Alertmanager, a negative matcher never counts as matching the empty string.
             if matchers
                 .iter()
                 .all(|matcher| matcher.kind().is_positive() && matcher.matches_value(""))
@@ -101,14 +99,16 @@ impl Silence {
         Ok(())
     }
 
-    /// Whether it is an acknowledgement: somebody works on the alerts that match and had started firing when it began. It
-    /// silences nothing; a group in which nothing else fires is not notified again when its `repeat_interval` is over.
+    /// Returns true for an acknowledgement. It covers the matching alerts that were already firing
+    /// when it started. It mutes nothing, but stops repeat notifications for a group in which no
+    /// other alert fires.
     #[must_use]
     pub fn is_acknowledgement(&self) -> bool {
         self.annotations.get(ACKNOWLEDGEMENT).is_some_and(|value| value == "true")
     }
 
-    /// What the silence does at `now`; both of its bounds count as active (Alertmanager's `getState`).
+    /// The state that decides muting. Both `starts_at` and `ends_at` count as active, as in
+    /// Alertmanager's `getState`.
     #[must_use]
     pub fn state_at(&self, now: Timestamp) -> SilenceState {
         if now < self.starts_at {

@@ -1,4 +1,4 @@
-//! Points in time: nanosecond precision over every year Go can print, with Go's zero time as a value.
+//! Timestamps with nanosecond precision that can represent Go's zero time.
 
 use std::fmt;
 use std::ops::{Add, Sub};
@@ -15,38 +15,37 @@ use serde::{Deserialize, Serialize};
 /// Go's zero time (January 1 of year 1) is [`Timestamp::ZERO`]; on the wire it means "not set".
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(from = "(i64, u32)", into = "(i64, u32)")]
-// Without padding: alerts, groups and timers have several each.
+// Packed to 12 bytes, because alerts, groups and timers each hold several.
 #[repr(Rust, packed(4))]
 pub struct Timestamp {
     secs: i64,
     nanos: u32,
 }
 
-/// Not set.
+/// The default is [`Timestamp::ZERO`].
 impl Default for Timestamp {
     fn default() -> Self {
         Self::ZERO
     }
 }
 
-/// A text that is not a time in any form that Alertmanager's API reads.
+/// A string that is not a timestamp in any format that Alertmanager's API accepts.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0:?} is not a time: expected RFC 3339, such as 2006-01-02T15:04:05.000Z")]
 pub struct TimeError(String);
 
-/// The beginning of 1970.
 const EPOCH: DateTime = DateTime::constant(1970, 1, 1, 0, 0, 0, 0);
 const NANOS_PER_SECOND: u32 = 1_000_000_000;
 
 impl Timestamp {
     /// Go's zero time, `0001-01-01T00:00:00Z`.
     pub const ZERO: Self = Self { secs: -62_135_596_800, nanos: 0 };
-    /// The beginning of 1970.
+    /// `1970-01-01T00:00:00Z`.
     pub const UNIX_EPOCH: Self = Self { secs: 0, nanos: 0 };
-    /// Later than any time a caller can mean.
+    /// The latest representable time.
     pub const MAX: Self = Self { secs: i64::MAX, nanos: NANOS_PER_SECOND - 1 };
 
-    /// The time `secs` seconds and `nanos` nanoseconds after 1970; whole seconds in `nanos` are carried.
+    /// Creates a timestamp from Unix time. Whole seconds in `nanos` carry over.
     #[must_use]
     pub const fn from_unix(secs: i64, nanos: u32) -> Self {
         Self {
@@ -55,7 +54,7 @@ impl Timestamp {
         }
     }
 
-    /// The time `millis` milliseconds after 1970.
+    /// Creates a timestamp from Unix milliseconds.
     #[must_use]
     pub const fn from_unix_millis(millis: i64) -> Self {
         Self { secs: millis.div_euclid(1000), nanos: millis.rem_euclid(1000) as u32 * 1_000_000 }
@@ -91,7 +90,7 @@ impl Timestamp {
         self == Self::ZERO
     }
 
-    /// How long after `earlier` this is; zero when it is not after.
+    /// Returns the time since `earlier`, or zero if `earlier` is later.
     #[must_use]
     pub fn since(self, earlier: Self) -> Duration {
         if self <= earlier {
@@ -107,14 +106,15 @@ impl Timestamp {
         Duration::new(secs, nanos)
     }
 
-    /// The time as `2006-01-02T15:04:05.000Z`: three decimals, truncated, as Prometheus and API v2 write it.
+    /// The time as `2006-01-02T15:04:05.000Z`: three decimals, truncated, as Prometheus and API v2
+    /// write it.
     #[must_use]
     pub fn to_rfc3339_millis(self) -> String {
         self.rfc3339_millis().into_iter().map(char::from).collect()
     }
 
-    /// The same as bytes: the general way to print a time would be a tenth of a list of alerts. A year before 0 has no such form,
-    /// and is written as 0.
+    /// Like [`Self::to_rfc3339_millis`], as bytes. General formatting would cost 10% when listing
+    /// alerts. Negative years are written as 0.
     #[must_use]
     pub fn rfc3339_millis(self) -> [u8; 24] {
         let (civil, mut text) = (self.civil(), *b"0000-00-00T00:00:00.000Z");
@@ -136,24 +136,25 @@ impl Timestamp {
         text
     }
 
-    /// Date and time of day in UTC; times beyond the years of four digits are their end.
+    /// The date and time in UTC, saturating at the limits of four-digit years.
     fn civil(self) -> DateTime {
         let nanos = self.nanos.cast_signed();
         match jiff::Timestamp::new(self.secs, nanos) {
             Ok(time) => Offset::UTC.to_datetime(time),
-            // The last day of the year 9999 is beyond these.
+            // `jiff::Timestamp` ends before the last day of the year 9999.
             Err(_) => EPOCH.saturating_add(SignedDuration::new(self.secs, nanos)),
         }
     }
 
-    /// Reads the forms that Alertmanager's API accepts (go-openapi's `strfmt.DateTime`): RFC 3339 with up to
-    /// nine decimals and an offset with or without colon, the same without seconds or without zone (UTC), with a
-    /// blank for the `T`, and a bare date. The empty text is the beginning of 1970.
+    /// Parses the formats that Alertmanager's API accepts (go-openapi's `strfmt.DateTime`). These
+    /// are RFC 3339 with up to nine decimals, and a bare date. The seconds, the offset (default
+    /// UTC) and the offset's colon are optional, and a space may replace the `T`. An empty string
+    /// is the Unix epoch.
     pub fn parse(text: &str) -> Result<Self, TimeError> {
         Self::parse_with_offset(text).map(|(time, _)| time)
     }
 
-    /// [`Self::parse`], and the seconds east of UTC that `text` gives with another offset than `Z`.
+    /// Like [`Self::parse`], but also returns a numeric UTC offset in seconds.
     pub(super) fn parse_with_offset(text: &str) -> Result<(Self, Option<i32>), TimeError> {
         if text.is_empty() {
             return Ok((Self::UNIX_EPOCH, None));
@@ -174,8 +175,8 @@ impl Timestamp {
         Ok((Self::from_unix(secs - i64::from(offset.unwrap_or_default()), nanos), offset))
     }
 
-    /// Reads times as Prometheus writes them, `2006-01-02T15:04:05.000Z`, and leaves all others to be read with care: that
-    /// would be a tenth of what an alert costs to receive.
+    /// A fast path for Prometheus's format, `2006-01-02T15:04:05.000Z`. The general parser would be
+    /// 10% of intake time.
     fn parse_plain(text: &str) -> Option<Self> {
         let text: &[u8; 24] = text.as_bytes().try_into().ok()?;
         let number = |digits: &[u8]| {

@@ -1,37 +1,34 @@
 //! Time intervals: when a route is muted, or active.
 //!
-//! All fields that are given must match, and within a field any element. A missing field does not constrain; an
-//! empty list never matches (Alertmanager's `timeinterval`).
+//! All fields that are given must match, and within a field any element. A missing field does not
+//! constrain; an empty list never matches (Alertmanager's `timeinterval`).
 
 use std::sync::Arc;
 
 use jiff::civil::DateTime;
 use serde::{Deserialize, Serialize};
 
-/// A time interval with the name by which routes know it.
+/// A named time interval that routes can refer to.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NamedTimeInterval {
-    /// The name.
     pub name: Arc<str>,
-    /// Its specifications, any of which may match.
+    /// The interval matches if any of these does.
     pub intervals: Vec<TimeInterval>,
 }
 
-/// A time of day, from `start` up to but without `end`, in minutes since midnight (0 to 1440).
+/// A range of minutes since midnight (0 to 1440).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TimeRange {
-    /// The first minute.
+    /// Inclusive.
     pub start: u16,
-    /// The minute after the last.
+    /// Exclusive.
     pub end: u16,
 }
 
-/// Whole numbers from `begin` to `end`, both included.
+/// An inclusive integer range.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Range {
-    /// The first.
     pub begin: i32,
-    /// The last.
     pub end: i32,
 }
 
@@ -40,8 +37,8 @@ impl Range {
         (self.begin..=self.end).contains(&number)
     }
 
-    /// The same range in a month of `length` days, where negative numbers count from its end; `None` if it
-    /// begins after the month is over.
+    /// Resolves negative days against a month of `length` days. Returns `None` if the range starts
+    /// after the month's end.
     fn in_month(self, length: i32) -> Option<Self> {
         let day = |day: i32| if day < 0 { length + day + 1 } else { day };
         let (begin, end) = (day(self.begin), day(self.end));
@@ -54,22 +51,21 @@ impl Range {
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct TimeInterval {
-    /// Times of day.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub times: Option<Vec<TimeRange>>,
-    /// Days of the week, Sunday being 0.
+    /// Days of the week, where Sunday is 0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub weekdays: Option<Vec<Range>>,
-    /// Days of the month from 1, or from −1 for the last backwards.
+    /// Days of the month from 1. Negative days count from the end, where -1 is the last.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub days_of_month: Option<Vec<Range>>,
     /// Months from 1.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub months: Option<Vec<Range>>,
-    /// Years.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub years: Option<Vec<Range>>,
-    /// The time zone by its IANA name; `None` and the empty text are UTC, `Local` is the system's.
+    /// An IANA time zone name, or `Local` for the system's zone. `None` and an empty string mean
+    /// UTC.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub location: Option<String>,
 }

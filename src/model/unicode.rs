@@ -1,4 +1,4 @@
-//! The classes of characters that Go's `unicode` package names, where Rust's standard library draws other lines.
+//! The character classes of Go's `unicode` package, where they differ from Rust's standard library.
 
 use std::sync::LazyLock;
 
@@ -24,17 +24,17 @@ pub fn is_digit(c: char) -> bool {
     if c.is_ascii() { c.is_ascii_digit() } else { is_in(&DIGIT, c) }
 }
 
-/// What may stand in a name or word: a letter, a digit, an underscore.
+/// A letter, a digit or an underscore.
 pub fn is_word(c: char) -> bool {
     c == '_' || is_letter(c) || is_digit(c)
 }
 
-/// A character with a shape: letters, marks, numbers, punctuation, symbols and the ASCII blank.
+/// A printable character: a letter, mark, number, punctuation, symbol or the ASCII space.
 pub fn is_print(c: char) -> bool {
     if c.is_ascii() { (' '..='~').contains(&c) } else { is_in(&PRINT, c) }
 }
 
-/// A mark or a format character, which belongs to the character before it.
+/// A combining mark or format character, which attaches to the preceding character.
 pub fn is_mark(c: char) -> bool {
     !c.is_ascii() && is_in(&MARK, c)
 }

@@ -1,4 +1,4 @@
-//! `event_recorder`: where Alertmanager writes down what it decides.
+//! `event_recorder`: the outputs for recorded events.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -19,14 +19,14 @@ settings! {
 }
 
 settings! {
-    /// A file with a line of JSON for each event.
+    /// Appends each event to a file as one line of JSON.
     FileOutputConfig {
         path: PathBuf => |key| Some(PathBuf::from(key.text("event_recorder file output requires a path")?)),
     }
 }
 
 settings! {
-    /// A server that gets each event as JSON.
+    /// Posts each event to a server as JSON.
     WebhookOutputConfig {
         url: SecretUrl => |key| {
             let url = key.fields.get_if_set(key.name);
@@ -35,34 +35,33 @@ settings! {
         http_config: Option<HttpClientConfig> => |key| {
             Some(key.fields.block(key.name, HttpClientConfig::decode))
         },
-        /// Of one request; 10 s by default.
+        /// The timeout for one request. Defaults to 10s.
         #[serde(serialize_with = "serialize_duration")]
         timeout: Option<Duration> => not_zero,
-        /// How many requests may be on their way at once; 4 by default.
+        /// The maximum number of concurrent requests. Defaults to 4.
         workers: Option<u64> => not_zero,
-        /// How often an event is sent at most; 3 by default.
+        /// The maximum number of attempts per event. Defaults to 3.
         max_retries: Option<u64> => not_zero,
-        /// The pause after the first attempt, 500 ms by default; each further one is twice as long.
+        /// The delay before the first retry, doubled for each later one. Defaults to 500ms.
         #[serde(serialize_with = "serialize_duration")]
         retry_backoff: Option<Duration> => not_zero,
-        /// Whether events are sent many at a time, as a JSON array.
+        /// Whether events are sent in batches, as a JSON array.
         batch: bool,
-        /// 100 by default.
+        /// Defaults to 100.
         batch_max_events: Option<u64> => not_zero,
-        /// Of the JSON; 1 MiB by default.
+        /// The size limit for a batch's JSON. Defaults to 1 MiB.
         batch_max_bytes: Option<u64> => not_zero,
-        /// How long an event waits for others; 100 ms by default.
+        /// How long a batch waits for more events. Defaults to 100ms.
         #[serde(serialize_with = "serialize_duration")]
         batch_flush_interval: Option<Duration> => not_zero,
     }
 }
 
-/// A line of JSON on the standard output for each event.
+/// Writes each event to standard output as one line of JSON.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
 pub struct StdoutOutputConfig {}
 
 impl StdoutOutputConfig {
-    /// It has no settings.
     fn decode(_fields: &mut Fields<'_>) -> Option<Self> {
         Some(Self {})
     }
@@ -91,7 +90,7 @@ impl WebhookOutputConfig {
     }
 }
 
-/// The default holds instead of a zero.
+/// Treats zero as unset, so that the default applies.
 fn not_zero<T: Decode + Default + PartialEq>(key: Key<'_, '_>) -> Option<Option<T>> {
     Some(key.fields.get_if_set(key.name).filter(|value| *value != T::default()))
 }

@@ -1,4 +1,4 @@
-//! The file as a whole.
+//! The top level of an `alertmanager.yml`.
 
 use std::collections::HashSet;
 use std::path::{Path, PathBuf};
@@ -28,10 +28,10 @@ pub struct AlertmanagerFile {
     pub inhibit_rules: Vec<InhibitRuleConfig>,
     /// `receivers`.
     pub receivers: Vec<ReceiverConfig>,
-    /// `templates`: patterns of files, joined to the directory of this file.
+    /// `templates`: glob patterns, resolved against the directory of this file.
     #[serde(serialize_with = "crate::config::yaml::always")]
     pub templates: Vec<PathBuf>,
-    /// `mute_time_intervals`, the old name of the list below.
+    /// `mute_time_intervals`, the deprecated name of `time_intervals`.
     #[serde(serialize_with = "time_interval::serialize")]
     pub mute_time_intervals: Vec<NamedTimeInterval>,
     /// `time_intervals`.
@@ -39,24 +39,25 @@ pub struct AlertmanagerFile {
     pub time_intervals: Vec<NamedTimeInterval>,
     /// `event_recorder`.
     pub event_recorder: Option<EventRecorderConfig>,
-    /// What is not wrong and yet worth a warning, with its place: matchers that mean something else in the other grammar,
-    /// sections that do nothing here.
+    /// Warnings, such as ambiguous matchers and sections that tocsin ignores.
     #[serde(skip)]
     pub notices: Vec<Fault>,
 }
 
 impl AlertmanagerFile {
-    /// Reads a file.
+    /// Reads and parses a file.
     pub fn load(path: &Path, mode: MatcherMode) -> Result<Self, ConfigError> {
         Self::parse(path, &read_file(path)?, mode)
     }
 
-    /// Reads the text of the file `path`. `mode` says how matchers are read and which label names are valid.
+    /// Parses `text`, the contents of `path`. `mode` selects the matcher grammar and the valid
+    /// label names.
     pub fn parse(path: &Path, text: &str, mode: MatcherMode) -> Result<Self, ConfigError> {
         Self::parse_within(path, text, mode, None)
     }
 
-    /// Like [`Self::parse`], for a text from outside, whose regular expressions must not cost too much.
+    /// Like [`Self::parse`], but limits the cost of regular expressions because `text` is
+    /// untrusted.
     pub fn from_outside(path: &Path, text: &str, mode: MatcherMode) -> Result<Self, ConfigError> {
         Self::parse_within(path, text, mode, Some(Allowance::of_file()))
     }
@@ -68,15 +69,16 @@ impl AlertmanagerFile {
         allowance: Option<Allowance>,
     ) -> Result<Self, ConfigError> {
         let (mut file, notices) = read_with_notices(path, text, allowance, |root| {
-            // Alertmanager joins some paths to the directory of the file, and leaves most as they are.
+            // Alertmanager resolves only a few relative paths against the file's directory.
             root.joining_paths(false).fields(|fields| Self::decode(fields, mode))?
         })?;
         file.notices = notices;
         Ok(file)
     }
 
-    /// Prints the configuration as Alertmanager's `/api/v2/status` shows it: defaults filled in, secrets left out. What
-    /// Alertmanager would refuse is written in comments at the end, so that its own tools can read the text.
+    /// Prints the configuration like Alertmanager's `/api/v2/status` does, with defaults filled in
+    /// and secrets redacted. Extensions are listed in trailing comments, so that amtool can still
+    /// parse the result.
     #[must_use]
     pub fn to_yaml(&self) -> String {
         let mut text = crate::config::yaml::to_yaml(self);
@@ -89,7 +91,8 @@ impl AlertmanagerFile {
         text
     }
 
-    /// Whether a route leads to the receiver of this name. Others are checked, but need not be built.
+    /// Returns true if a route uses this receiver. Unused receivers are validated but need not be
+    /// built.
     #[must_use]
     pub fn is_routed(&self, receiver: &str) -> bool {
         self.route
@@ -99,7 +102,7 @@ impl AlertmanagerFile {
 
     pub(in crate::config) fn decode(fields: &mut Fields<'_>, mode: MatcherMode) -> Option<Self> {
         let global = fields.value_of("global").filter(|value| !value.is_null());
-        // Without the block its defaults hold, as of an empty one.
+        // A missing block has the same defaults as an empty one.
         let global = match &global {
             Some(value) => value.fields(GlobalConfig::decode_checked),
             None => fields.empty_block(GlobalConfig::decode_checked),
@@ -152,10 +155,10 @@ impl AlertmanagerFile {
     }
 }
 
-/// `templates`. A pattern need not match anything.
+/// Decodes `templates`. A pattern that matches no file is not an error.
 fn decode_templates(fields: &mut Fields<'_>) -> Vec<PathBuf> {
     let patterns = fields.items("templates").into_iter().filter_map(|item| {
-        // Alertmanager joins an empty pattern too, which then names the directory.
+        // As in Alertmanager, an empty pattern is not an error.
         let pattern = if item.is_null() { String::new() } else { String::decode(&item)? };
         if !is_valid(Path::new(&pattern)) {
             item.fault_with_help(
@@ -168,7 +171,7 @@ fn decode_templates(fields: &mut Fields<'_>) -> Vec<PathBuf> {
     patterns.collect()
 }
 
-/// Both lists share one space of names.
+/// Interval names must be unique across both lists.
 fn check_unique(
     fields: &mut Fields<'_>,
     mutes: &[NamedTimeInterval],
@@ -187,7 +190,7 @@ fn check_unique(
     }
 }
 
-/// `tracing` is checked as Alertmanager checks it, so that its files load; no traces are sent.
+/// Validates `tracing` like Alertmanager does, so that existing files load. tocsin sends no traces.
 fn check_tracing(fields: &mut Fields<'_>) {
     let Some(value) = fields.value_of("tracing").filter(|value| !value.is_null()) else { return };
     let checked = value.fields(|fields| {

@@ -1,4 +1,4 @@
-//! `global`: defaults for what receivers leave out.
+//! `global`: defaults that integrations inherit.
 
 use std::fmt;
 use std::time::Duration;
@@ -12,13 +12,13 @@ use crate::config::url::{SecretUrl, ServiceUrl};
 use crate::config::yaml::{Decode, Fields, Value};
 
 settings! {
-    /// The `global` block with its defaults. A URL that is `None` was set to null in the file, and an integration that needs
-    /// it is at fault.
+    /// The `global` block with defaults applied. A URL that the file sets to null is `None`, which
+    /// is an error for any integration that needs it.
     GlobalConfig {
-        /// How long after its last repeat an alert without an end is resolved.
+        /// How long an alert without `endsAt` keeps firing after it was last received.
         #[serde(serialize_with = "crate::config::discovery::serialize_duration")]
         resolve_timeout: Duration = Duration::from_secs(300),
-        /// The HTTP client of integrations that have none of their own.
+        /// The default HTTP client settings for integrations.
         http_config: HttpClientConfig => |key| {
             let value = key.fields.value_of(key.name).filter(|value| !value.is_null());
             let written = value.and_then(|value| value.joining_paths(true).fields(HttpClientConfig::decode));
@@ -37,12 +37,12 @@ settings! {
         smtp_auth_secret: Option<Source<Secret>> => |mut key| Some(key.source()),
         /// For PLAIN.
         smtp_auth_identity: String,
-        /// Whether mails go out over TLS only.
+        /// Whether SMTP connections must use TLS.
         #[serde(serialize_with = "crate::config::yaml::always")]
         smtp_require_tls: bool = true,
-        /// Paths in it are not joined to the directory of the file.
+        /// Relative paths here are not resolved against the file's directory.
         smtp_tls_config: TlsConfig => |key| Some(TlsConfig::decode_at(key.fields, key.name)),
-        /// Whether TLS begins with the connection; unset: on port 465.
+        /// Whether to use implicit TLS. If unset, port 465 uses it.
         smtp_force_implicit_tls: Option<bool> => |key| Some(key.pointer(None)),
         slack_api_url: Option<Source<SecretUrl>> => |mut key| Some(key.source()),
         slack_app_token: Option<Source<Secret>> => |mut key| Some(key.joined_source()),
@@ -64,13 +64,14 @@ settings! {
         rocketchat_token: Option<Source<Secret>> => |mut key| Some(key.source()),
         rocketchat_token_id: Option<Source<Secret>> => |mut key| Some(key.source()),
         mattermost_webhook_url: Option<Source<SecretUrl>> => |mut key| Some(key.source()),
-        /// `hipchat_url` before 0.11. Not printed: no Alertmanager of today reads it.
+        /// Named `hipchat_url` before Alertmanager 0.11. Not printed, because current versions
+        /// reject it.
         #[serde(skip)]
         hipchat_api_url: Option<ServiceUrl> => |key| {
             let old = Key::new(key.fields, "hipchat_url", "").url("https://api.hipchat.com/");
             Some(key.pointer(old?))
         },
-        /// Not printed either.
+        /// Not printed, because current Alertmanager versions reject it.
         #[serde(skip)]
         hipchat_auth_token: Option<Secret> => |key| Some(key.fields.get_if_set(key.name)),
     }
@@ -83,8 +84,8 @@ impl GlobalConfig {
         Some(global)
     }
 
-    /// A token and a webhook exclude each other, unless the webhook is the very API that takes the token: so people
-    /// wrote it before there was a key for the token.
+    /// Rejects an app token combined with a webhook URL, unless that URL is the app API itself.
+    /// Configs older than the token key use that form.
     fn check_slack(&self, fields: &Fields<'_>) {
         let app_url = self.slack_app_url.as_ref().map(ServiceUrl::as_written);
         let is_app_url = match &self.slack_api_url {
@@ -101,12 +102,12 @@ impl GlobalConfig {
     }
 }
 
-/// The address of a server, as Go's `net.SplitHostPort` reads it.
+/// A server address, parsed like Go's `net.SplitHostPort` does.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HostPort {
-    /// A name or an address, without brackets; may be empty.
+    /// A host name or IP address without brackets. May be empty.
     pub host: String,
-    /// The port, a number or the name of a service.
+    /// A port number or service name.
     pub port: String,
 }
 

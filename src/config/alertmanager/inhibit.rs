@@ -9,11 +9,11 @@ use crate::config::position::Position;
 use crate::config::yaml::{Decode, Fields, Value};
 use crate::model::{MatcherMode, Matchers};
 
-/// While an alert that matches the source fires, those that match the target and have the same values of `equal` are
-/// not notified.
+/// Mutes alerts that match the target while an alert fires that matches the source and has the same
+/// values for the `equal` labels.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct InhibitRuleConfig {
-    /// `name`, for people; may be empty.
+    /// `name`, for display only. May be empty.
     pub name: String,
     source_match: BTreeMap<String, String>,
     source_match_re: BTreeMap<String, String>,
@@ -36,7 +36,8 @@ pub struct InhibitRuleConfig {
 }
 
 impl InhibitRuleConfig {
-    /// Reads an element of `inhibit_rules`; null is a rule without matchers, which never inhibits anything.
+    /// Decodes an element of `inhibit_rules`. Null is a rule without matchers, which inhibits
+    /// nothing.
     pub(super) fn decode(item: &Value<'_>, mode: MatcherMode) -> Option<Self> {
         item.fields(|fields| Self::decode_fields(fields, mode))
     }

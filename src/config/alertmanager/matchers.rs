@@ -1,4 +1,4 @@
-//! Matchers in a file: the lists of today and the maps of old.
+//! Matchers in a config file: `matchers` lists and the deprecated `match` and `match_re` maps.
 
 use std::collections::BTreeMap;
 
@@ -7,21 +7,21 @@ use crate::model::{
     MatchType, Matcher, MatcherMode, MatcherNotice, Matchers, Regex, is_legacy_label_name,
 };
 
-/// Matchers from up to three keys, sorted together, with what each key says (for printing the file again).
+/// The matchers from all three keys. Each key's own value is kept for printing the config.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct WrittenMatchers {
     /// From `match`, `source_match` or `target_match`.
     pub(super) equal: BTreeMap<String, String>,
-    /// From `match_re` and its like: the expressions without their anchors.
+    /// From `match_re` or its source and target variants, without anchors.
     pub(super) regex: BTreeMap<String, String>,
-    /// From `matchers` and its like, sorted.
+    /// From `matchers` or its source and target variants, sorted.
     pub(super) list: Vec<String>,
-    /// All of them, sorted.
+    /// The matchers from all three keys, sorted.
     pub(super) all: Matchers,
 }
 
 impl WrittenMatchers {
-    /// Reads the keys `equal`, `regex` and `list` of a mapping.
+    /// Decodes the three keys named by `equal`, `regex` and `list`.
     pub(super) fn decode(
         fields: &mut Fields<'_>,
         [equal, regex, list]: [&'static str; 3],
@@ -68,7 +68,8 @@ fn check_name(name: &str, value: &Value<'_>) {
     }
 }
 
-/// A value of `match_re`. It enters the matcher with its anchors, as in Alertmanager, where route keys show them.
+/// Decodes a `match_re` value. As in Alertmanager, the matcher includes the anchors, which are
+/// visible in route keys.
 fn decode_regex(name: &str, value: &Value<'_>) -> Option<(String, Matcher)> {
     let text = if value.is_null() { String::new() } else { String::decode(value)? };
     if value.is_null() {
@@ -87,7 +88,7 @@ fn decode_regex(name: &str, value: &Value<'_>) -> Option<(String, Matcher)> {
     matcher.map_err(|error| value.fault(error.to_string())).ok().map(|matcher| (text, matcher))
 }
 
-/// An element of `matchers`, which may hold several.
+/// Decodes an element of `matchers`, which may contain several matchers.
 fn decode_list(item: &Value<'_>, mode: MatcherMode) -> Option<Matchers> {
     let text = if item.is_null() { String::new() } else { String::decode(item)? };
     let parsed = match item.allowance() {

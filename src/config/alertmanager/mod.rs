@@ -1,8 +1,8 @@
-//! `alertmanager.yml`, whole, as of Alertmanager 0.34.
+//! The `alertmanager.yml` format, as of Alertmanager 0.34.
 //!
-//! What integrations inherit from `global` is resolved here, so that each holds all it needs. Every place of a
-//! receiver is kept, for what is found out only when it is built. Keys that Alertmanager has given up (`match`,
-//! HipChat) are read as well.
+//! Inheritance from `global` is resolved here, so each integration's settings are self-contained.
+//! Receivers keep their file positions for errors that surface only when they are built. Deprecated
+//! and removed keys (`match`, HipChat) are accepted too.
 
 #[macro_use]
 mod settings;

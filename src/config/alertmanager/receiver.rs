@@ -1,4 +1,4 @@
-//! `receivers`: who is notified, and by what.
+//! `receivers` and their integrations.
 
 use std::collections::{BTreeMap, HashSet};
 
@@ -11,35 +11,36 @@ use crate::config::http::HttpClientConfig;
 use crate::config::position::Position;
 use crate::config::yaml::{Always, Fields, Value};
 
-/// A receiver with its integrations. One without integrations is notified successfully and nobody hears it.
+/// A receiver. One without integrations discards notifications, which counts as success.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ReceiverConfig {
     /// `name`, unique.
     pub name: String,
     /// `labels`, with the label `name` added.
     pub labels: BTreeMap<String, String>,
-    /// All integrations in the order in which Alertmanager builds them: by kind, then as in the file.
+    /// All integrations in the order in which Alertmanager builds them: by kind, then as in the
+    /// file.
     pub integrations: Vec<IntegrationConfig>,
     pub position: Position,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct IntegrationConfig {
-    /// The kind as metrics and the notification log have it, such as `webhook`.
+    /// The integration name in metrics and in the notification log, such as `webhook`.
     pub kind: &'static str,
-    /// The place among the receiver's integrations of this kind, from 0.
+    /// The zero-based index among the receiver's integrations of this kind.
     pub index: u32,
-    /// `send_resolved`: whether it wants resolved alerts.
+    /// `send_resolved`.
     pub send_resolved: bool,
-    /// `http_config`, or else that of `global`; `None` for e-mail.
+    /// The integration's `http_config`, or else the global one. `None` for email and exec.
     pub http_config: Option<HttpClientConfig>,
-    /// The keys of the kind.
+    /// The settings specific to this kind.
     pub settings: Integration,
     pub position: Position,
 }
 
 impl ReceiverConfig {
-    /// What the receiver has that Alertmanager would refuse, one line each.
+    /// Describes each extension in use, one per line. Alertmanager would reject these keys.
     pub(super) fn extensions(&self) -> impl Iterator<Item = String> {
         self.integrations.iter().filter_map(|config| match &config.settings {
             Integration::Webhook(webhook) => {
@@ -117,7 +118,7 @@ impl IntegrationConfig {
 }
 
 impl Serialize for ReceiverConfig {
-    /// As Alertmanager prints it: the lists of its kinds in the order of their keys there.
+    /// Prints one list per kind, in Alertmanager's order.
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let mut fields = serializer.serialize_struct("ReceiverConfig", KINDS.len() + 2)?;
         fields.serialize_field("name", &Always(&self.name))?;
@@ -132,8 +133,8 @@ impl Serialize for ReceiverConfig {
     }
 }
 
-/// The order in which Alertmanager prints the kinds, which is not the order in which it builds them. Others it would
-/// refuse, and so would its `amtool` the answer of `/api/v2/status`.
+/// The order in which Alertmanager prints the kinds, which differs from its build order. Other
+/// kinds are omitted because amtool would fail to parse `/api/v2/status`.
 const PRINT_ORDER: [&str; 18] = [
     "discord",
     "email",
@@ -160,7 +161,7 @@ impl Serialize for IntegrationConfig {
         let mut fields = serializer.serialize_struct("IntegrationConfig", 3)?;
         fields.serialize_field("send_resolved", &Always(self.send_resolved))?;
         fields.serialize_field("http_config", &self.http_config)?;
-        // A field without a name is a mapping whose keys stand here.
+        // An empty field name flattens the value's keys into this mapping.
         fields.serialize_field("", &self.settings)?;
         fields.end()
     }

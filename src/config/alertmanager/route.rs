@@ -1,4 +1,4 @@
-//! `route`: the tree that says who is notified.
+//! `route`: the routing tree.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -11,10 +11,11 @@ use crate::config::position::Position;
 use crate::config::yaml::{Decode, Fields, Value};
 use crate::model::{GroupBy, MatcherMode, Matchers, format_duration};
 
-/// A node of the routing tree. What is `None` is inherited from the parent; the root has Alertmanager's defaults.
+/// A node of the routing tree. Fields that are `None` are inherited from the parent, or take
+/// Alertmanager's defaults at the root.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct RouteConfig {
-    /// `receiver`; the root has one.
+    /// `receiver`. Always set at the root.
     pub receiver: Option<Located<String>>,
     /// `group_by`.
     #[serde(serialize_with = "serialize_group_by")]
@@ -25,22 +26,22 @@ pub struct RouteConfig {
     regex: BTreeMap<String, String>,
     #[serde(rename = "matchers")]
     list: Vec<String>,
-    /// `mute_time_intervals`: names of intervals in which the route is silent.
+    /// `mute_time_intervals`: the route is muted during these intervals.
     pub mute_time_intervals: Vec<Located<String>>,
-    /// `active_time_intervals`: names of intervals outside of which the route is silent.
+    /// `active_time_intervals`: the route is muted outside these intervals.
     pub active_time_intervals: Vec<Located<String>>,
-    /// `continue`: later siblings are tried as well.
+    /// `continue`: whether matching goes on with the following siblings.
     #[serde(rename = "continue", serialize_with = "crate::config::yaml::always")]
     pub continues: bool,
-    /// `routes`, in the order in which they are tried.
+    /// `routes`, in matching order.
     pub routes: Vec<Self>,
-    /// `group_wait`, 30 seconds at the root.
+    /// `group_wait`. Defaults to 30s.
     #[serde(serialize_with = "serialize_duration")]
     pub group_wait: Option<Duration>,
-    /// `group_interval`, never zero; 5 minutes at the root.
+    /// `group_interval`, never zero. Defaults to 5m.
     #[serde(serialize_with = "serialize_duration")]
     pub group_interval: Option<Duration>,
-    /// `repeat_interval`, never zero; 4 hours at the root.
+    /// `repeat_interval`, never zero. Defaults to 4h.
     #[serde(serialize_with = "serialize_duration")]
     pub repeat_interval: Option<Duration>,
     /// `labels`, merged with those of the parents; the values are templates.
@@ -52,7 +53,7 @@ pub struct RouteConfig {
     pub position: Position,
 }
 
-/// A value with its place, for faults that only the whole file shows.
+/// A value with its file position, for errors that are found after decoding.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Located<T> {
     pub value: T,
@@ -83,14 +84,14 @@ pub(super) fn serialize_duration<S: Serializer>(
     duration.map(format_duration).serialize(serializer)
 }
 
-/// Names that the tree uses and somebody else defines.
+/// Lookups for the receiver and interval names that routes may refer to.
 pub(super) struct Names<'n> {
     pub(super) receivers: &'n dyn Fn(&str) -> bool,
     pub(super) time_intervals: &'n dyn Fn(&str) -> bool,
 }
 
 impl RouteConfig {
-    /// Reads the root route and checks what must not be in it.
+    /// Decodes the root route and rejects the keys that only child routes may have.
     pub(super) fn decode_root(
         value: &Value<'_>,
         names: &Names<'_>,
@@ -149,7 +150,7 @@ impl RouteConfig {
         }
     }
 
-    /// The route and all below it, parents before their children.
+    /// Iterates over this route and its descendants in pre-order.
     pub fn walk(&self) -> impl Iterator<Item = &Self> {
         let mut waiting = vec![self];
         std::iter::from_fn(move || {

@@ -1,4 +1,4 @@
-//! Blocks whose keys are declared once: each with its type and with what it is if the file leaves it out.
+//! The `settings!` macro, which declares a config struct and its decoder together.
 
 use std::time::Duration;
 
@@ -7,15 +7,15 @@ use crate::config::http::Source;
 use crate::config::url::ServiceUrl;
 use crate::config::yaml::{Decode, Fields};
 
-/// Declares a block of keys and how it is read. A key is written
+/// Declares a config struct and its decoder. A field has one of three forms:
 ///
-/// - `title: String` if its type's zero value stands for a key that is left out,
-/// - `title: String = template("…")` if something else does,
-/// - `title: String => |key| …` where more is to be said: it gets the [`Key`], sees the keys above it as options, and gives
-///   `None` after recording a fault,
+/// - `title: String` defaults to the type's zero value.
+/// - `title: String = template("…")` has an explicit default.
+/// - `title: String => |key| …` has a custom decoder. It receives the [`Key`], sees earlier fields
+///   as `Option`s, and returns `None` after reporting an error.
 ///
-/// with `as "type"` after its name if the file has another. All keys are read whatever is wrong with the others, so that
-/// all faults are reported at once.
+/// Add `as "type"` after the field name if the YAML key differs. Every field is decoded even if
+/// another fails, so that all errors are reported at once.
 macro_rules! settings {
     (
         $(#[$about:meta])*
@@ -57,11 +57,11 @@ macro_rules! settings {
     (@read $key:ident => $read:expr) => { $key.read($read) };
 }
 
-/// One key of a block while it is read.
+/// The key that is being decoded, with access to its block.
 pub(in crate::config) struct Key<'k, 'f> {
     pub(super) fields: &'k mut Fields<'f>,
     pub(super) name: &'static str,
-    /// The key that names a file with the value.
+    /// The name of the matching `_file` key.
     file: &'static str,
 }
 
@@ -70,7 +70,7 @@ impl<'k, 'f> Key<'k, 'f> {
         Self { fields, name, file }
     }
 
-    /// What `read` makes of the key.
+    /// Calls a custom decoder. Passing it through here gives its closure a parameter type.
     pub(super) fn read<T>(self, read: impl FnOnce(Self) -> Option<T>) -> Option<T> {
         read(self)
     }
@@ -83,23 +83,23 @@ impl<'k, 'f> Key<'k, 'f> {
         self.fields.get_or(self.name, default)
     }
 
-    /// A pointer of Go's: `default` if the key is left out, none if it is null.
+    /// Decodes like a Go pointer field: `default` if the key is missing, `None` if it is null.
     pub(super) fn pointer<T: Decode>(self, default: Option<T>) -> Option<T> {
         self.fields.pointer(self.name, default)
     }
 
-    /// The text, or what inherits if it is left out or empty.
+    /// Returns the string, or `inherited` if it is missing or empty.
     pub(super) fn text_or(self, inherited: &str) -> Option<String> {
         Some(self.fields.text(self.name).unwrap_or_else(|| inherited.to_owned()))
     }
 
-    /// A text that must be there.
+    /// Returns a required string.
     pub(super) fn text(self, missing: &str) -> Option<String> {
         let text = self.fields.text(self.name);
         self.needed(text, missing)
     }
 
-    /// One of a few texts.
+    /// Returns a string that must be one of `known`.
     pub(super) fn one_of(self, default: &str, known: &[&str], unknown: &str) -> Option<String> {
         let text = self.fields.get_or(self.name, default.to_owned());
         if !known.contains(&text.as_str()) {
@@ -108,18 +108,18 @@ impl<'k, 'f> Key<'k, 'f> {
         Some(text)
     }
 
-    /// A duration in Go's form; zero by default.
+    /// Returns a duration in Go syntax.
     pub(super) fn go_duration(self, default: Duration) -> Option<Duration> {
         let GoDuration(duration) = self.fields.get_or(self.name, GoDuration(default));
         Some(duration)
     }
 
-    /// The mappings in the list at the key.
+    /// Decodes a list of mappings.
     pub(super) fn blocks<T>(self, decode: impl Fn(&mut Fields<'f>) -> Option<T>) -> Option<Vec<T>> {
         Some(self.fields.blocks(self.name, decode))
     }
 
-    /// The value, or the file that has it: at most one of both keys may be there.
+    /// Returns the inline value or its file. Setting both keys is an error.
     pub(super) fn source<T: Decode>(&mut self) -> Option<Source<T>> {
         let value: Option<T> = self.fields.get_if_set(self.name);
         let path = self.fields.get_if_set(self.file);
@@ -131,8 +131,8 @@ impl<'k, 'f> Key<'k, 'f> {
         value.map(Source::Inline).or_else(|| path.map(Source::File))
     }
 
-    /// Like [`Self::source`], with the file joined to the directory of the configuration: the token becomes part of the
-    /// HTTP client, where Alertmanager joins all paths.
+    /// Like [`Self::source`], but resolves the file against the config's directory. The token
+    /// becomes part of the HTTP client settings, where Alertmanager resolves all paths.
     pub(super) fn joined_source<T: Decode>(&mut self) -> Option<Source<T>> {
         let unjoined = self.source()?;
         let path = self.fields.value_of(self.file).filter(|_| matches!(unjoined, Source::File(_)));
@@ -142,14 +142,14 @@ impl<'k, 'f> Key<'k, 'f> {
         }
     }
 
-    /// A value or its file, of which one must be there.
+    /// Like [`Self::source`], but one of the two keys is required.
     pub(super) fn own_source<T: Decode>(mut self) -> Option<Source<T>> {
         let value = self.source();
         let missing = format!("one of {} or {} must be configured", self.name, self.file);
         self.needed(value, &missing)
     }
 
-    /// A value or its file, or else what `global` has.
+    /// Like [`Self::source`], but falls back to the global value.
     pub(super) fn source_or<T: Decode + Clone>(
         mut self,
         global: &Option<Source<T>>,
@@ -159,18 +159,19 @@ impl<'k, 'f> Key<'k, 'f> {
         self.needed(value, missing)
     }
 
-    /// A URL that is known, or the one in the file; none if that is null.
+    /// Returns the configured URL, `known` if the key is missing, or `None` if it is null.
     pub(super) fn url(self, known: &str) -> Option<Option<ServiceUrl>> {
         Some(self.fields.pointer(self.name, ServiceUrl::new(known).ok()))
     }
 
-    /// A URL, or else that of `global`.
+    /// Returns the configured URL, or else the global one.
     pub(super) fn url_or(self, global: &Option<ServiceUrl>, missing: &str) -> Option<ServiceUrl> {
         let url = self.fields.pointer(self.name, None).or_else(|| global.clone());
         self.needed(url, missing)
     }
 
-    /// Records that a value is missing in the block, unless the key is there: then its own fault says what is wrong.
+    /// Reports `missing` if there is no value. A key that is present but invalid has already been
+    /// reported.
     pub(super) fn needed<T>(&self, value: Option<T>, missing: &str) -> Option<T> {
         if value.is_none() && self.fields.present(&[self.name, self.file]).is_empty() {
             self.fields.value().fault(missing);
@@ -179,7 +180,7 @@ impl<'k, 'f> Key<'k, 'f> {
     }
 }
 
-/// The template that calls the template `name`.
+/// Returns a template that invokes the template `name`.
 pub(super) fn template(name: &str) -> String {
     format!("{{{{ template \"{name}\" . }}}}")
 }

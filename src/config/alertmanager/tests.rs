@@ -55,7 +55,7 @@ fn errors_of_bad_files() {
 
 const ONE_RECEIVER: &str = "receivers: [{name: a}]\n";
 
-/// The integrations of the receiver `a`, the only one.
+/// Parses a config with one receiver and returns its integrations.
 fn integrations(global: &str, receiver: &str) -> Vec<IntegrationConfig> {
     let text = format!(
         "global: {{{global}}}\nroute: {{receiver: a}}\nreceivers: [{{name: a, {receiver}}}]"

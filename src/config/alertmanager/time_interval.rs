@@ -24,7 +24,7 @@ const MONTHS: [&str; 12] = [
     "december",
 ];
 
-/// Reads the list at `key`; `unnamed` is said of an element without a name.
+/// Decodes the list at `key`. `unnamed` is the error message for an element without a name.
 pub(super) fn decode_all(
     fields: &mut Fields<'_>,
     key: &'static str,
@@ -54,7 +54,7 @@ fn decode(item: &Value<'_>) -> Option<TimeInterval> {
     })
 }
 
-/// The elements of a list; `None` if it is not there.
+/// Decodes a list. Returns `None` if the key is missing or null.
 fn ranges<T>(
     fields: &mut Fields<'_>,
     key: &'static str,
@@ -69,7 +69,7 @@ fn parsed(item: &Value<'_>, parse: impl Fn(&str) -> Result<Range, String>) -> Op
     parse(&text.to_lowercase()).map_err(|problem| item.fault(problem)).ok()
 }
 
-/// The two ends of `a:b`, or of `a`, which is both.
+/// Parses `a:b`, or `a` as short for `a:a`.
 fn range(text: &str, member: impl Fn(&str) -> Result<i32, String>) -> Result<Range, String> {
     let mut ends = text.split(':');
     match (ends.next(), ends.next(), ends.next()) {
@@ -107,7 +107,7 @@ fn days_of_month(text: &str) -> Result<Range, String> {
     if range.begin < 0 && range.end > 0 {
         return Err("end day must be negative if start day is negative".to_owned());
     }
-    // In the shortest month: a range that is empty there may not be in others, but the rest never is anything.
+    // Like Alertmanager, check the order of the two days against a 28-day month.
     let in_short_month = |day: i32| if day < 0 { 28 + day } else { day };
     if in_short_month(range.begin) > in_short_month(range.end) {
         return Err(format!("end day {} is always before start day {}", range.end, range.begin));
@@ -165,7 +165,7 @@ fn time_of_day(fields: &mut Fields<'_>) -> Option<TimeRange> {
     Some(TimeRange { start, end })
 }
 
-/// The minutes of `HH:MM`, up to `24:00`.
+/// Parses `HH:MM`, up to `24:00`, into minutes since midnight.
 fn minute_of_day(text: &str) -> Option<u16> {
     let digit = |byte: u8| byte.is_ascii_digit().then(|| u16::from(byte - b'0'));
     let &[h1, h2, b':', m1, m2] = text.as_bytes() else { return None };
@@ -179,14 +179,14 @@ fn decode_location(value: &Value<'_>) -> Option<String> {
         return None;
     }
     let name = String::decode(value)?;
-    // Go takes the empty name for UTC.
+    // Go treats an empty zone name as UTC.
     if !matches!(name.as_str(), "" | "Local" | "UTC") && TimeZone::get(&name).is_err() {
         value.fault(format!("unknown time zone {name}"));
     }
     Some(if name.is_empty() { "UTC".to_owned() } else { name })
 }
 
-/// The intervals as a file has them.
+/// Serializes intervals in config file syntax.
 pub(super) fn serialize<S: Serializer>(
     intervals: &[NamedTimeInterval],
     serializer: S,
@@ -240,7 +240,7 @@ impl<'i> Interval<'i> {
     }
 }
 
-/// `a:b`, or `a` where both ends are the same.
+/// Formats each range as `a:b`, or as `a` if both ends are equal.
 fn written(ranges: &Option<Vec<Range>>, member: impl Fn(i32) -> String) -> Option<Vec<String>> {
     let text = |range: &Range| match (member(range.begin), member(range.end)) {
         (begin, end) if begin == end => begin,

@@ -12,21 +12,21 @@ use crate::config::secret::Secret;
 use crate::config::url::Url;
 use crate::config::yaml::Fields;
 
-/// Targets from the catalogue of Consul.
+/// Targets from the Consul catalog.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct ConsulSdConfig {
     /// `scheme`, `server` and `path_prefix` together; `http://localhost:8500` by default.
     pub url: Url,
     /// `token`; may be empty.
     pub token: Secret,
-    /// `datacenter`; the server's own if empty.
+    /// `datacenter`. Empty means the server's own.
     pub datacenter: String,
-    /// `namespace`, `partition`: of Consul Enterprise; may be empty.
+    /// `namespace` and `partition` apply to Consul Enterprise. Both may be empty.
     pub namespace: String,
     pub partition: String,
     /// `tag_separator`, a comma by default.
     pub tag_separator: String,
-    /// `services`: none stands for all.
+    /// `services`. Empty means all.
     pub services: Vec<String>,
     /// `tags`: a service must have all of them.
     pub tags: Vec<String>,
@@ -35,14 +35,13 @@ pub struct ConsulSdConfig {
     /// `filter` for the list of services, `health_filter` for their instances.
     pub filter: String,
     pub health_filter: String,
-    /// `allow_stale`, true by default: any server may answer.
+    /// `allow_stale`: whether a non-leader server may respond. Defaults to true.
     pub allow_stale: bool,
-    /// `refresh_interval`: no query is repeated sooner; 30 seconds by default.
+    /// `refresh_interval`: the minimum time between queries. Defaults to 30s.
     #[serde(serialize_with = "serialize_duration")]
     pub refresh_interval: Duration,
-    /// The HTTP client keys beside them.
+    /// The inline HTTP client settings.
     pub http_client: HttpClientConfig,
-    /// Where the section's element begins.
     #[serde(skip)]
     pub position: Position,
 }
@@ -92,7 +91,7 @@ impl ConsulSdConfig {
     }
 }
 
-/// Where the server is. Its address may bring a scheme of its own.
+/// Builds the server URL. A scheme in `server` overrides `scheme`.
 fn url(fields: &mut Fields<'_>) -> Option<Url> {
     let server: String = fields.get_or("server", "localhost:8500".to_owned());
     let scheme: String = fields.get_or("scheme", "http".to_owned());

@@ -13,24 +13,22 @@ use crate::config::yaml::{Decode, Fields, Value};
 /// Targets from the API of a Kubernetes cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct KubernetesSdConfig {
-    /// `role`: what becomes a target.
+    /// `role`.
     pub role: KubernetesRole,
-    /// Where the API server is, and how it lets us in.
     pub access: KubernetesAccess,
-    /// `namespaces.names`, each once; with `own_namespace` left out, none means all.
+    /// `namespaces.names`, deduplicated. Empty means all, unless `own_namespace` is set.
     pub namespaces: Vec<String>,
-    /// `namespaces.own_namespace`: also the one that this program runs in.
+    /// `namespaces.own_namespace`: also watch the namespace that tocsin runs in.
     pub own_namespace: bool,
     /// `selectors`: at most one for each kind of object.
     pub selectors: Vec<KubernetesSelector>,
     /// `attach_metadata`.
     pub attach_metadata: AttachMetadata,
-    /// Where the section's element begins.
     #[serde(skip)]
     pub position: Position,
 }
 
-/// What becomes a target.
+/// The kind of object that becomes a target.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum KubernetesRole {
@@ -42,19 +40,19 @@ pub enum KubernetesRole {
     Ingress,
 }
 
-/// How the API server is reached.
+/// How to reach and authenticate to the API server.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum KubernetesAccess {
-    /// As a pod of the cluster, with its service account.
+    /// With the service account of tocsin's pod.
     InCluster,
     /// `kubeconfig_file`.
     Kubeconfig(PathBuf),
-    /// `api_server`, with the HTTP client keys beside it.
+    /// `api_server`, with the inline HTTP client settings.
     Server { api_server: Url, http_client: Box<HttpClientConfig> },
 }
 
-/// A choice among the objects of a kind, made by the API server.
+/// A server-side filter for one kind of object.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct KubernetesSelector {
     pub role: KubernetesRole,
@@ -64,7 +62,7 @@ pub struct KubernetesSelector {
     pub field: String,
 }
 
-/// Labels that targets get from other objects.
+/// The related objects whose metadata is attached to targets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize)]
 pub struct AttachMetadata {
     pub node: bool,
@@ -144,7 +142,7 @@ impl KubernetesAccess {
             }
             (None, None) => Some(Self::InCluster),
             (Some(text), None) => {
-                // A host alone is a server without TLS, as for every client of Kubernetes.
+                // Kubernetes clients treat a bare host as plain HTTP.
                 let text = if text.contains("://") { text } else { format!("http://{text}") };
                 let url = Url::parse(&text).ok().filter(|url| {
                     matches!(url.parsed().scheme(), "http" | "https") && url.parsed().has_host()
@@ -220,7 +218,7 @@ impl KubernetesRole {
         }
     }
 
-    /// The kinds of objects that may be chosen among.
+    /// The roles that `selectors` may name for this role.
     fn selectable(self) -> &'static [Self] {
         match self {
             Self::Node => &[Self::Node],

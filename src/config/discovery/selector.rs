@@ -1,6 +1,7 @@
-//! Whether the API server of Kubernetes will understand a selector: what it refuses would find no target, ever.
+//! Validates Kubernetes selectors at load time. A selector that the API server rejects would never
+//! discover a target.
 
-/// Checks a list of requirements for labels: `app=alertmanager, tier in (a, b), !canary`.
+/// Validates a label selector such as `app=alertmanager, tier in (a, b), !canary`.
 pub(super) fn check_labels(selector: &str) -> Result<(), String> {
     let bad =
         |part: &str| format!("unable to parse requirement {:?} of the label selector", part.trim());
@@ -50,7 +51,7 @@ fn is_requirement(text: &str) -> bool {
     value.is_some_and(|value| is_value(value.trim()))
 }
 
-/// A name of at most 63 characters, behind a domain and a slash or alone.
+/// Returns true for a name of at most 63 characters, with an optional `domain/` prefix.
 fn is_key(key: &str) -> bool {
     let (domain, name) =
         key.split_once('/').map_or((None, key), |(domain, name)| (Some(domain), name));
@@ -63,7 +64,7 @@ fn is_key_letter(letter: char) -> bool {
     letter.is_ascii_alphanumeric() || "-_./".contains(letter)
 }
 
-/// What may be a label's value: empty, or letters, digits and `-_.` between letters or digits.
+/// Returns true for a valid label value: empty, or alphanumeric with `-_.` allowed inside.
 fn is_value(value: &str) -> bool {
     let ends = [value.chars().next(), value.chars().next_back()];
     value.len() <= 63
@@ -71,7 +72,7 @@ fn is_value(value: &str) -> bool {
         && ends.iter().flatten().all(char::is_ascii_alphanumeric)
 }
 
-/// Checks a list of comparisons of fields: `metadata.name=alertmanager,status.phase!=Failed`.
+/// Validates a field selector such as `metadata.name=alertmanager,status.phase!=Failed`.
 pub(super) fn check_fields(selector: &str) -> Result<(), String> {
     let parts = selector.split(',').filter(|part| !part.is_empty());
     for part in parts {

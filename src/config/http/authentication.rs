@@ -1,4 +1,4 @@
-//! How requests prove who sends them.
+//! Authentication settings for HTTP requests.
 
 use serde::Serialize;
 
@@ -8,7 +8,7 @@ use crate::config::position::Position;
 use crate::config::secret::Secret;
 use crate::config::yaml::Fields;
 
-/// The one way in which requests prove who sends them.
+/// The authentication method of a client.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Authentication {
@@ -19,14 +19,13 @@ pub enum Authentication {
     Oauth2(Box<OAuth2>),
 }
 
-/// `basic_auth`. Both parts may be empty and are sent all the same.
+/// `basic_auth`. The header is sent even if both parts are empty.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct BasicAuth {
     /// `username` or `username_file`.
     pub username: Source<String>,
     /// `password` or `password_file`.
     pub password: Source<Secret>,
-    /// Where the block begins.
     #[serde(skip)]
     pub position: Position,
 }
@@ -34,19 +33,18 @@ pub struct BasicAuth {
 /// `authorization`: the header is the scheme, a space and the credentials.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Authorization {
-    /// `type`, trimmed; `Bearer` by default, never "basic" in any case.
+    /// `type`, trimmed. Defaults to `Bearer` and is never `Basic`.
     #[serde(rename = "type")]
     pub scheme: String,
     /// `credentials` or `credentials_file`.
     pub credentials: Source<Secret>,
-    /// Where the block begins.
     #[serde(skip)]
     pub position: Position,
 }
 
 impl Authentication {
-    /// Reads `basic_auth`, `authorization`, `oauth2`, `bearer_token` and `bearer_token_file`, of which one at most
-    /// may be there.
+    /// Decodes `basic_auth`, `authorization`, `oauth2`, `bearer_token` and `bearer_token_file`,
+    /// which are mutually exclusive.
     pub(super) fn decode(fields: &mut Fields<'_>) -> Option<Self> {
         let basic_auth = fields.block("basic_auth", BasicAuth::decode);
         let authorization = fields.block("authorization", Authorization::decode);

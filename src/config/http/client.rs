@@ -12,26 +12,28 @@ use crate::config::error::{ConfigError, read_file};
 use crate::config::position::Position;
 use crate::config::yaml::{Fields, always, read};
 
-/// How to talk to an HTTP server: authentication, TLS, proxy, headers.
+/// HTTP client settings: authentication, TLS, proxy and headers.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct HttpClientConfig {
-    /// `basic_auth`, `authorization` (also from `bearer_token` and `bearer_token_file`) or `oauth2`.
+    /// `basic_auth`, `authorization` (also from `bearer_token` and `bearer_token_file`) or
+    /// `oauth2`.
     #[serde(rename = "")]
     pub authentication: Option<Authentication>,
     /// `tls_config`.
     #[serde(skip_serializing_if = "TlsConfig::is_default")]
     pub tls_config: TlsConfig,
-    /// `follow_redirects`, true by default. Otherwise a 3xx answer is the final one.
+    /// `follow_redirects`, true by default. If false, a 3xx response is final.
     #[serde(serialize_with = "always")]
     pub follow_redirects: bool,
     /// `enable_http2`, true by default: offer HTTP/2 by ALPN.
     #[serde(serialize_with = "always")]
     pub enable_http2: bool,
-    /// `proxy_url`, `no_proxy`, `proxy_from_environment`, `proxy_connect_header`. `None`: no proxy, whatever the
-    /// environment says.
+    /// `proxy_url`, `no_proxy`, `proxy_from_environment` and `proxy_connect_header`. `None` means
+    /// no proxy, regardless of the environment.
     #[serde(rename = "")]
     pub proxy: Option<Proxy>,
-    /// `http_headers`, sorted by name. Each value is added to the request, in the order values, secrets, files.
+    /// `http_headers`, sorted by name. Each value is added to the request, in the order values,
+    /// secrets, files.
     #[serde(serialize_with = "serialize_headers")]
     pub http_headers: Vec<HttpHeader>,
     /// Where the block that holds these keys begins.
@@ -54,14 +56,14 @@ impl Default for HttpClientConfig {
 }
 
 impl HttpClientConfig {
-    /// Reads a file that holds the keys of one client and nothing else (amtool's `--http.config.file`).
+    /// Reads a file that contains only HTTP client settings (amtool's `--http.config.file`).
     pub fn load(path: &Path) -> Result<Self, ConfigError> {
         read(path, &read_file(path)?, |root| {
             root.joining_paths(true).fields(|fields| Some(Self::decode(fields)))?
         })
     }
 
-    /// Reads the client keys of a mapping, which may have others beside them.
+    /// Decodes the client settings from a mapping that may also have other keys.
     pub(crate) fn decode(fields: &mut Fields<'_>) -> Self {
         Self {
             authentication: Authentication::decode(fields),

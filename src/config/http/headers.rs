@@ -1,4 +1,4 @@
-//! Headers that requests carry.
+//! `http_headers`: custom request headers.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -23,7 +23,7 @@ pub enum HeaderValue {
     Plain(String),
     /// From `secrets`.
     Secret(Secret),
-    /// From `files`: read for each request, white space at both ends cut off.
+    /// From `files`: read for each request and trimmed.
     File(PathBuf),
 }
 
@@ -49,7 +49,7 @@ const RESERVED: [&str; 18] = [
     "X-Amz-Content-Sha256",
 ];
 
-/// The headers as the mapping that the file has.
+/// Serializes headers in config file syntax.
 pub(super) fn serialize_headers<S: Serializer>(
     headers: &[HttpHeader],
     serializer: S,

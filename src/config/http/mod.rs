@@ -1,7 +1,8 @@
-//! The HTTP client part of a configuration (prometheus/common `HTTPClientConfig`), resolved: at most one kind of
-//! authentication, every secret from exactly one source, paths joined to the directory of the file.
+//! HTTP client settings (`HTTPClientConfig` in prometheus/common). After decoding there is at most
+//! one authentication method, each secret has one source, and paths are resolved.
 //!
-//! `net` builds clients from these values. Inline certificates are not parsed here; a file is not opened here.
+//! `net` builds clients from these values. This module neither parses certificates nor opens the
+//! files that the settings name.
 
 mod authentication;
 mod client;

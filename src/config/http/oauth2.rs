@@ -1,4 +1,4 @@
-//! OAuth 2: where tokens come from.
+//! OAuth 2 settings.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -26,7 +26,7 @@ pub struct OAuth2 {
     pub scopes: Vec<String>,
     /// `token_url`.
     pub token_url: Url,
-    /// `endpoint_params`: further form fields of the token request.
+    /// `endpoint_params`: additional form fields for the token request.
     pub endpoint_params: BTreeMap<String, String>,
     /// `tls_config` of the token request.
     #[serde(skip_serializing_if = "TlsConfig::is_default")]
@@ -34,12 +34,11 @@ pub struct OAuth2 {
     /// The proxy of the token request.
     #[serde(rename = "")]
     pub proxy: Option<Proxy>,
-    /// Where the block begins.
     #[serde(skip)]
     pub position: Position,
 }
 
-/// How the client proves itself to the OAuth 2 server.
+/// How the client authenticates to the OAuth 2 server.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Grant {
     /// `client_credentials`, the default: id and secret.
@@ -57,17 +56,17 @@ pub struct JwtBearer {
     /// `client_certificate_key` or `client_certificate_key_file`: the RSA key in PEM.
     #[serde(rename = "client_certificate_key")]
     pub key: Source<Secret>,
-    /// `client_certificate_key_id`: the header's `kid`; empty: none.
+    /// `client_certificate_key_id`: the `kid` header, omitted if empty.
     #[serde(rename = "client_certificate_key_id")]
     pub key_id: String,
     /// `signature_algorithm`.
     #[serde(rename = "signature_algorithm")]
     pub algorithm: SignatureAlgorithm,
-    /// `iss`; when left out, the client id.
+    /// `iss`. Defaults to the client ID.
     pub iss: String,
-    /// `audience`; when left out, the token URL.
+    /// `audience`. Defaults to the token URL.
     pub audience: String,
-    /// `claims`: further claims of the token.
+    /// `claims`: additional JWT claims.
     pub claims: serde_json::Map<String, serde_json::Value>,
 }
 
@@ -146,7 +145,8 @@ impl Grant {
                 );
                 return Self::JwtBearer(jwt);
             }
-            // Prometheus takes every other grant type for client credentials; here a mistyped one is an error.
+            // Prometheus treats any other grant type as client credentials. tocsin reports the
+            // typo.
             None | Some("client_credentials") => {}
             Some(_) => fields.fault_at(
                 &["grant_type"],
@@ -173,7 +173,7 @@ impl JwtBearer {
             help,
         );
         let key: Secret = fields.get_or_default("client_certificate_key");
-        // Prometheus does not join this one path to the directory of the file.
+        // Prometheus does not resolve this particular path against the file's directory.
         let file = fields.text("client_certificate_key_file").map(PathBuf::from);
         let algorithm = match fields.text("signature_algorithm").as_deref() {
             None | Some("RS256") => SignatureAlgorithm::RS256,

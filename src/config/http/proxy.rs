@@ -1,4 +1,4 @@
-//! The proxy between a client and its servers.
+//! Proxy settings.
 
 use std::collections::BTreeMap;
 
@@ -9,10 +9,8 @@ use crate::config::secret::Secret;
 use crate::config::url::Url;
 use crate::config::yaml::Fields;
 
-/// The proxy of a client.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Proxy {
-    /// Where the proxy's address comes from.
     #[serde(rename = "")]
     pub address: ProxyAddress,
     /// `proxy_connect_header`: headers of CONNECT requests, sorted by name.
@@ -28,7 +26,7 @@ pub enum ProxyAddress {
     /// `proxy_url`.
     Url {
         proxy_url: Url,
-        /// `no_proxy`: a comma-separated list of hosts, domains and networks that are reached directly; empty: none.
+        /// `no_proxy`: comma-separated hosts, domains and networks that bypass the proxy.
         no_proxy: String,
     },
 }

@@ -11,7 +11,7 @@ use crate::config::yaml::Fields;
 pub struct SigV4Config {
     /// `region`; unset: from the AWS environment.
     pub region: Option<String>,
-    /// `access_key` and `secret_key`, which come together; unset: AWS's default chain.
+    /// `access_key` and `secret_key`. If unset, the default AWS credential chain is used.
     #[serde(rename = "")]
     pub keys: Option<AwsKeys>,
     /// `profile` of the shared AWS files.
@@ -24,7 +24,6 @@ pub struct SigV4Config {
     pub use_fips_sts_endpoint: bool,
     /// `service_name`, `aps` by default.
     pub service_name: String,
-    /// Where the block begins.
     #[serde(skip)]
     pub position: Position,
 }
@@ -32,14 +31,14 @@ pub struct SigV4Config {
 /// A pair of AWS keys.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct AwsKeys {
-    /// `access_key`: the id, which is no secret.
+    /// `access_key`: the key ID, which is not a secret.
     pub access_key: String,
     /// `secret_key`.
     pub secret_key: Secret,
 }
 
 impl SigV4Config {
-    /// Reads the block `sigv4`; `default_service` is what requests are signed for if the file does not say.
+    /// Decodes the `sigv4` block. `default_service` is the default for `service_name`.
     pub(crate) fn decode(fields: &mut Fields<'_>, default_service: &str) -> Self {
         let access_key = fields.text("access_key");
         let secret_key = fields.get_if_set("secret_key");

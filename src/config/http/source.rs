@@ -1,4 +1,4 @@
-//! Values that stand in the configuration or in a file of their own.
+//! Values that are given inline or in a separate file.
 
 use std::path::PathBuf;
 
@@ -6,25 +6,25 @@ use serde::Serialize;
 
 use crate::config::yaml::{Decode, Fields};
 
-/// A value that stands in the configuration, or in a file that is read each time the value is needed.
+/// An inline value, or a file that is read each time the value is needed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Source<T> {
     Inline(T),
-    /// The file to read. For passwords, tokens and headers white space at both ends is cut off.
+    /// The file to read. Passwords, tokens and headers are trimmed.
     File(PathBuf),
 }
 
 impl<T: Default> Default for Source<T> {
-    /// The empty value: what is configured by leaving it out.
+    /// The empty value, used when both keys are missing.
     fn default() -> Self {
         Self::Inline(T::default())
     }
 }
 
 impl<T: Decode + Default + PartialEq> Source<T> {
-    /// Reads `inline` or `file`; `None` if both are left out. `reference` is the key that names a secret of a secret
-    /// manager, which no program but a library user of Prometheus has.
+    /// Like [`Self::decode_pair`], but also rejects the key `reference`. That key needs a secret
+    /// manager, which only programs that embed Prometheus have.
     pub(crate) fn decode(
         fields: &mut Fields<'_>,
         inline: &'static str,
@@ -37,7 +37,8 @@ impl<T: Decode + Default + PartialEq> Source<T> {
         Self::decode_pair(fields, inline, file, message)
     }
 
-    /// Reads `inline` or `file`; `None` if both are left out, a fault with `message` if both are there.
+    /// Decodes the key `inline` or `file`. Returns `None` if both are missing, and reports
+    /// `message` if both are set.
     pub(crate) fn decode_pair(
         fields: &mut Fields<'_>,
         inline: &'static str,

@@ -1,4 +1,4 @@
-//! Client blocks, good and bad.
+//! Tests for HTTP client settings.
 
 use std::path::Path;
 

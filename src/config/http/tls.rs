@@ -1,4 +1,4 @@
-//! TLS of a client.
+//! Client TLS settings.
 
 use serde::Serialize;
 
@@ -24,7 +24,6 @@ pub struct TlsConfig {
     pub min_version: Option<TlsVersion>,
     /// `max_version`, not below the minimum.
     pub max_version: Option<TlsVersion>,
-    /// Where the block begins.
     #[serde(skip)]
     pub position: Position,
 }
@@ -56,12 +55,12 @@ pub enum TlsVersion {
 }
 
 impl TlsConfig {
-    /// Whether nothing is configured.
+    /// Returns true if nothing is configured.
     pub(crate) fn is_default(&self) -> bool {
         *self == Self::default()
     }
 
-    /// Reads the block at `key`; without one the defaults hold.
+    /// Decodes the block at `key`, or returns the defaults if it is missing.
     pub(crate) fn decode_at(fields: &mut Fields<'_>, key: &'static str) -> Self {
         let position = fields.position();
         fields.block(key, Self::decode).unwrap_or_else(|| Self { position, ..Self::default() })

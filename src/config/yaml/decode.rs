@@ -1,4 +1,4 @@
-//! How the plain types of a configuration are read.
+//! The [`Decode`] trait and its implementations for basic types.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -10,12 +10,12 @@ use crate::config::secret::Secret;
 use crate::config::url::Url;
 use crate::model::parse_duration;
 
-/// A type that is read from a value.
+/// A type that can be decoded from a YAML value.
 pub trait Decode: Sized {
-    /// Reads a value that is not null; `None` after recording why it cannot be.
+    /// Decodes a non-null value. Returns `None` after reporting an error.
     fn decode(value: &Value<'_>) -> Option<Self>;
 
-    /// What null stands for: Go's zero value, or `None` for a type whose zero value means "not there".
+    /// The value for YAML null: Go's zero value, or `None` if null means unset.
     fn null() -> Option<Self> {
         None
     }
@@ -67,7 +67,7 @@ impl Decode for bool {
     }
 }
 
-/// Reads an integer of a range.
+/// Decodes an integer. `min` and `max` appear in the error message.
 fn integer<T: TryFrom<i128>>(value: &Value<'_>, least: i128, most: i128) -> Option<T> {
     let integer = value.scalar().and_then(super::Scalar::as_integer);
     let decoded = integer.and_then(|integer| T::try_from(integer).ok());
@@ -128,7 +128,8 @@ impl Decode for Duration {
 }
 
 impl Decode for PathBuf {
-    /// A path, joined to the directory of the file if it is relative and paths are joined here; empty stays empty.
+    /// Resolves a relative path against the file's directory, where that is enabled. An empty path
+    /// stays empty.
     fn decode(value: &Value<'_>) -> Option<Self> {
         let text = String::decode(value)?;
         Some(
@@ -163,7 +164,7 @@ impl Decode for Url {
         match Self::parse(&text) {
             Ok(url) => Some(url),
             Err(error) => {
-                // The text is not repeated: a URL may hold a password.
+                // Do not quote the value: a URL may contain a password.
                 value.secret_fault(format!("not a URL: {error}"));
                 None
             }
@@ -172,9 +173,9 @@ impl Decode for Url {
 }
 
 impl<T: Decode> Decode for Vec<T> {
-    /// A list; null in it stands for the zero value, or is a fault if there is none.
+    /// A null element becomes the zero value, or is an error if the type has none.
     fn decode(value: &Value<'_>) -> Option<Self> {
-        // An element at fault is left out here: its fault is recorded, and the others may have some too.
+        // Skip invalid elements instead of stopping, so that all their errors are reported.
         let decoded = value.items().into_iter().filter_map(|item| {
             if !item.is_null() {
                 return T::decode(&item);
@@ -208,7 +209,7 @@ impl<T: Decode> Decode for BTreeMap<String, T> {
 }
 
 impl Decode for serde_json::Value {
-    /// Anything, as JSON.
+    /// Converts any YAML value to JSON.
     fn decode(value: &Value<'_>) -> Option<Self> {
         use super::NodeKind;
         Some(match &value.node.kind {

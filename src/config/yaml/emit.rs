@@ -1,4 +1,4 @@
-//! Printing YAML that everybody can read, Alertmanager's strict reader included.
+//! A YAML printer whose output Alertmanager's strict parser accepts.
 
 use serde::Serialize;
 
@@ -6,7 +6,7 @@ use super::scalar::Scalar;
 use super::shown::{Shown, shown};
 use crate::model::{quote, unicode::is_print};
 
-/// Prints a resolved value as YAML. What its `Serialize` refuses is printed as a comment that says why.
+/// Prints a value as YAML. If serialization fails, returns a YAML comment with the error.
 pub fn to_yaml<T: Serialize + ?Sized>(value: &T) -> String {
     match shown(value) {
         Ok(tree) => {
@@ -19,7 +19,7 @@ pub fn to_yaml<T: Serialize + ?Sized>(value: &T) -> String {
     }
 }
 
-/// Appends a value after a key's colon or, `beside` it, after a list's dash.
+/// Appends a value after a key's colon, or after a list dash if `after_dash` is set.
 fn push_value(text: &mut String, value: &Shown, indent: usize, beside: bool) {
     let start = |text: &mut String, place: usize| {
         text.push(if beside && place == 0 { ' ' } else { '\n' });
@@ -57,7 +57,7 @@ fn push_indent(text: &mut String, indent: usize) {
     text.extend(std::iter::repeat_n(' ', indent));
 }
 
-/// Whether a text has several lines that can stand as they are.
+/// Returns true for a multi-line string that needs no escaping.
 fn is_block(text: &str) -> bool {
     text.trim_end().contains('\n')
         && !text.starts_with(char::is_whitespace)
@@ -78,7 +78,7 @@ fn push_block(text: &mut String, value: &str, indent: usize) {
     }
 }
 
-/// A text on one line: Go's quoted texts are YAML's too.
+/// Formats a string on one line. Go's quoting is also valid YAML.
 fn inline(text: &str) -> String {
     let is_harmless =
         |character: char| character.is_alphanumeric() || "_-./:@$+= ".contains(character);

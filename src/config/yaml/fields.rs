@@ -1,4 +1,4 @@
-//! The keys of a mapping, asked for one by one.
+//! Decodes a mapping key by key and reports unknown keys.
 
 use std::path::Path;
 
@@ -7,7 +7,7 @@ use super::value::{Value, read};
 use crate::config::position::Position;
 use crate::config::suggest::nearest;
 
-/// The keys that `decode` asks for: what it knows, without a second list.
+/// Returns the keys that `decode` requests, so that no separate list has to be maintained.
 pub fn known_keys<T>(decode: impl FnOnce(&mut Fields<'_>) -> T) -> Vec<&'static str> {
     let mut known = Vec::new();
     let ask = |root: &Value<'_>| {
@@ -16,18 +16,18 @@ pub fn known_keys<T>(decode: impl FnOnce(&mut Fields<'_>) -> T) -> Vec<&'static 
             known.clone_from(&fields.asked);
         })
     };
-    // What is missing in an empty text is no fault here.
+    // Errors about missing keys are expected for empty input.
     drop(read(Path::new(""), "", ask));
     known
 }
 
-/// A mapping while its keys are read. Whatever was not asked for when reading ends is unknown, so a decoder asks for
-/// all its keys, in any order, whether or not they make sense together.
+/// A mapping that is being decoded. Any key that was not requested by the end is reported as
+/// unknown, so a decoder must request all its keys, even mutually exclusive ones.
 pub struct Fields<'a> {
     value: Value<'a>,
     entries: Vec<(&'a str, Value<'a>)>,
     asked: Vec<&'static str>,
-    /// Keys that have their fault, and are no suggestion for others.
+    /// Unsupported keys. They have their own error and are never suggested.
     refused: Vec<&'static str>,
 }
 
@@ -42,51 +42,52 @@ impl<'a> Fields<'a> {
         self.value.position()
     }
 
-    /// The mapping itself, for faults that concern it as a whole.
+    /// The mapping itself, for errors about the whole block.
     #[must_use]
     pub fn value(&self) -> &Value<'a> {
         &self.value
     }
 
-    /// The value at a key, null included; `None` if the key is not there.
+    /// Returns the raw value, which may be null, or `None` if the key is missing.
     pub fn value_of(&mut self, key: &'static str) -> Option<Value<'a>> {
         self.ignore(&[key]);
         self.entries.iter().find(|(name, _)| *name == key).map(|(_, value)| value.clone())
     }
 
-    /// The value at a key; `None` if the key is not there, or at fault, or null and `T` has no zero value.
+    /// Decodes the value. Returns `None` if the key is missing, invalid, or null for a type without
+    /// a zero value.
     pub fn get<T: Decode>(&mut self, key: &'static str) -> Option<T> {
         let value = self.value_of(key)?;
         if value.is_null() { T::null() } else { T::decode(&value) }
     }
 
-    /// The value at a key, or `default` if the key is not there; null gives the zero value, as in Go.
+    /// Decodes the value, or returns `default` if the key is missing. As in Go, null gives the zero
+    /// value.
     pub fn get_or<T: Decode>(&mut self, key: &'static str, default: T) -> T {
         self.get(key).unwrap_or(default)
     }
 
-    /// The value at a key, or its zero value.
     pub fn get_or_default<T: Decode + Default>(&mut self, key: &'static str) -> T {
         self.get(key).unwrap_or_default()
     }
 
-    /// The value at a key; an empty text counts as left out.
+    /// Decodes the value. Null and the empty string count as missing.
     pub fn get_if_set<T: Decode>(&mut self, key: &'static str) -> Option<T> {
         self.ignore(&[key]);
         T::decode(self.present(&[key]).first()?)
     }
 
-    /// The text at a key; an empty one counts as left out.
+    /// Returns the string, unless it is missing or empty.
     pub fn text(&mut self, key: &'static str) -> Option<String> {
         self.get_if_set(key)
     }
 
-    /// The elements of the list at a key; none if the key is not there or null.
+    /// Returns the elements of a list. Empty if the key is missing or null.
     pub fn items(&mut self, key: &'static str) -> Vec<Value<'a>> {
         self.value_of(key).map(|value| value.items()).unwrap_or_default()
     }
 
-    /// The mapping at a key, read with `decode`; `None` if it is not there, null or at fault.
+    /// Decodes a nested mapping. Returns `None` if it is missing, null or invalid.
     pub fn block<T, O: Into<Option<T>>>(
         &mut self,
         key: &'static str,
@@ -95,12 +96,12 @@ impl<'a> Fields<'a> {
         self.value_of(key).filter(|value| !value.is_null())?.fields(decode)?.into()
     }
 
-    /// What `decode` makes of a mapping without keys, which stands where this mapping stands.
+    /// Runs `decode` on an empty mapping at this mapping's position.
     pub fn empty_block<T>(&self, decode: impl FnOnce(&mut Self) -> T) -> Option<T> {
         Some(decode(&mut Self::new(self.value.clone(), Vec::new())))
     }
 
-    /// The mappings in the list at a key, read with `decode`. A null element is a fault.
+    /// Decodes a list of mappings. A null element is an error.
     pub fn blocks<T, O: Into<Option<T>>>(
         &mut self,
         key: &'static str,
@@ -116,13 +117,14 @@ impl<'a> Fields<'a> {
         blocks.collect()
     }
 
-    /// The value at a key; `default` if the key is not there, `None` if it is null (what Go makes of a pointer).
+    /// Decodes like a Go pointer field: `default` if the key is missing, `None` if it is null.
     pub fn pointer<T: Decode>(&mut self, key: &'static str, default: Option<T>) -> Option<T> {
         let value = self.value_of(key);
         value.map_or(default, |value| if value.is_null() { None } else { T::decode(&value) })
     }
 
-    /// The keys of a list that are there, with a value other than null and the empty text (what Go sees as zero).
+    /// Returns the values of those `keys` that are set to something other than null or an empty
+    /// string.
     #[must_use]
     pub fn present(&self, keys: &[&'static str]) -> Vec<Value<'a>> {
         let entries = self.entries.iter().filter(|(name, value)| {
@@ -133,7 +135,7 @@ impl<'a> Fields<'a> {
         entries.map(|(_, value)| value.clone()).collect()
     }
 
-    /// Records a fault at the second of `keys` if more than one of them is present.
+    /// Reports an error at the second key if more than one of `keys` is present.
     pub fn at_most_one(&self, keys: &[&'static str], message: &str) -> bool {
         let present = self.present(keys);
         if let [_, second, ..] = present.as_slice() {
@@ -142,14 +144,14 @@ impl<'a> Fields<'a> {
         present.len() <= 1
     }
 
-    /// Records a fault at each of `keys` that is present.
+    /// Reports an error at each of `keys` that is present.
     pub fn fault_at(&self, keys: &[&'static str], message: &str) {
         for value in self.present(keys) {
             value.key_fault(message);
         }
     }
 
-    /// Records a fault at a key, or at the mapping if it is not there.
+    /// Reports an error at the key's value, or at the mapping if the key is missing.
     pub fn fault_at_key(&self, key: &'static str, message: &str) {
         match self.entries.iter().find(|(name, _)| *name == key) {
             Some((_, value)) => value.fault(message),
@@ -157,7 +159,7 @@ impl<'a> Fields<'a> {
         }
     }
 
-    /// Names the keys that exist in Prometheus but not here: present ones are faults.
+    /// Reports an error with a hint at each of these unsupported keys that is present.
     pub fn refuse(&mut self, keys: &[&'static str], message: &str, help: &str) {
         self.refused.extend(keys);
         for value in self.present(keys) {
@@ -165,7 +167,7 @@ impl<'a> Fields<'a> {
         }
     }
 
-    /// Accepts keys without looking at what they hold.
+    /// Accepts keys without validating their values.
     pub fn ignore(&mut self, keys: &[&'static str]) {
         for key in keys {
             if !self.asked.contains(key) {
@@ -174,7 +176,8 @@ impl<'a> Fields<'a> {
         }
     }
 
-    /// All keys that were not asked for so far with their values, as when any key may stand here.
+    /// Removes and returns all entries that have not been requested, for mappings that allow any
+    /// key.
     pub fn rest(&mut self) -> Vec<(&'a str, Value<'a>)> {
         let asked = std::mem::take(&mut self.asked);
         let rest = self.entries.extract_if(.., |(name, _)| !asked.contains(name)).collect();

@@ -1,4 +1,4 @@
-//! Texts that somebody else wrote, an alert's say, read as YAML where that is what they are.
+//! Interprets untrusted strings, such as rendered templates, as YAML.
 
 use std::sync::Arc;
 
@@ -8,8 +8,9 @@ use serde_json::{Map, Number, Value};
 use super::node::{Builder, Node, NodeKind, Place, SyntaxError, events, scan_error};
 use super::scalar::Scalar;
 
-/// What YAML 1.1 makes of a text. Unlike Alertmanager, which reads only the beginning and so makes the list
-/// `["FIRING:1"]` of `[FIRING:1] HighCPU`, the whole text has to be YAML.
+/// Parses `text` as YAML 1.1, or returns it as a string if that fails. The whole text must be
+/// valid. Alertmanager parses only a prefix, which turns `[FIRING:1] HighCPU` into the list
+/// `["FIRING:1"]`.
 pub fn reinterpret(text: String) -> Value {
     match parse_whole(&text).map(|root| value(&root)) {
         Err(_) | Ok(Value::String(_)) => Value::String(text),
@@ -25,7 +26,7 @@ fn value(node: &Node) -> Value {
     }
 }
 
-/// The members of a mapping; those whose keys are no texts are left out.
+/// Converts a mapping to a JSON object. Entries with non-string keys are dropped.
 fn members(node: &Node) -> Map<String, Value> {
     let NodeKind::Mapping(pairs) = &node.kind else { return Map::new() };
     let mut object = Map::new();
@@ -53,13 +54,13 @@ fn scalar_value(scalar: &Scalar) -> Value {
         return Value::Bool(boolean);
     }
     let integer = scalar.as_integer().and_then(Number::from_i128);
-    // Infinity and NaN are no numbers in JSON: they stay texts.
+    // JSON has no infinity or NaN, so they stay strings.
     let number = integer.or_else(|| scalar.as_float().and_then(Number::from_f64));
     number.map_or_else(|| Value::String(scalar.text.clone()), Value::Number)
 }
 
-/// The only document of a text that somebody else wrote: an error if anything follows it, or if it has an anchor, with
-/// which a short text could stand for gigabytes.
+/// Parses exactly one document. Anchors are rejected, because they can expand a short input to
+/// gigabytes.
 fn parse_whole(text: &str) -> Result<Arc<Node>, SyntaxError> {
     let mut builder = Builder::default();
     let mut root = None;

@@ -1,17 +1,16 @@
-//! YAML as Prometheus and Alertmanager read it: go-yaml v2 with its strict rules, errors with their places.
+//! YAML decoding that matches go-yaml v2 in strict mode, as used by Prometheus and Alertmanager.
 //!
-//! A text becomes a tree of nodes, each with its line and column; [`Value`] walks the tree and [`Decode`] makes
-//! resolved values of it. What go-yaml v2 does and other YAML readers do not:
+//! The parser builds a tree of nodes with line and column. [`Value`] walks the tree, and [`Decode`]
+//! converts it to config types. These go-yaml v2 rules differ from other parsers:
 //!
-//! - the rules of YAML 1.1: `yes`, `no`, `on`, `off`, `y` and `n` are booleans, `0644` is octal, `<<` merges
-//!   (a merged key overrides those written above it, is overridden by those below);
-//! - where a text is asked for, any scalar will do and its source text counts (`0123` stays `0123`);
-//! - null stands for the zero value of a field, which also replaces a default: `timeout:` is 0 s;
-//! - only the first document of a file is read; an empty file is null.
+//! - YAML 1.1 applies: `yes`, `no`, `on`, `off`, `y` and `n` are booleans, and `0644` is octal.
+//! - Keys merged with `<<` override those above and are overridden by those below.
+//! - A string field accepts any scalar as written, so `0123` stays `0123`.
+//! - Null is the field's zero value and replaces its default, so `timeout:` means 0s.
+//! - Only the first document is read. An empty file is null.
 //!
-//! Strict means that unknown keys and keys written twice are errors. All faults of a file are collected, so that
-//! one look at the answer repairs it. Size, depth and what aliases expand to are bounded (`node.rs`), whatever the
-//! input.
+//! Unknown and duplicate keys are errors. All errors in a file are reported together. Size, depth
+//! and alias expansion are limited in `node.rs`.
 
 mod decode;
 mod emit;

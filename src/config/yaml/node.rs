@@ -1,8 +1,7 @@
-//! From text to a tree of nodes with their places.
+//! Parses YAML into a tree of nodes with positions, within fixed resource limits.
 //!
-//! Bounds: a file has at most [`MOST_BYTES`] and [`MOST_NODES`]; nodes are nested at most [`MOST_DEPTH`] deep, with
-//! every alias replaced by what it stands for. An alias shares the node of its anchor, so the tree itself costs no more
-//! than the text; whoever walks it copies at most [`MOST_EXPANDED`] bytes more.
+//! An alias shares its anchor's node, so the tree is proportional to the input. Walking the tree
+//! copies at most [`MAX_ALIAS_BYTES`] more.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -12,43 +11,41 @@ use granit_parser::{Event, Parser, ScalarStyle, ScanError, Span, Tag};
 
 use super::scalar::Scalar;
 
-/// The largest file that is read, in bytes.
 pub const MOST_BYTES: usize = 16 << 20;
 
-/// The deepest nesting, aliases replaced.
+/// The nesting limit, with aliases expanded.
 const MOST_DEPTH: u32 = 200;
 
-/// The most nodes of a document: about 100 MB of memory.
+/// About 100 MB of memory.
 const MOST_NODES: u32 = 1_000_000;
 
-/// The most bytes that the aliases of a document stand for together.
+/// The limit for the total expanded size of a document's aliases.
 const MOST_EXPANDED: u64 = 32 << 20;
 
-/// What a node costs beside its text, in bytes.
+/// The memory overhead of a node, excluding its text.
 const NODE_BYTES: u64 = 64;
 
-/// A node of a document with its place.
+/// A YAML node with its position.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Node {
     /// The line where the node begins, from 1.
     pub line: u32,
     /// The column in characters, from 1.
     pub column: u32,
-    /// How many characters of that line belong to it, for underlining; at least 1.
+    /// The number of characters to underline on that line. At least 1.
     pub width: u32,
     pub kind: NodeKind,
-    /// What a copy of it costs in bytes, aliases replaced.
+    /// The size in bytes with aliases expanded.
     size: u64,
     depth: u32,
 }
 
-/// The three kinds of nodes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum NodeKind {
-    /// A text, number, boolean or null.
+    /// A string, number, boolean or null.
     Scalar(Scalar),
     Sequence(Vec<Arc<Node>>),
-    /// Keys with their values in the order of the file; a key may occur twice.
+    /// Entries in file order. Duplicate keys are kept.
     Mapping(Vec<(Arc<Node>, Arc<Node>)>),
 }
 
@@ -79,7 +76,7 @@ fn measure<'a>(children: impl Iterator<Item = &'a Arc<Node>>) -> (u64, u32) {
     (size.saturating_add(NODE_BYTES), depth.saturating_add(1))
 }
 
-/// A text that is not YAML, or exceeds a bound.
+/// Input that is not valid YAML or exceeds a limit.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SyntaxError {
     /// The line, from 1.
@@ -89,7 +86,7 @@ pub struct SyntaxError {
     pub message: String,
 }
 
-/// The first document of a text; null if there is none.
+/// Parses the first document. Returns a null node if there is none.
 pub fn parse(text: &str) -> Result<Arc<Node>, SyntaxError> {
     if text.len() > MOST_BYTES {
         let message = format!("the file is larger than {} MiB", MOST_BYTES >> 20);
@@ -140,7 +137,7 @@ fn number(value: usize) -> u32 {
     u32::try_from(value).unwrap_or(u32::MAX)
 }
 
-/// Takes events and holds the collections that are still open.
+/// Builds the tree from parser events.
 #[derive(Default)]
 pub(super) struct Builder {
     open: Vec<Open>,
@@ -162,7 +159,7 @@ enum OpenKind {
 }
 
 impl Builder {
-    /// Takes one event; gives the root when the first document has ended.
+    /// Handles one event. Returns the root at the end of the first document.
     pub(super) fn event(
         &mut self,
         event: Event<'_>,
@@ -227,8 +224,8 @@ impl Builder {
     }
 }
 
-/// The scalar under its tag: `!!str` and unknown tags make a text of it, core tags leave it open, `!!binary` is
-/// decoded.
+/// Applies a scalar's tag. `!!str` and unknown tags force a string, other core tags keep it plain,
+/// and `!!binary` is decoded.
 fn scalar(
     text: &str,
     style: ScalarStyle,
@@ -260,7 +257,8 @@ mod tests {
 
     use super::*;
 
-    /// The tree as flow YAML, texts quoted where they were not plain, each scalar with its place.
+    /// Prints the tree as flow YAML, with the position after each scalar and non-plain scalars
+    /// quoted.
     fn show(node: &Node) -> String {
         match &node.kind {
             NodeKind::Scalar(Scalar { text, plain: true }) => {

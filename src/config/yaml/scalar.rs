@@ -1,23 +1,23 @@
-//! What a scalar means under the rules of YAML 1.1, as go-yaml v2 has them.
+//! Scalar types under the YAML 1.1 rules of go-yaml v2.
 
-/// A scalar: its text after unescaping, and whether the text may stand for something else.
+/// A scalar whose type has not been resolved yet.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Scalar {
     /// The text after escapes and folding.
     pub text: String,
-    /// Whether the scalar was written plain (or with a core tag such as `!!int`), so that `null`, `yes` or `12` are
-    /// not texts. Quoted and block scalars are always texts.
+    /// Whether the scalar is unquoted or has a core tag such as `!!int`. Only then can it be null,
+    /// a boolean or a number.
     pub plain: bool,
 }
 
 impl Scalar {
-    /// Whether this is null: nothing, `~`, `null`, `Null` or `NULL`.
+    /// Returns true for an empty scalar, `~`, `null`, `Null` and `NULL`.
     #[must_use]
     pub fn is_null(&self) -> bool {
         self.plain && matches!(self.text.as_str(), "" | "~" | "null" | "Null" | "NULL")
     }
 
-    /// The boolean, if it is one of the words that YAML 1.1 knows.
+    /// Parses the YAML 1.1 boolean words.
     #[must_use]
     pub fn as_bool(&self) -> Option<bool> {
         if !self.plain {
@@ -33,8 +33,8 @@ impl Scalar {
         }
     }
 
-    /// The integer: decimal, or with the prefixes 0x, 0o, 0b and 0 (octal); underscores are skipped; a number with
-    /// a fraction of zero (`1e3`, `5.0`) counts too.
+    /// Parses a decimal integer, or one with the prefix `0x`, `0o`, `0b` or `0` (octal).
+    /// Underscores are ignored. Whole floats such as `1e3` and `5.0` count too.
     #[must_use]
     pub fn as_integer(&self) -> Option<i128> {
         if !self.plain {
@@ -61,7 +61,7 @@ impl Scalar {
         Some(if negative { -parsed } else { parsed })
     }
 
-    /// The number with a point or an exponent, `.inf` or `.nan`; also every integer.
+    /// Parses a float, an integer, `.inf` or `.nan`.
     #[must_use]
     pub fn as_float(&self) -> Option<f64> {
         if let Some(integer) = self.as_integer() {
@@ -90,7 +90,7 @@ fn radix(digits: &str, base: u32) -> Option<i128> {
         .filter(|number| *number <= MOST)
 }
 
-/// Integers are read through 64 bits, signed or not.
+/// go-yaml parses integers as `i64` or `u64`.
 const MOST: i128 = u64::MAX as i128;
 
 fn whole(text: &str) -> Option<i128> {

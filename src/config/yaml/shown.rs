@@ -1,8 +1,8 @@
-//! From a resolved value to the tree that is printed.
+//! A serde serializer that builds the tree for the YAML printer.
 //!
-//! A struct's fields that are zero are left out, as with `omitempty` in Go: null, false, 0, the empty text, an empty list
-//! or mapping. [`Always`] keeps a field whatever its value; so does an `Option` that is `Some`. A [`Source`] prints under
-//! its key, or with `_file` added to it. A field without a name is a mapping whose keys stand in its place.
+//! Like Go's `omitempty`, it omits struct fields that are null, false, 0 or empty. [`Always`] and
+//! `Some` keep a field regardless. A [`Source`] prints under its key, with the suffix `_file` for a
+//! file. A field with an empty name is flattened into its parent.
 //!
 //! [`Source`]: crate::config::Source
 
@@ -19,9 +19,9 @@ pub(super) enum Shown {
     Text(String),
     List(Vec<Self>),
     Map(Vec<(String, Self)>),
-    /// A value that is printed although it may be zero.
+    /// A value that is printed even if it is zero.
     Always(Box<Self>),
-    /// A value that stands in the file itself or, by name, in another one.
+    /// An inline value or the path of its file.
     Source {
         is_file: bool,
         value: Box<Self>,
@@ -58,7 +58,7 @@ pub fn always<T: Serialize, S: Serializer>(value: &T, serializer: S) -> Result<S
     serializer.serialize_newtype_struct(ALWAYS, value)
 }
 
-/// Why a value cannot be printed: its `Serialize` says so, or a mapping has a key that is no text.
+/// A value that cannot be represented, such as a mapping with a non-string key.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub(super) struct PrintError(String);
@@ -69,7 +69,6 @@ impl ser::Error for PrintError {
     }
 }
 
-/// Makes the tree of a value.
 pub(super) fn shown<T: Serialize + ?Sized>(value: &T) -> Result<Shown, PrintError> {
     value.serialize(Printer)
 }
@@ -84,7 +83,7 @@ macro_rules! numbers {
     };
 }
 
-/// Adds a field of a struct to those before it.
+/// Appends a struct field, applying the rules for omitting and flattening.
 fn add_field(pairs: &mut Vec<(String, Shown)>, key: &str, value: Shown) {
     let with_suffix = |is_file: bool| if is_file { format!("{key}_file") } else { key.to_owned() };
     match value {
@@ -135,7 +134,8 @@ impl Serializer for Printer {
 
     fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> Result<Shown, PrintError> {
         Ok(match shown(value)? {
-            // A list that is there and empty is left out, as in Go; a source decides by what it holds.
+            // As in Go, an empty list is omitted even in `Some`. A source is omitted if its value
+            // is zero.
             value @ (Shown::List(_) | Shown::Source { .. } | Shown::Always(_)) => value,
             value => Shown::Always(Box::new(value)),
         })
@@ -235,7 +235,7 @@ fn no_form(what: &str) -> PrintError {
 }
 
 impl Shown {
-    /// A source under the name of a variant prints like one under the name of a field.
+    /// Removes `Always` from a source, so that it prints in an enum variant as in a struct field.
     fn without_source(self) -> Self {
         match self {
             Self::Always(value) if matches!(*value, Self::Source { .. }) => *value,
@@ -287,7 +287,7 @@ impl ser::SerializeTuple for List {
     }
 }
 
-/// The pairs of a mapping or the fields of a struct, and the key whose value comes next.
+/// Collects map entries or struct fields. `key` waits for its value.
 #[derive(Default)]
 struct Pairs {
     pairs: Vec<(String, Shown)>,

@@ -1,4 +1,4 @@
-//! What a decoder sees of a file, and the errors of a file at fault.
+//! Tests for decoding and error reporting.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

@@ -1,4 +1,4 @@
-//! A node on its way to a resolved value: its place, the keys above it, and where faults go.
+//! A YAML node during decoding, with its key path and the file's error list.
 
 use std::cell::{RefCell, RefMut};
 use std::collections::HashMap;
@@ -15,10 +15,9 @@ use crate::config::error::{ConfigError, Fault, ShownLine};
 use crate::config::position::Position;
 use crate::model::Allowance;
 
-/// Reads a text as YAML and makes a value of its root with `decode`. All faults found on the way are the error,
-/// in the order of the file, each once.
+/// Parses `text` and decodes its root with `decode`. The error lists all diagnostics in file order.
 ///
-/// `file` names the text in errors, and relative paths are joined to its directory.
+/// `file` names the input in errors, and relative paths are resolved against its directory.
 pub fn read<T>(
     file: &Path,
     text: &str,
@@ -27,8 +26,8 @@ pub fn read<T>(
     read_with_notices(file, text, None, decode).map(|(value, _)| value)
 }
 
-/// Like [`read`], with what is not wrong and yet worth a warning ([`Value::notice`]), in the order of the file. The
-/// regular expressions of a file from outside have an allowance.
+/// Like [`read`], but also returns the warnings in file order. For untrusted input, `allowance`
+/// limits the cost of regular expressions.
 pub fn read_with_notices<T>(
     file: &Path,
     text: &str,
@@ -61,14 +60,14 @@ pub fn read_with_notices<T>(
     }
 }
 
-/// Faults in the order of the file, each once.
+/// Sorts diagnostics by position and removes duplicates.
 fn in_order(mut faults: Vec<Fault>) -> Vec<Fault> {
     faults.sort_by_key(|fault| (fault.position.line(), fault.position.column()));
     faults.dedup();
     faults
 }
 
-/// What all values of one file share.
+/// State shared by all values of one file.
 pub(super) struct Context<'a> {
     file: Arc<Path>,
     directory: PathBuf,
@@ -78,7 +77,7 @@ pub(super) struct Context<'a> {
     allowance: Option<RefCell<Allowance>>,
 }
 
-/// More faults than anybody reads; the rest is not kept.
+/// Further diagnostics are dropped.
 const MOST_FAULTS: usize = 100;
 
 impl Context<'_> {
@@ -99,7 +98,7 @@ impl Context<'_> {
     }
 }
 
-/// The keys from the root to a value.
+/// The key path from the root to a value.
 enum Keys {
     Root,
     Key(Rc<Self>, String),
@@ -117,11 +116,11 @@ impl fmt::Display for Keys {
     }
 }
 
-/// A node with its surroundings. Cheap to clone.
+/// A node with its decoding context. Cheap to clone.
 #[derive(Clone)]
 pub struct Value<'a> {
     pub(super) node: &'a Node,
-    /// The key that the node stands at, if it stands at one.
+    /// The node's key, if its parent is a mapping.
     key: Option<&'a Node>,
     path: Rc<Keys>,
     context: &'a Context<'a>,
@@ -134,7 +133,7 @@ impl<'a> Value<'a> {
         self.place(self.node)
     }
 
-    /// Whether the value is null, written or left out.
+    /// Returns true for an explicit null or an empty value.
     #[must_use]
     pub fn is_null(&self) -> bool {
         self.scalar().is_some_and(Scalar::is_null)
@@ -145,7 +144,6 @@ impl<'a> Value<'a> {
         &self.node.kind
     }
 
-    /// The scalar, if the value is one.
     #[must_use]
     pub fn scalar(&self) -> Option<&'a Scalar> {
         match &self.node.kind {
@@ -154,32 +152,32 @@ impl<'a> Value<'a> {
         }
     }
 
-    /// Records that the value is wrong.
+    /// Reports an error at the value.
     pub fn fault(&self, message: impl Into<String>) {
         self.record(self.node, message.into(), None, false);
     }
 
-    /// Records that the value is wrong, with what would be right.
+    /// Reports an error at the value, with a hint on how to fix it.
     pub fn fault_with_help(&self, message: impl Into<String>, help: impl Into<String>) {
         self.record(self.node, message.into(), Some(help.into()), false);
     }
 
-    /// Records that the value, which is a secret, is wrong: it is not shown.
+    /// Reports an error at the value without showing it, because it may be a secret.
     pub fn secret_fault(&self, message: impl Into<String>) {
         self.record(self.node, message.into(), None, true);
     }
 
-    /// Records that the key should not stand where it stands, or not beside others.
+    /// Reports an error at the value's key.
     pub fn key_fault(&self, message: impl Into<String>) {
         self.record(self.key.unwrap_or(self.node), message.into(), None, false);
     }
 
-    /// Like [`Self::key_fault`], with what would be right.
+    /// Reports an error at the value's key, with a hint on how to fix it.
     pub fn key_fault_with_help(&self, message: impl Into<String>, help: impl Into<String>) {
         self.record(self.key.unwrap_or(self.node), message.into(), Some(help.into()), false);
     }
 
-    /// Records something that is not wrong and yet worth a warning.
+    /// Reports a warning at the value.
     pub fn notice(&self, message: impl Into<String>) {
         let mut notices = self.context.notices.borrow_mut();
         if notices.len() < MOST_FAULTS {
@@ -188,7 +186,8 @@ impl<'a> Value<'a> {
         }
     }
 
-    /// The elements of a list; none for null, and none with a fault for anything else.
+    /// Returns the elements of a list. Null is an empty list, and any other type is reported as an
+    /// error.
     #[must_use]
     pub fn items(&self) -> Vec<Self> {
         match &self.node.kind {
@@ -210,8 +209,8 @@ impl<'a> Value<'a> {
         }
     }
 
-    /// The keys of a mapping with their values, merged mappings spliced in where `<<` stands; of two equal keys
-    /// the later one counts. None for null, and none with a fault for anything else. A key written twice is a fault.
+    /// Returns the entries of a mapping with `<<` merges applied, where later keys override earlier
+    /// ones. Null is an empty mapping. Other types and duplicate keys are reported as errors.
     #[must_use]
     pub fn entries(&self) -> Vec<(&'a str, Self)> {
         let mut entries: Vec<(&'a str, Self)> = Vec::new();
@@ -228,8 +227,8 @@ impl<'a> Value<'a> {
         entries
     }
 
-    /// Decodes a mapping by its keys. Afterwards every key that `decode` did not ask for is a fault. Null reads as
-    /// a mapping without keys.
+    /// Decodes a mapping, then reports each key that `decode` did not request. Null is an empty
+    /// mapping.
     pub fn fields<T>(&self, decode: impl FnOnce(&mut Fields<'a>) -> T) -> Option<T> {
         if !matches!(self.node.kind, NodeKind::Mapping(_)) && !self.is_null() {
             self.unless_null("a mapping of keys to values");
@@ -241,12 +240,12 @@ impl<'a> Value<'a> {
         Some(decoded)
     }
 
-    /// Records that another kind of value is needed here.
+    /// Reports a type mismatch.
     pub(super) fn expected(&self, what: &str) {
         self.fault(format!("must be {what}, not {}", self.describe()));
     }
 
-    /// What the value is, for messages; the text of a scalar included.
+    /// Describes the value for an error message, quoting it if it is a scalar.
     fn describe(&self) -> String {
         match &self.node.kind {
             NodeKind::Scalar(scalar) if scalar.is_null() => "null".to_owned(),
@@ -256,30 +255,31 @@ impl<'a> Value<'a> {
         }
     }
 
-    /// The value with paths that are joined to the directory of the file, or left as they are: Alertmanager joins
-    /// only some.
+    /// Sets whether relative paths below this value are resolved against the file's directory.
+    /// Alertmanager resolves only some.
     #[must_use]
     pub fn joining_paths(&self, joins_paths: bool) -> Self {
         Self { joins_paths, ..self.clone() }
     }
 
-    /// What is left for the regular expressions of a file from outside; `None` in one of ours.
+    /// The remaining regex budget of an untrusted file, or `None` for a trusted one.
     pub fn allowance(&self) -> Option<RefMut<'_, Allowance>> {
         self.context.allowance.as_ref().map(RefCell::borrow_mut)
     }
 
-    /// The directory that relative paths are joined to, if they are.
+    /// The directory for relative paths, if they are resolved here.
     pub(super) fn directory(&self) -> Option<&'a Path> {
         self.joins_paths.then_some(&self.context.directory)
     }
 
-    /// Whether so many faults are recorded that no more are kept.
+    /// Returns true if further errors would be dropped.
     pub(super) fn is_full_of_faults(&self) -> bool {
         self.context.faults.borrow().len() >= MOST_FAULTS
     }
 
-    /// Records that a collection is needed here, unless there is nothing. A scalar is not repeated in the message, and
-    /// one that is the whole file is not shown: the file may be none of ours.
+    /// Reports that a collection was expected, unless the value is null. The message never quotes a
+    /// scalar. A scalar at the root is hidden in the snippet too, because the path may point to an
+    /// unrelated, sensitive file.
     fn unless_null(&self, what: &str) {
         let found = match &self.node.kind {
             NodeKind::Scalar(scalar) if scalar.is_null() => return,
@@ -319,7 +319,7 @@ impl<'a> Value<'a> {
         merged
     }
 
-    /// What `<<` brings: the pairs of a mapping, or of a list of mappings of which the first counts most.
+    /// Returns the entries that `<<` merges in. In a list of mappings, the first takes precedence.
     fn merge_sources(&self, source: &'a Node) -> Vec<(&'a str, Self)> {
         let value = |node| Self { node, ..self.clone() };
         match &source.kind {
@@ -357,7 +357,7 @@ impl<'a> Value<'a> {
     }
 }
 
-/// At most 60 characters of a text.
+/// Truncates a string to 60 characters.
 fn shortened(text: &str) -> String {
     let mut characters = text.chars();
     let mut short: String = characters.by_ref().take(60).collect();

@@ -1,4 +1,4 @@
-//! Alerts as Prometheus pushes them: the body of `POST /api/v2/alerts`.
+//! Decodes the body of `POST /api/v2/alerts`.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -16,10 +16,10 @@ use super::ApiTime;
 use super::go::{push_json, push_labels, push_text};
 use crate::model::{Alert, LabelSet, MatcherMode, Timestamp, quote};
 
-/// How many alerts one request may have. Prometheus sends 256.
+/// The limit per request. Prometheus sends batches of 256.
 pub(super) const MOST_ALERTS: usize = 100_000;
-/// How many members an object may have, and elements a list of a silence: in memory each takes many times what it takes in
-/// a request. As many labels would be refused for their length.
+/// The limit for the fields of an object and the elements of a list, which take far more space in
+/// memory than in a request. This many labels would exceed the size limit anyway.
 const MOST_MEMBERS: usize = 100_000;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -28,23 +28,23 @@ pub struct PostedAlert {
     pub labels: LabelSet,
     /// The annotations, empty ones included.
     pub annotations: LabelSet,
-    /// Since when it fires, if the sender says so; the zero time says nothing.
+    /// `None` if `startsAt` is missing or the zero time.
     pub starts_at: Option<Timestamp>,
-    /// When it ends or ended, if the sender says so; the zero time says nothing.
+    /// `None` if `endsAt` is missing or the zero time.
     pub ends_at: Option<Timestamp>,
-    /// Where it comes from, or the empty text.
+    /// May be empty.
     pub generator_url: Arc<str>,
 }
 
-/// A request that Alertmanager's framework refuses as a whole.
+/// An error that rejects the whole request, in the format of Alertmanager's go-openapi layer.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error, Serialize)]
 #[error("{message}")]
 pub struct RequestError {
     #[serde(skip)]
     pub status: u16,
-    /// The number in the answer's body.
+    /// The `code` field of the response body.
     pub code: u16,
-    /// The text in the answer's body.
+    /// The `message` field of the response body.
     pub message: String,
 }
 
@@ -56,19 +56,19 @@ impl RequestError {
         json
     }
 
-    /// Something that has to be there and is not.
+    /// A required field is missing.
     pub(super) fn required(name: &str) -> Self {
         Self::invalid(602, format!("{name} in body is required"))
     }
 
-    /// Something that is not as it has to be.
+    /// A field fails validation.
     pub(super) fn invalid(code: u16, message: String) -> Self {
         Self { status: 422, code, message }
     }
 }
 
-/// Reads the JSON value of a body, `what` it should be; `null` is `None`. What follows the value is ignored, as there. What
-/// is no valid Unicode becomes U+FFFD, as in Go: an alert is not lost for it.
+/// Decodes a JSON body. `what` names it in errors, and `null` gives `None`. As in Go, trailing data
+/// is ignored and invalid Unicode becomes U+FFFD, so that no alert is lost over it.
 pub(super) fn decode<T: DeserializeOwned>(
     what: &str,
     body: &[u8],
@@ -76,7 +76,7 @@ pub(super) fn decode<T: DeserializeOwned>(
     if body.trim_ascii().is_empty() {
         return Err(RequestError::required(what));
     }
-    // Looked at once as a whole, and not text by text: that is a tenth of what an alert costs to receive.
+    // Validate UTF-8 once for the whole body. Doing it per string would be 10% of intake time.
     let text =
         std::str::from_utf8(body).map_or_else(|_| String::from_utf8_lossy(body), Cow::Borrowed);
     let read = |text: &str| Option::deserialize(&mut serde_json::Deserializer::from_str(text));
@@ -91,7 +91,7 @@ pub(super) fn decode<T: DeserializeOwned>(
     })
 }
 
-/// The same JSON with U+FFFD for each escape that is half of a surrogate pair; `None` if there is none.
+/// Replaces each escaped lone surrogate with U+FFFD. Returns `None` if there is none.
 fn without_half_pairs(json: &str) -> Option<String> {
     let unit = |text: &str| u16::from_str_radix(text.strip_prefix("\\u")?.get(..4)?, 16).ok();
     let (mut text, mut rest, mut found) = (String::new(), json, false);
@@ -112,18 +112,18 @@ fn without_half_pairs(json: &str) -> Option<String> {
     found.then_some(text)
 }
 
-/// Reads a body: every alert, or why all are refused, as with Alertmanager.
+/// Decodes a push. As in Alertmanager, one malformed alert rejects the whole request.
 pub fn decode_alerts(body: &[u8]) -> Result<Vec<PostedAlert>, RequestError> {
     super::plain::decode(body).map_or_else(|| decode_any(body), Ok)
 }
 
-/// However the JSON is written.
+/// The general decoder, for any JSON that the fast path does not handle.
 pub(super) fn decode_any(body: &[u8]) -> Result<Vec<PostedAlert>, RequestError> {
     let posted: PostedAlerts = decode("alerts", body)?.unwrap_or_default();
     posted.refusal.map_or(Ok(posted.alerts), Err)
 }
 
-/// The alerts of a body up to the first that is not as it has to be: what follows costs no memory.
+/// The alerts up to the first malformed one. The rest are skipped without allocating.
 #[derive(Default)]
 struct PostedAlerts {
     alerts: Vec<PostedAlert>,
@@ -140,7 +140,7 @@ impl PostedAlerts {
         let Element { mut alert, has_labels } =
             element.ok_or_else(|| RequestError::required(&number.to_string()))?;
         match self.alerts.last() {
-            // The alerts of one rule share it.
+            // Alerts of one rule have the same URL, so share the allocation.
             Some(last) if last.generator_url == alert.generator_url => {
                 alert.generator_url = Arc::clone(&last.generator_url);
             }
@@ -179,7 +179,7 @@ impl<'de> Deserialize<'de> for PostedAlerts {
                 {
                     posted.refusal = posted.push(element).err();
                 }
-                // A body that breaks off later is refused for that.
+                // Consume the rest, so that a later syntax error takes precedence.
                 while elements.next_element::<IgnoredAny>()?.is_some() {}
                 Ok(posted)
             }
@@ -192,7 +192,7 @@ pub(super) fn is_uri(text: &str) -> bool {
     text.is_empty() || text.starts_with('/') || Url::parse(text).is_ok()
 }
 
-/// Reads a list, unless it is longer than any that means something.
+/// Deserializes an optional list of at most [`MAX_ELEMENTS`].
 pub(super) fn list<'de, D: Deserializer<'de>, T: Deserialize<'de>>(
     deserializer: D,
 ) -> Result<Option<Vec<T>>, D::Error> {
@@ -226,11 +226,11 @@ pub(super) fn list<'de, D: Deserializer<'de>, T: Deserialize<'de>>(
 
 struct Element {
     alert: PostedAlert,
-    /// Whether it has labels at all, if only an empty set.
+    /// Whether the `labels` field is present, even if empty.
     has_labels: bool,
 }
 
-/// An alert's members. Programs in Go that do not name them for JSON write them with a capital.
+/// The JSON fields of an alert. Go clients without JSON tags capitalize the names.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Members<'a> {
@@ -265,7 +265,7 @@ impl<'de> Deserialize<'de> for Element {
     }
 }
 
-/// A text, which is not copied unless there are escapes in it.
+/// A JSON string, borrowed from the input unless it has escapes.
 #[derive(Default)]
 pub(super) struct Text<'a>(pub(super) Cow<'a, str>);
 
@@ -291,7 +291,7 @@ impl<'de: 'a, 'a> Deserialize<'de> for Text<'a> {
     }
 }
 
-/// The members of an object of texts; `null` is the empty one.
+/// A JSON object of strings. Null values become empty strings.
 #[derive(Default)]
 struct Pairs<'a>(Vec<(Cow<'a, str>, Cow<'a, str>)>);
 
@@ -322,8 +322,8 @@ impl<'de: 'a, 'a> Deserialize<'de> for Pairs<'a> {
     }
 }
 
-/// Appends an alert as Prometheus's notifier writes it. One without an end of its own gets the zero time, so that the
-/// receiver's `resolve_timeout` rules.
+/// Appends an alert in the format of Prometheus's notifier. An alert without an explicit end gets
+/// the zero time, so that the Alertmanager applies its own `resolve_timeout`.
 pub fn push_alert(alert: &Alert, json: &mut Vec<u8>) {
     json.push(b'{');
     if !alert.annotations.is_empty() {
@@ -341,7 +341,8 @@ pub fn push_alert(alert: &Alert, json: &mut Vec<u8>) {
     push_alert_end(alert, json);
 }
 
-/// Appends what every alert of API v2 ends with: its URL, its labels and the brace.
+/// Appends the last fields of every API v2 alert, `generatorURL` and `labels`, and the closing
+/// brace.
 pub fn push_alert_end(alert: &Alert, json: &mut Vec<u8>) {
     if !alert.generator_url.is_empty() {
         json.extend_from_slice(br#","generatorURL":"#);
@@ -362,12 +363,13 @@ pub fn push_alerts<'a>(alerts: impl IntoIterator<Item = &'a Alert>, json: &mut V
     json.push(b']');
 }
 
-/// How many bytes the labels of an alert may have together, and its annotations, and its URL.
+/// The size limit for each of an alert's labels, annotations and generator URL.
 pub(super) const TEXTS_MAX: usize = 64 << 10;
 
-/// Annotations that are longer are cut, and say so: without the alert a page would be lost. The shortest stay whole.
+/// Truncates oversized annotations and marks the cut, because rejecting the alert would lose a
+/// page. The shortest annotations are kept whole.
 fn shorten(annotations: &mut Vec<(Cow<'_, str>, Cow<'_, str>)>) {
-    // Beside the texts their lengths are packed.
+    // The packed form adds up to 8 bytes for the two lengths.
     let size = |(name, value): &(Cow<'_, str>, Cow<'_, str>)| name.len() + value.len() + 8;
     if annotations.iter().map(size).sum::<usize>() <= TEXTS_MAX {
         return;
@@ -390,7 +392,7 @@ fn shorten(annotations: &mut Vec<(Cow<'_, str>, Cow<'_, str>)>) {
     annotations.truncate(kept);
 }
 
-/// Why a readable alert is not accepted, in Alertmanager's words.
+/// Why a well-formed alert is invalid. Messages match Alertmanager's where it has the same check.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum AlertError {
     /// The alert ends before it starts.
@@ -399,16 +401,16 @@ pub enum AlertError {
     /// No label has a value.
     #[error("at least one label pair required")]
     NoLabels,
-    /// The name of a label is not valid in the mode in force.
+    /// A label name is invalid in the active matcher mode.
     #[error("invalid label set: invalid name {}", quote(.0))]
     LabelName(String),
-    /// The name of an annotation is not valid in the mode in force.
+    /// An annotation name is invalid in the active matcher mode.
     #[error("invalid annotations: invalid name {}", quote(.0))]
     AnnotationName(String),
-    /// The labels have more bytes than [`TEXTS_MAX`].
+    /// The labels exceed [`MAX_FIELD_BYTES`].
     #[error("the labels of the alert {} have {bytes} bytes, more than the {TEXTS_MAX} that there may be", quote(.name))]
     LabelsTooLong {
-        /// The label `alertname`, cut.
+        /// The `alertname` label, truncated.
         name: String,
         bytes: usize,
     },
@@ -421,8 +423,8 @@ impl PostedAlert {
         self.ends_at.is_none_or(|ends_at| ends_at > now)
     }
 
-    /// The alert that follows when this is accepted at `now`. A missing start is the end or now; a missing end is
-    /// `resolve_timeout` from now and marks the alert as timed out by us.
+    /// Validates the alert as received at `now`. A missing start defaults to the end, or to `now`.
+    /// A missing end defaults to `now + resolve_timeout` and sets the `timeout` flag.
     pub fn validate(
         self,
         now: Timestamp,
@@ -439,7 +441,7 @@ impl PostedAlert {
             return Err(AlertError::NoLabels);
         }
         let bad_name = |labels: &LabelSet| {
-            // Unless names are classic only the empty one is bad, which comes first.
+            // Outside classic mode only the empty name is invalid, and it sorts first.
             let count = if names == MatcherMode::Classic { usize::MAX } else { 1 };
             labels
                 .iter()

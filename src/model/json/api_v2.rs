@@ -1,5 +1,5 @@
-//! What API v2 sends and takes, by the names of its document; members in the order in which Alertmanager writes
-//! them. Reading ignores members that it does not know.
+//! The request and response types of API v2, named as in the OpenAPI specification. Fields are in
+//! Alertmanager's output order. Unknown fields are ignored.
 
 use std::collections::BTreeMap;
 
@@ -14,30 +14,30 @@ use crate::model::{MatchType, Silence, SilenceMatcher, Timestamp};
 /// Labels or annotations.
 pub type ApiLabelSet = BTreeMap<String, String>;
 
-/// An alert that the server shows.
+/// An alert as the API returns it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct GettableAlert {
-    /// What describes it.
+    /// The annotations.
     #[serde(default)]
     pub annotations: ApiLabelSet,
-    /// When it ends or ended.
+    /// When the alert ends or ended.
     pub ends_at: ApiTime,
-    /// The fingerprint of its labels, in hexadecimal digits.
+    /// The fingerprint of the labels, in hexadecimal.
     pub fingerprint: String,
-    /// The receivers that are notified.
+    /// The receivers that the alert is routed to.
     #[serde(default)]
     pub receivers: Vec<ReceiverReference>,
-    /// When it began.
+    /// When the alert started firing.
     pub starts_at: ApiTime,
-    /// Active, or suppressed and by what.
+    /// Whether the alert is suppressed, and by what.
     pub status: AlertStatus,
-    /// When the server heard of it last.
+    /// When the server last received the alert.
     pub updated_at: ApiTime,
-    /// Where it comes from.
+    /// A link to the alert's source. May be empty.
     #[serde(rename = "generatorURL", default, skip_serializing_if = "String::is_empty")]
     pub generator_url: String,
-    /// What identifies it.
+    /// The labels that identify the alert.
     pub labels: ApiLabelSet,
 }
 
@@ -48,7 +48,7 @@ pub struct ReceiverReference {
     pub name: String,
 }
 
-/// Whether an alert is notified, and if not why. Lists that an old server does not know are `None`.
+/// The suppression state of an alert. Lists that an older server omits are `None`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct AlertStatus {
@@ -62,63 +62,63 @@ pub struct AlertStatus {
     pub state: String,
 }
 
-/// An alert to add.
+/// An alert to post.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct PostableAlert {
-    /// What describes it.
+    /// The annotations.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub annotations: ApiLabelSet,
-    /// When it ends; by itself after the server's `resolve_timeout`.
+    /// When the alert ends. Defaults to the server's `resolve_timeout` from now.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ends_at: Option<ApiTime>,
-    /// When it began; now if not said.
+    /// When the alert started firing. Defaults to now.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub starts_at: Option<ApiTime>,
-    /// Where it comes from.
+    /// A link to the alert's source. May be empty.
     #[serde(rename = "generatorURL", skip_serializing_if = "String::is_empty")]
     pub generator_url: String,
-    /// What identifies it.
+    /// The labels that identify the alert.
     pub labels: ApiLabelSet,
 }
 
-/// A silence that the server shows.
+/// A silence as the API returns it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct GettableSilence {
-    /// Its id, a UUID.
+    /// The silence's UUID.
     pub id: String,
-    /// Whether it is in force.
+    /// Whether the silence is pending, active or expired.
     pub status: SilenceStatus,
-    /// When it was last changed.
+    /// When the silence was last updated.
     pub updated_at: ApiTime,
-    /// Whatever its creator noted.
+    /// Free-form metadata.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub annotations: ApiLabelSet,
-    /// Why it was made.
+    /// The reason for the silence.
     pub comment: String,
-    /// Who made it.
+    /// The author.
     pub created_by: String,
-    /// When it ends.
+    /// When the silence ends.
     pub ends_at: ApiTime,
-    /// Which alerts it silences.
+    /// The matchers that select the silenced alerts.
     pub matchers: Vec<ApiMatcher>,
-    /// When it begins.
+    /// When the silence starts.
     pub starts_at: ApiTime,
 }
 
-/// Whether a silence is in force.
+/// The state of a silence.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SilenceStatus {
     /// `pending`, `active` or `expired`.
     pub state: String,
 }
 
-/// A condition of a silence.
+/// A matcher of a silence.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ApiMatcher {
-    /// Whether a match is wanted, not its absence; servers before 0.22 do not say and mean yes.
+    /// False negates the matcher. Servers before 0.22 omit the field, which means true.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub is_equal: Option<bool>,
     /// Whether the value is a regular expression.
@@ -129,42 +129,42 @@ pub struct ApiMatcher {
     pub value: String,
 }
 
-/// A silence to create or change. What is missing is left to the server to refuse.
+/// A silence to create or update. The server validates that the required fields are set.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct PostableSilence {
-    /// The silence to change; a new one if there is none.
+    /// The silence to update, or `None` to create one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub id: Option<String>,
-    /// Whatever its creator noted.
+    /// Free-form metadata.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub annotations: Option<ApiLabelSet>,
-    /// Why it is made.
+    /// The reason for the silence.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub comment: Option<String>,
-    /// Who makes it.
+    /// The author.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub created_by: Option<String>,
-    /// When it ends.
+    /// When the silence ends.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ends_at: Option<ApiTime>,
-    /// Which alerts it silences.
+    /// The matchers that select the silenced alerts.
     #[serde(
         default,
         deserialize_with = "super::alerts::list",
         skip_serializing_if = "Option::is_none"
     )]
     pub matchers: Option<Vec<PostableMatcher>>,
-    /// When it begins.
+    /// When the silence starts.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub starts_at: Option<ApiTime>,
 }
 
-/// A condition of a silence to create. What is missing is left to the server to refuse.
+/// A matcher of a [`PostableSilence`]. The server validates that the required fields are set.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct PostableMatcher {
-    /// Whether a match is wanted, not its absence; yes if not said.
+    /// False negates the matcher. Defaults to true.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub is_equal: Option<bool>,
     /// Whether the value is a regular expression.
@@ -200,7 +200,8 @@ impl From<&GettableSilence> for PostableSilence {
 }
 
 impl GettableSilence {
-    /// A silence as it is shown at `now`: of its sets of matchers the first, since API v2 knows no others.
+    /// Converts a silence as of `now`. Only its first matcher set is included, because API v2
+    /// supports one.
     #[must_use]
     pub(crate) fn new(silence: &Silence, now: Timestamp) -> Self {
         Self {
@@ -219,7 +220,8 @@ impl GettableSilence {
 
 #[cfg(feature = "internals")]
 impl Silence {
-    /// For fuzz targets. A public `GettableSilence::new` would make `Silence` part of the library's API.
+    /// For fuzz targets. A public `GettableSilence::new` would make `Silence` part of the library's
+    /// API.
     #[must_use]
     pub fn to_gettable(&self, now: Timestamp) -> GettableSilence {
         GettableSilence::new(self, now)
@@ -266,8 +268,8 @@ impl From<GettableSilence> for Silence {
     }
 }
 
-/// Reads the body of `POST /api/v2/silences`, and checks what the API's document asks for, in the order of the members'
-/// names. The silence has no time of change; an empty id means that there is none.
+/// Decodes the body of `POST /api/v2/silences` and checks the required fields in alphabetical
+/// order, as Alertmanager does. `updated_at` is zero, and `id` is empty for a new silence.
 pub fn decode_silence(body: &[u8]) -> Result<Silence, RequestError> {
     let posted: PostableSilence = decode("silence", body)?.unwrap_or_default();
     let comment = posted.comment.ok_or_else(|| RequestError::required("comment"))?;
@@ -302,49 +304,49 @@ pub fn decode_silence(body: &[u8]) -> Result<Silence, RequestError> {
     })
 }
 
-/// What the server says of itself.
+/// The response of `GET /api/v2/status`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct AlertmanagerStatus {
-    /// The cluster as it sees it.
+    /// The server's view of the cluster.
     pub cluster: ClusterStatus,
-    /// Its configuration.
+    /// The active configuration.
     pub config: AlertmanagerConfig,
-    /// Since when it runs.
+    /// When the server started.
     pub uptime: ApiTime,
-    /// Which program it is.
+    /// The server's build information.
     pub version_info: VersionInfo,
 }
 
-/// A cluster as one of its members sees it.
+/// One peer's view of the cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterStatus {
-    /// The member's own name; empty without clustering.
+    /// The peer's own name. Empty if clustering is disabled.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub name: String,
-    /// All members. `None` where an old server without clustering does not say.
+    /// All peers. Older servers omit the list if clustering is disabled.
     pub peers: Option<Vec<PeerStatus>>,
     /// `ready`, `settling` or `disabled`.
     pub status: String,
 }
 
-/// A member of a cluster.
+/// A cluster peer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PeerStatus {
     /// `IP:PORT`
     pub address: String,
-    /// Its name.
+    /// The peer's name.
     pub name: String,
 }
 
 /// A server's configuration.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AlertmanagerConfig {
-    /// The text, without its secrets.
+    /// The configuration as YAML, with secrets redacted.
     pub original: String,
 }
 
-/// Which program a server is.
+/// A server's build information.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct VersionInfo {
@@ -354,7 +356,7 @@ pub struct VersionInfo {
     pub build_date: String,
     /// Who built it.
     pub build_user: String,
-    /// With which version of Go.
+    /// The Go version it was built with.
     pub go_version: String,
     /// The commit it was built from.
     pub revision: String,

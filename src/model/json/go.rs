@@ -1,4 +1,5 @@
-//! JSON as Go's `encoding/json` writes it: what services and clients have always got from Alertmanager.
+//! JSON output that is byte-identical to Go's `encoding/json`, which is what services and clients
+//! receive from Alertmanager.
 
 use std::io;
 
@@ -7,8 +8,7 @@ use serde_json::ser::{Formatter, Serializer};
 
 use crate::model::LabelSet;
 
-/// Writes a value with Go's escapes and numbers. Members stand in the order of the fields, those of a map in the
-/// order of their names.
+/// Writes a value with Go's string escapes and number format.
 pub fn write_json<T: Serialize + ?Sized>(
     value: &T,
     writer: impl io::Write,
@@ -16,14 +16,14 @@ pub fn write_json<T: Serialize + ?Sized>(
     value.serialize(&mut Serializer::with_formatter(writer, Go))
 }
 
-/// Appends a value that has a form in JSON.
+/// Appends a value whose serialization cannot fail.
 pub fn push_json<T: Serialize + ?Sized>(value: &T, json: &mut Vec<u8>) {
     let written = write_json(value, json);
     debug_assert!(written.is_ok(), "{written:?}");
 }
 
-/// Appends labels as an object. Few have anything to escape: to write them as they are, and then to look at all of it at
-/// once, saves a third of what a list of alerts costs.
+/// Appends labels as a JSON object. Few labels need escaping, so this writes them raw, scans the
+/// result once and starts over if necessary. That saves a third of the time to list alerts.
 pub fn push_labels(labels: &LabelSet, json: &mut Vec<u8>) {
     let (begin, mut quotes) = (json.len(), 0);
     for (name, value) in labels {
@@ -41,10 +41,10 @@ pub fn push_labels(labels: &LabelSet, json: &mut Vec<u8>) {
     }
 }
 
-/// How many bytes one may become.
+/// The maximum length of one escaped byte (`\u0000`).
 pub const LONGEST_ESCAPE: usize = 6;
 
-/// How long a text is in JSON at most.
+/// Returns an upper limit for the length of `text` after JSON escaping.
 #[must_use]
 pub fn escaped_len(text: &str) -> usize {
     text.len() + count_escaped(text.as_bytes()) * (LONGEST_ESCAPE - 1)
@@ -62,18 +62,19 @@ fn count_escaped(bytes: &[u8]) -> usize {
     bytes.chunks(128).map(count).sum()
 }
 
-/// Appends a text. Most need only Go's own escapes, such as the `&` of each generator URL: a tenth of a list of alerts.
+/// Appends a JSON string. Most strings need only Go's HTML escapes, such as the `&` in a generator
+/// URL. Skipping the general path for them saves 10% when listing alerts.
 pub fn push_text(text: &str, json: &mut Vec<u8>) {
     if position(text.as_bytes(), is_escaped_by_all).is_some() {
         return push_json(text, json);
     }
     json.push(b'"');
-    // Memory takes everything.
+    // Writing to a `Vec` cannot fail.
     let _ = Go.write_string_fragment(json, text);
     json.push(b'"');
 }
 
-/// Where the first such byte is. Sixteen are passed over at a time.
+/// Finds the first matching byte, testing 16 bytes at a time.
 #[inline]
 fn position(bytes: &[u8], is_it: impl Fn(u8) -> bool) -> Option<usize> {
     let has_none = |chunk: &&[u8; 16]| !chunk.iter().fold(false, |has, byte| has | is_it(*byte));
@@ -86,7 +87,7 @@ fn is_escaped_by_all(byte: u8) -> bool {
     (byte < b' ') | (byte == b'"') | (byte == b'\\')
 }
 
-/// U+2028 and U+2029 begin with 0xe2. Without branches many bytes are looked at at once.
+/// 0xe2 is the first byte of U+2028 and U+2029. The test is branchless so that it vectorizes.
 #[inline]
 fn is_escaped_by_go(byte: u8) -> bool {
     (byte == b'<') | (byte == b'>') | (byte == b'&') | (byte == 0xe2)

@@ -1,4 +1,4 @@
-//! API v2's JSON, both ways, and JSON as Go writes it.
+//! Encodes and decodes the JSON of API v2.
 
 mod alerts;
 mod api_v2;

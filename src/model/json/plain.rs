@@ -1,8 +1,9 @@
-//! Alerts as programs in Go write them: no blanks, labels in the order of their names, nothing unknown, nothing wrong. To read
-//! just these takes half the time. Whatever else there is in a body leaves all of it to `alerts`, which alone says
-//! what is refused and why.
+//! A fast path for pushes as Go programs encode them: no whitespace, sorted labels, and no unknown
+//! or invalid fields. It takes half the time of the general decoder. Any other body falls back to
+//! that decoder, which produces all error messages.
 //!
-//! The alerts of one rule come together and are much alike. What is written as in the alert before is not read again.
+//! Consecutive alerts usually come from one rule, so values that are byte-identical to the previous
+//! alert's are reused without parsing.
 
 use std::borrow::Cow;
 use std::ops::Range;
@@ -14,12 +15,12 @@ use super::alerts::{MOST_ALERTS, PostedAlert, TEXTS_MAX, is_uri};
 use crate::model::labels::SortedLabels;
 use crate::model::{LabelSet, Timestamp};
 
-/// The most bytes of an alert: nothing of such a one has to be cut.
+/// Alerts up to this size never need truncated annotations.
 const LONGEST: usize = TEXTS_MAX / 2;
-/// The most bytes of a body: it may have to be read twice.
+/// Limits the wasted work when a body falls back and is parsed twice.
 const LARGEST: usize = 4 << 20;
 
-/// The alerts of a body, if it is plain.
+/// Decodes a body, or returns `None` if it needs the general decoder.
 pub(super) fn decode(body: &[u8]) -> Option<Vec<PostedAlert>> {
     let body = body.strip_suffix(b"\n").unwrap_or(body);
     if body.len() > LARGEST || body.iter().copied().fold(u8::MAX, u8::min) < b' ' {
@@ -36,7 +37,7 @@ pub(super) fn decode(body: &[u8]) -> Option<Vec<PostedAlert>> {
     None
 }
 
-/// The alert before.
+/// The parsed values of the previous alert.
 #[derive(Default)]
 struct Before<'a> {
     labels: Set<'a>,
@@ -46,7 +47,7 @@ struct Before<'a> {
     url: Option<Written<'a, Arc<str>>>,
 }
 
-/// Its labels or annotations: of each the name, and its place in the set.
+/// The previous alert's labels or annotations: each name with its byte range in the packed set.
 struct Set<'a> {
     sorted: SortedLabels<'a>,
     labels: Vec<Written<'a, (&'a str, Range<usize>)>>,
@@ -58,7 +59,8 @@ impl Default for Set<'_> {
     }
 }
 
-/// A piece of the body that ends with a quote, and what it means.
+/// A parsed value with its source text. The text ends with a quote, so a prefix match is an exact
+/// match.
 struct Written<'a, T> {
     text: &'a str,
     value: T,
@@ -101,7 +103,8 @@ impl<'a> Reader<'a> {
         })
     }
 
-    /// To take over the labels that are as in the set before saves a ninth of the instructions for a repeat.
+    /// Parses a label set. Copying unchanged labels from the previous set saves a ninth of the
+    /// instructions for a resent alert.
     fn set(&mut self, set: &mut Set<'a>, is_plain: impl Fn(&str) -> bool) -> Option<LabelSet> {
         let (sorted, labels, mut count) = (&mut set.sorted, &mut set.labels, 0);
         self.object(|reader| {
@@ -127,7 +130,7 @@ impl<'a> Reader<'a> {
         Some(sorted.finish())
     }
 
-    /// What `read` gives, unless it is written as `before`.
+    /// Reuses the `previous` value if the input is identical, and otherwise calls `read`.
     fn like<T: Clone>(
         &mut self,
         before: &mut Option<Written<'a, T>>,
@@ -153,7 +156,7 @@ impl<'a> Reader<'a> {
         self.text().filter(|url| is_uri(url)).map(Arc::from)
     }
 
-    /// `member` reads each name with its value.
+    /// Parses an object. `field` consumes each name and value.
     fn object(&mut self, mut member: impl FnMut(&mut Self) -> Option<()>) -> Option<()> {
         self.rest = self.rest.strip_prefix('{')?;
         let mut has_more = !self.rest.starts_with('}');
@@ -174,7 +177,7 @@ impl<'a> Reader<'a> {
         self.unescaped().map(Cow::Borrowed).or_else(|| self.escaped().map(Cow::Owned))
     }
 
-    /// A text without escapes; of another nothing is taken.
+    /// Consumes a string without escapes. Leaves the input untouched if it has any.
     #[inline]
     fn unescaped(&mut self) -> Option<&'a str> {
         let inside = self.rest.strip_prefix('"')?;
@@ -196,13 +199,14 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// Where the first quote or backslash is. Most texts are so short that to call a search costs more than to look at their first
-/// sixteen bytes as one number. With the times that are read only once, some 7 % of the instructions for an alert.
+/// Finds the first quote or backslash. Most strings are so short that testing their first 16 bytes
+/// as one integer beats calling `memchr`. Together with reusing timestamps, this saves about 7% of
+/// the instructions per alert.
 #[inline]
 fn end_of_text(bytes: &[u8]) -> Option<usize> {
     const ONES: u128 = u128::MAX / 0xff;
     let first = bytes.first_chunk().map_or(0, |first| u128::from_le_bytes(*first));
-    // The lowest bit that is set lies in the first byte that is equal.
+    // The lowest set bit is in the first matching byte.
     let equal = |byte: u8| {
         let zeros = first ^ (ONES * u128::from(byte));
         zeros.wrapping_sub(ONES) & !zeros & (ONES << 7)

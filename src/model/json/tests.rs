@@ -4,7 +4,7 @@ use std::time::Duration;
 use super::*;
 use crate::model::{Alert, LabelSet, MatcherMode, Silence, Timestamp};
 
-/// The answer to a body that is refused: status, code and message.
+/// Returns the status, code and message for a rejected body, or the number of accepted alerts.
 fn refusal(body: &str) -> String {
     match decode_alerts(body.as_bytes()) {
         Ok(alerts) => format!("accepted {}", alerts.len()),

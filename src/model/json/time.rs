@@ -1,4 +1,4 @@
-//! Times as API v2 carries them: with the zone in which they were sent.
+//! API v2 timestamps, which keep their UTC offset.
 
 use std::fmt;
 use std::time::Duration;
@@ -9,8 +9,9 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use super::alerts::Text;
 use crate::model::{TimeError, Timestamp};
 
-/// A point in time and its zone. Alertmanager keeps the zone that a client sent and uses its own for the times
-/// that it sets; amtool shows them so. Compares by zone too: compare [`Self::at`] to know what is earlier.
+/// A timestamp with its UTC offset. Alertmanager keeps the offset that a client sent and uses its
+/// own for the times it sets, and amtool prints them that way. Equality includes the offset, so
+/// compare [`Self::at`] to compare instants.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ApiTime {
     /// The point in time.
@@ -26,21 +27,22 @@ impl ApiTime {
         Self { at, offset: None }
     }
 
-    /// Reads the forms that the API accepts ([`Timestamp::parse`]).
+    /// Parses the formats that the API accepts ([`Timestamp::parse`]).
     ///
     /// # Errors
     ///
-    /// The text is no time.
+    /// `text` is not a valid timestamp.
     pub fn parse(text: &str) -> Result<Self, TimeError> {
         let (at, offset) = Timestamp::parse_with_offset(text)?;
         Ok(Self { at, offset })
     }
 
-    /// Reads RFC 3339 as Go's `time.Parse` does: date, `T`, time with seconds, and `Z` or an offset with a colon.
+    /// Parses RFC 3339 as strictly as Go's `time.Parse`: a date, `T`, a time with seconds, and `Z`
+    /// or an offset with a colon.
     ///
     /// # Errors
     ///
-    /// The text is no such time.
+    /// `text` has any other format.
     pub fn parse_rfc3339(text: &str) -> Result<Self, Rfc3339Error> {
         let bytes = text.as_bytes();
         let has_seconds = bytes.get(10) == Some(&b'T') && bytes.get(16) == Some(&b':');
@@ -51,8 +53,7 @@ impl ApiTime {
         parsed.ok_or_else(|| Rfc3339Error(text.chars().take(64).collect()))
     }
 
-    /// The date and time of day that a clock in this zone shows, as `2006-01-02T15:04:05.999999999` with as many
-    /// decimals as are needed.
+    /// Formats the local date and time as `2006-01-02T15:04:05.999999999`, without trailing zeros.
     #[must_use]
     pub fn local(self) -> String {
         let mut text = self.shifted().to_string();
@@ -67,7 +68,7 @@ impl ApiTime {
     }
 }
 
-/// A text that is no RFC 3339 time.
+/// A string that is not an RFC 3339 timestamp.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0:?} is not a time: expected RFC 3339, such as 2006-01-02T15:04:05-07:00")]
 pub struct Rfc3339Error(String);

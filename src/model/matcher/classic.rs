@@ -3,8 +3,8 @@
 use super::parse::Written;
 use super::{MatchType, MatcherError};
 
-/// Reads a list. One brace is cut from each end, whether or not the other is there; commas in double quotes do
-/// not separate.
+/// Parses a list. A leading and a trailing brace are stripped independently. Commas inside double
+/// quotes do not separate matchers.
 pub(super) fn parse_list(input: &str) -> Result<Vec<Written>, MatcherError> {
     let input = input.strip_prefix('{').unwrap_or(input);
     let input = input.strip_suffix('}').unwrap_or(input);
@@ -18,7 +18,7 @@ pub(super) fn parse_list(input: &str) -> Result<Vec<Written>, MatcherError> {
                 pieces.push(&input[start..place]);
                 start = place + 1;
             }
-            // A comma in quotes leaves an escape before it in force.
+            // A quoted comma does not reset a pending escape.
             ',' => {}
             '"' if escaped => escaped = false,
             '"' => quoted = !quoted,
@@ -33,7 +33,8 @@ pub(super) fn parse_list(input: &str) -> Result<Vec<Written>, MatcherError> {
     pieces.into_iter().map(parse_one).collect()
 }
 
-/// Reads one matcher: a classic name, which may hold colons, an operator, and a value with or without quotes.
+/// Parses one matcher: a legacy name (colons are allowed), an operator and an optionally quoted
+/// value.
 pub(super) fn parse_one(input: &str) -> Result<Written, MatcherError> {
     let (name, kind, raw) =
         split(input).ok_or_else(|| MatcherError(format!("bad matcher format: {input}")))?;
@@ -68,8 +69,8 @@ fn is_space(character: char) -> bool {
     matches!(character, '\t' | '\n' | '\u{c}' | '\r' | ' ')
 }
 
-/// The value: `\n`, `\"` and `\\` are escapes, any other backslash is itself. `None` if a quote stands where none
-/// may.
+/// Unescapes `\n`, `\"` and `\\`, and keeps any other backslash. Returns `None` for a misplaced
+/// quote.
 fn unescape(raw: &str) -> Option<String> {
     let (inner, mut opened) = raw.strip_prefix('"').map_or((raw, false), |inner| (inner, true));
     let mut value = String::with_capacity(inner.len());

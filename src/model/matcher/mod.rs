@@ -1,7 +1,7 @@
-//! Matchers: conditions on one label, as silences, routes, inhibition rules and filters use them.
+//! Label matchers, as used by silences, routes, inhibition rules and filters.
 //!
-//! Alertmanager has two grammars for them, the classic one and the UTF-8 one, and three modes that say which
-//! rules ([`MatcherMode`]). A missing label is the empty text.
+//! Alertmanager has two matcher grammars, classic and UTF-8. [`MatcherMode`] selects between them.
+//! A missing label matches like an empty one.
 
 mod classic;
 mod parse;
@@ -22,7 +22,7 @@ use super::{Allowance, LabelSet, Regex, RegexError, quote};
 pub use parse::{MatcherError, MatcherMode, MatcherNotice};
 pub use selector::parse_selector;
 
-/// How a matcher compares; in the order in which matchers sort.
+/// A matcher's operator. Variants are in sort order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum MatchType {
     /// `=`
@@ -53,7 +53,7 @@ impl MatchType {
         matches!(self, Self::Regex | Self::NotRegex)
     }
 
-    /// Whether a match is wanted (`=`, `=~`), not its absence.
+    /// Returns true for `=` and `=~`.
     #[must_use]
     pub fn is_positive(self) -> bool {
         matches!(self, Self::Equal | Self::Regex)
@@ -76,13 +76,13 @@ pub struct Matcher {
 }
 
 impl Matcher {
-    /// A matcher; an error if `value` has to be a regular expression and is none.
+    /// Creates a matcher. Fails if a regex operator has an invalid pattern.
     pub fn new(kind: MatchType, name: &str, value: &str) -> Result<Self, RegexError> {
         let regex = kind.is_regex().then(|| Regex::matcher(value)).transpose()?;
         Ok(Self { kind, name: SmolStr::new(name), value: SmolStr::new(value), regex })
     }
 
-    /// Like [`Self::new`], for a matcher from outside, which must not cost more than is left of `allowance`.
+    /// Like [`Self::new`], for untrusted input. Compiling the regex is charged to `allowance`.
     pub fn from_outside(
         kind: MatchType,
         name: &str,
@@ -93,7 +93,6 @@ impl Matcher {
         Ok(Self { kind, name: SmolStr::new(name), value: SmolStr::new(value), regex })
     }
 
-    /// How it compares.
     #[must_use]
     pub fn kind(&self) -> MatchType {
         self.kind
@@ -116,8 +115,8 @@ impl Matcher {
         self.regex.as_ref()
     }
 
-    /// Whether a label with this value matches. Where that would take too long to say ([`Regex::try_match`]), it does not,
-    /// whatever the operator.
+    /// Returns true if `value` matches. If the regex is too expensive to evaluate
+    /// ([`Regex::try_match`]), the result is false for both `=~` and `!~`.
     #[must_use]
     pub fn matches_value(&self, value: &str) -> bool {
         let found = match &self.regex {
@@ -127,23 +126,22 @@ impl Matcher {
         found == Some(self.kind.is_positive())
     }
 
-    /// Whether the label set matches; a missing label is the empty text.
+    /// Returns true if the label set matches. A missing label counts as empty.
     #[must_use]
     pub fn matches(&self, labels: &LabelSet) -> bool {
         self.matches_value(labels.get(&self.name).unwrap_or_default())
     }
 
-    /// What [`Self::matches`] may cost ([`Regex::work`]).
+    /// Estimates the worst-case cost of [`Self::matches`], in the units of [`Regex::work`].
     #[must_use]
     pub fn work(&self, labels: &LabelSet) -> u64 {
         let automaton = self.regex.as_ref().filter(|regex| regex.steps() > 0);
-        // To find the label all are gone through.
+        // Finding the label scans the whole set.
         labels.as_packed().len() as u64 / 32
             + automaton.map_or(0, |regex| regex.work(labels.get(&self.name).unwrap_or_default()))
     }
 
-    /// Whether the label set passes this matcher as a filter of the API, where an empty value asks whether the
-    /// label is there at all.
+    /// Applies the matcher as an API filter, where an empty value tests whether the label exists.
     #[must_use]
     pub fn passes_filter(&self, labels: &LabelSet) -> bool {
         let value = labels.get(&self.name);
@@ -172,8 +170,8 @@ impl fmt::Display for Matcher {
     }
 }
 
-/// `name="value"`; with a name that needs quotes both are quoted as in Go, else the value escapes only backslash, line
-/// feed and quote.
+/// Writes `name="value"`. If the name needs quotes, both parts use Go quoting. Otherwise only
+/// backslashes, newlines and quotes in the value are escaped.
 pub(super) fn write_matcher(
     f: &mut fmt::Formatter<'_>,
     name: &str,
@@ -198,7 +196,7 @@ pub(super) fn write_matcher(
     write!(f, "{rest}\"")
 }
 
-/// White space or a character with a meaning in matchers.
+/// Returns true for whitespace and for characters that are part of the matcher syntax.
 fn is_reserved(character: char) -> bool {
     character.is_whitespace() || "{}!=~,\\\"'`".contains(character)
 }
@@ -208,24 +206,21 @@ fn is_reserved(character: char) -> bool {
 pub struct Matchers(Vec<Matcher>);
 
 impl Matchers {
-    /// The matchers in their order.
     pub fn iter(&self) -> std::slice::Iter<'_, Matcher> {
         self.0.iter()
     }
 
-    /// The matchers in their order.
     #[must_use]
     pub fn as_slice(&self) -> &[Matcher] {
         &self.0
     }
 
-    /// Whether there is none, so that every label set matches.
+    /// An empty list matches every label set.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// How many there are.
     #[must_use]
     pub fn len(&self) -> usize {
         self.0.len()
@@ -236,13 +231,14 @@ impl Matchers {
         self.0.sort();
     }
 
-    /// Whether the label set matches all.
+    /// Returns true if every matcher matches.
     #[must_use]
     pub fn matches(&self, labels: &LabelSet) -> bool {
         self.0.iter().all(|matcher| matcher.matches(labels))
     }
 
-    /// [`Self::passes_filter`], for labels as [`format_label_set`](super::format_label_set) writes them.
+    /// Like [`Self::passes_filter`], for labels formatted by
+    /// [`format_label_set`](crate::model::format_label_set).
     #[must_use]
     pub fn passes_written(&self, labels: &str) -> bool {
         let Ok(labels) = MatcherMode::default().parse_list(labels) else { return false };
@@ -251,7 +247,7 @@ impl Matchers {
         )
     }
 
-    /// Whether the label set passes all as filters of the API ([`Matcher::passes_filter`]).
+    /// Returns true if the label set passes [`Matcher::passes_filter`] for every matcher.
     #[must_use]
     pub fn passes_filter(&self, labels: &LabelSet) -> bool {
         self.0.iter().all(|matcher| matcher.passes_filter(labels))

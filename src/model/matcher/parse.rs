@@ -1,14 +1,14 @@
-//! Reading matchers: the modes, and what falls back to which grammar.
+//! Matcher modes, and the fallback from the UTF-8 grammar to the classic one.
 
 use super::{MatchType, Matcher, Matchers, classic, utf8};
 use crate::model::{Allowance, RegexError, is_legacy_label_name};
 
-/// Why a text is no matcher, or no list of matchers, in Alertmanager's words.
+/// A matcher syntax error. The messages match Alertmanager's.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct MatcherError(pub(super) String);
 
-/// Which grammar reads matchers and which label names are valid (`--enable-feature`).
+/// Selects the matcher grammar and the valid label names (`--enable-feature`).
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum MatcherMode {
     /// Both grammars are tried and the classic one wins where they differ; names are UTF-8.
@@ -20,31 +20,30 @@ pub enum MatcherMode {
     Utf8Strict,
 }
 
-/// What was read, and what an operator should know about it.
+/// A parse result with an optional warning.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Parsed<T> {
-    /// The matcher or the matchers.
     pub value: T,
-    /// Something to warn about, in [`MatcherMode::Fallback`] only.
+    /// Set only in [`MatcherMode::Fallback`].
     pub notice: Option<MatcherNotice>,
 }
 
-/// Why a text should be written differently.
+/// A warning that the input should be rewritten.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum MatcherNotice {
-    /// The UTF-8 grammar refuses it; the classic one was used.
+    /// The UTF-8 grammar rejects the input, so the classic one was used.
     Incompatible {
-        /// What the UTF-8 grammar says.
+        /// The UTF-8 grammar's error.
         error: MatcherError,
-        /// A text that both read in the same way.
+        /// An equivalent input that both grammars accept.
         suggestion: String,
     },
-    /// Both grammars accept it and read it differently; the classic reading was used.
+    /// The grammars interpret the input differently, and the classic result was used.
     Disagreement,
 }
 
 impl MatcherMode {
-    /// Whether `name` may be the name of a label or an annotation.
+    /// Returns true if `name` is a valid label or annotation name.
     #[must_use]
     pub fn is_label_name(self, name: &str) -> bool {
         match self {
@@ -53,12 +52,12 @@ impl MatcherMode {
         }
     }
 
-    /// Reads a list of matchers, with or without braces, as configuration files have them.
+    /// Parses a list of matchers with optional braces, as in config files.
     pub fn parse_list(self, input: &str) -> Result<Parsed<Matchers>, MatcherError> {
         self.parse_list_by(input, &mut compile_freely)
     }
 
-    /// Like [`Self::parse_list`], for a file from outside, whose expressions must not cost more than is left of `allowance`.
+    /// Like [`Self::parse_list`], for untrusted input. Compiling regexes is charged to `allowance`.
     pub fn parse_list_within(
         self,
         input: &str,
@@ -70,12 +69,12 @@ impl MatcherMode {
         self.parse_list_by(input, &mut compile)
     }
 
-    /// Reads one matcher, as the command line has them.
+    /// Parses one matcher, as given on the command line.
     pub fn parse_one(self, input: &str) -> Result<Parsed<Matcher>, MatcherError> {
         self.parse_one_by(input, &mut compile_freely)
     }
 
-    /// Reads one matcher of a request, whose expressions must not cost more than is left of `allowance`.
+    /// Parses one matcher from an API request. Compiling its regex is charged to `allowance`.
     pub fn parse_filter(
         self,
         input: &str,
@@ -87,7 +86,7 @@ impl MatcherMode {
         self.parse_one_by(input, &mut compile).map(|parsed| parsed.value)
     }
 
-    /// Reads a list of matchers of a request, with or without braces, as [`Self::parse_filter`] reads one.
+    /// Like [`Self::parse_filter`], for a list with optional braces.
     pub fn parse_filters(
         self,
         input: &str,
@@ -155,7 +154,7 @@ impl MatcherMode {
     }
 }
 
-/// A matcher as it is written, before its expression is compiled.
+/// A parsed matcher whose regex has not been compiled yet.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Written {
     pub(super) kind: MatchType,
@@ -169,7 +168,7 @@ fn compile_freely(written: &Written) -> Result<Matcher, RegexError> {
     Matcher::new(written.kind, &written.name, &written.value)
 }
 
-/// What the UTF-8 grammar says first of an expression that is none.
+/// The prefix that Alertmanager's UTF-8 parser adds to regex errors.
 const OF_UTF8: &str = "failed to create matcher: ";
 
 fn compiled(

@@ -1,4 +1,5 @@
-//! Alerts as users name them in arguments: `DiskFull`, `team=db` or, as in PromQL, `DiskFull{team="db"}`.
+//! Alert selectors in command arguments: `DiskFull`, `team=db` or PromQL-style
+//! `DiskFull{team="db"}`.
 
 use super::{Matcher, MatcherError, MatcherMode};
 use crate::model::quote;

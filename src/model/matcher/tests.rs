@@ -4,7 +4,7 @@ const CLASSIC: MatcherMode = MatcherMode::Classic;
 const UTF8: MatcherMode = MatcherMode::Utf8Strict;
 const FALLBACK: MatcherMode = MatcherMode::Fallback;
 
-/// The list as text, with values as Rust prints them, or the error.
+/// Formats the parsed list, or the error.
 fn list(mode: MatcherMode, input: &str) -> String {
     match mode.parse_list(input) {
         Ok(parsed) => {

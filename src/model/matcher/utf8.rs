@@ -1,8 +1,8 @@
-//! The UTF-8 grammar (Alertmanager's `matcher/parse`), with its error texts; columns count characters from 0.
+//! The UTF-8 matcher grammar, with Alertmanager's error messages. Columns count characters from 0.
 //!
 //! ```text
-//! list    = [ "{" ] [ matcher { "," matcher } [ "," ] ] [ "}" ]     both braces or none
-//! matcher = text ( "=" | "!=" | "=~" | "!~" ) text                  text is quoted as in Go, or bare
+//! list    = [ "{" ] [ matcher { "," matcher } [ "," ] ] [ "}" ]   both braces or none
+//! matcher = text ( "=" | "!=" | "=~" | "!~" ) text                text is Go-quoted or bare
 //! ```
 
 use super::parse::Written;
@@ -17,7 +17,7 @@ const NO_OPERATOR: &str = "expected an operator such as '=', '!=', '=~' or '!~'"
 const NO_VALUE: &str = "expected label value";
 const NO_END: &str = "expected end of input";
 
-/// Reads one matcher.
+/// Parses exactly one matcher.
 pub(super) fn parse_one(input: &str) -> Result<Written, MatcherError> {
     let mut matchers = parse_list(input)?;
     match (matchers.len(), matchers.pop()) {
@@ -27,7 +27,6 @@ pub(super) fn parse_one(input: &str) -> Result<Written, MatcherError> {
     }
 }
 
-/// Reads a list.
 pub(super) fn parse_list(input: &str) -> Result<Vec<Written>, MatcherError> {
     let mut parser = Parser { lexer: Lexer { input, place: 0, column: 0 } };
     parser.list().map_err(MatcherError)
@@ -47,7 +46,7 @@ enum Kind {
 struct Token<'a> {
     kind: Kind,
     text: &'a str,
-    /// The columns where it begins and where it ends.
+    /// The start and end columns.
     columns: (usize, usize),
 }
 
@@ -70,7 +69,7 @@ fn located((start, end): (usize, usize), text: &str, what: &str) -> String {
 struct Lexer<'a> {
     input: &'a str,
     place: usize,
-    /// Characters before `place`.
+    /// The number of characters before `offset`.
     column: usize,
 }
 
@@ -79,7 +78,7 @@ impl<'a> Lexer<'a> {
         self.input.get(self.place..).unwrap_or_default()
     }
 
-    /// Takes the next `length` bytes, and tells where in columns they stand.
+    /// Consumes `length` bytes and returns them with their column range.
     fn take(&mut self, length: usize) -> (&'a str, (usize, usize)) {
         let text = self.rest().get(..length).unwrap_or_default();
         let start = self.column;
@@ -132,7 +131,7 @@ impl<'a> Lexer<'a> {
     }
 }
 
-/// The length of the quoted text at the start of `text`, with its quotes.
+/// Returns the length of the quoted string at the start of `text`, including the quotes.
 fn quoted_length(text: &str) -> Option<usize> {
     let mut escaped = false;
     for (place, byte) in text.bytes().enumerate().skip(1) {
@@ -175,7 +174,7 @@ impl<'a> Parser<'a> {
         ahead.scan()
     }
 
-    /// The next token if it is of the wanted kind; else an error that ends in `what`.
+    /// Consumes a token of the wanted kind, or fails with a message that ends in `what`.
     fn expect(&mut self, what: &str, wanted: impl Fn(Kind) -> bool) -> Result<Token<'a>, String> {
         let error = match self.lexer.scan() {
             Ok(Some(token)) if wanted(token.kind) => return Ok(token),
@@ -195,7 +194,7 @@ impl<'a> Parser<'a> {
         Ok(Written { kind, name, value })
     }
 
-    /// Reads the comma after a matcher, if there is one, and tells whether another matcher follows.
+    /// Consumes an optional comma and returns true if another matcher follows.
     fn next_matcher_follows(&mut self) -> Result<bool, String> {
         match self.peek().map_err(|error| format!("{error}: {NO_COMMA}"))? {
             None => return Ok(false),

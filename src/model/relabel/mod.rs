@@ -1,7 +1,7 @@
-//! Relabelling: rules that change or drop label sets, with Prometheus's exact results (`model/relabel`).
+//! Relabeling, with the same results as Prometheus.
 //!
-//! [`RelabelConfig`] is a rule as a file writes it; [`RelabelConfig::compile`] checks it and gives the
-//! [`RelabelRule`] that [`relabel`] runs.
+//! [`RelabelConfig`] is a rule as configured. [`RelabelConfig::compile`] validates it and returns
+//! the [`RelabelRule`] that [`relabel`] applies.
 
 mod rule;
 
@@ -87,7 +87,7 @@ impl FromStr for RelabelAction {
 /// Which label names are valid (`global.metric_name_validation_scheme`).
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
 pub enum NameValidation {
-    /// Any text that is not empty.
+    /// Any non-empty string.
     #[default]
     Utf8,
     /// `[a-zA-Z_][a-zA-Z0-9_]*`.
@@ -105,24 +105,25 @@ impl NameValidation {
     }
 }
 
-/// A rule as it stands in a file: Prometheus's defaults, overwritten by what the file gives. A key without a
-/// value gives the empty text or zero, and as `regex` the expression that matches only the empty text.
+/// A rule as configured, with Prometheus's defaults applied. A null key gives an empty string or
+/// zero, and a null `regex` matches only the empty string.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RelabelConfig {
-    /// The labels whose values are joined; `None` if the key is absent, which differs from an empty list.
+    /// The labels whose values are joined; `None` if the key is absent, which differs from an empty
+    /// list.
     pub source_labels: Option<Vec<SmolStr>>,
-    /// What stands between them.
+    /// The separator between the joined values.
     pub separator: String,
-    /// What the joined value, or a label's name, has to match; `None` is the default `(.*)`, which differs from
-    /// the same text written out.
+    /// The pattern for the joined value or the label name. `None` is the default `(.*)`, which
+    /// validation distinguishes from an explicit `(.*)`.
     pub regex: Option<Regex>,
     /// For `hashmod`.
     pub modulus: u64,
     /// The label to set or compare.
     pub target_label: String,
-    /// What to set it to.
+    /// The template for the new value, or for the new name in `labelmap`.
     pub replacement: String,
-    /// What to do; `None` if the key has no value.
+    /// `None` if the key is null.
     pub action: Option<RelabelAction>,
 }
 
@@ -140,10 +141,9 @@ impl Default for RelabelConfig {
     }
 }
 
-/// Why a rule cannot be used, in Prometheus's words.
+/// An invalid rule. The messages match Prometheus's.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum RelabelError {
-    /// `action:` names none of the eleven.
     #[error("unknown relabel action {}", super::quote(.0))]
     UnknownAction(String),
     /// `action:` without a value.
@@ -155,22 +155,23 @@ pub enum RelabelError {
     /// An action that needs a target label has none.
     #[error("relabel configuration for {0} action requires 'target_label' value")]
     NoTarget(RelabelAction),
-    /// The target label is no label name.
+    /// The target is not a valid label name.
     #[error("{} is invalid 'target_label' for {action} action", super::quote(.target))]
     BadTarget { target: String, action: RelabelAction },
-    /// The replacement of a `labelmap` gives no label name.
+    /// The replacement of a `labelmap` cannot produce a valid label name.
     #[error("{} is invalid 'replacement' for {action} action", super::quote(.replacement))]
     BadReplacement { replacement: String, action: RelabelAction },
-    /// An action that has no use for a replacement has one.
+    /// `replacement` is set for an action that does not use it.
     #[error("'replacement' can not be set for {0} action")]
     NeedlessReplacement(RelabelAction),
-    /// `keepequal` and `dropequal` compare two values and nothing else.
+    /// `keepequal` or `dropequal` has a key other than `source_labels` and `target_label`.
     #[error("{0} action requires only 'source_labels' and `target_label`, and no other fields")]
     OnlyLabels(RelabelAction),
-    /// `labeldrop` and `labelkeep` look at names and nothing else.
+    /// `labeldrop` or `labelkeep` has a key other than `regex`.
     #[error("{0} action requires only 'regex', and no other fields")]
     OnlyRegex(RelabelAction),
-    /// The regular expression is none. Only the default can be at fault when a rule is compiled.
+    /// The default regex failed to compile. Configured regexes are compiled earlier, during
+    /// decoding.
     #[error(transparent)]
     Regex(#[from] RegexError),
 }
@@ -180,7 +181,7 @@ const DEFAULT_REPLACEMENT: &str = "$1";
 const DEFAULT_REGEX: &str = "(.*)";
 
 impl RelabelConfig {
-    /// Checks the rule as Prometheus does, in its order, and makes it ready to run.
+    /// Validates and compiles the rule. The first error is the one that Prometheus would report.
     pub fn compile(&self, names: NameValidation) -> Result<RelabelRule, RelabelError> {
         let action = self.action.ok_or(RelabelError::NoAction)?;
         self.check_target(action, names)?;
@@ -253,8 +254,9 @@ impl RelabelConfig {
     }
 }
 
-/// Whether a template can give a label name: with UTF-8 names any text that is not empty; else a letter, an
-/// underscore, `$name` or `${name}`, and after it these or digits (Prometheus's `relabelTargetLegacy`).
+/// Returns true if the template can produce a valid label name. With UTF-8 names, any non-empty
+/// template can. With legacy names, it may contain letters, underscores, `$name`, `${name}` and
+/// non-leading digits.
 fn is_name_template(template: &str, names: NameValidation) -> bool {
     if names == NameValidation::Utf8 {
         return !template.is_empty();

@@ -1,11 +1,11 @@
-//! Running rules.
+//! Applies relabeling rules.
 
 use smol_str::SmolStr;
 
 use super::{NameValidation, RelabelAction, RelabelConfig};
 use crate::model::{LabelSet, LabelSetBuilder, Regex, Replacement};
 
-/// A checked rule, ready to run.
+/// A validated and compiled rule.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RelabelRule {
     source_labels: Vec<SmolStr>,
@@ -20,14 +20,13 @@ pub struct RelabelRule {
     names: NameValidation,
 }
 
-/// What became of a label set.
+/// The result of relabeling a label set.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Relabelled {
-    /// It was kept, with these labels; they are the very set that was given if nothing changed.
+    /// The resulting labels. They share the input's allocation if nothing changed.
     Kept(LabelSet),
-    /// It was dropped.
     Dropped {
-        /// The rule that dropped it, counted from 0.
+        /// The index of the rule that dropped the set.
         rule: usize,
     },
 }
@@ -44,8 +43,8 @@ impl Relabelled {
     }
 }
 
-/// Runs `rules` over `labels` in order; the first drop ends it. Labels with an empty value count as absent and do
-/// not survive. Where nothing matches nothing is allocated, but for the text of a rule that joins several labels.
+/// Applies `rules` in order until one drops the set. Labels with empty values are removed. A rule
+/// that does not match allocates only if it joins several source labels.
 #[must_use]
 pub fn relabel(rules: &[RelabelRule], labels: &LabelSet) -> Relabelled {
     let mut builder = LabelSetBuilder::new(labels);
@@ -55,7 +54,7 @@ pub fn relabel(rules: &[RelabelRule], labels: &LabelSet) -> Relabelled {
     }
 }
 
-/// Runs `rules` over labels under construction and returns the number of the rule that dropped them.
+/// Applies `rules` to a builder. Returns the index of the rule that dropped the set, if any.
 pub fn relabel_builder(rules: &[RelabelRule], labels: &mut LabelSetBuilder) -> Option<usize> {
     rules.iter().position(|rule| !rule.apply(labels))
 }
@@ -80,7 +79,7 @@ impl RelabelRule {
         }
     }
 
-    /// Runs the rule and tells whether the labels are kept.
+    /// Returns false if the rule drops the set.
     fn apply(&self, labels: &mut LabelSetBuilder) -> bool {
         let target = self.target_label.as_str();
         match self.action {
@@ -132,7 +131,7 @@ impl RelabelRule {
         }
     }
 
-    /// Calls `look` with the joined values of the source labels.
+    /// Calls `visit` with the joined values of the source labels.
     fn with_value<R>(
         &self,
         labels: &LabelSetBuilder,
@@ -154,8 +153,8 @@ impl RelabelRule {
         }
     }
 
-    /// The label that `replace` sets; an empty value deletes. A target that comes out as no label name is passed
-    /// over in silence.
+    /// Returns the label that `replace` sets, where an empty value deletes it. As in Prometheus, a
+    /// target that expands to an invalid name is silently skipped.
     fn replaced(&self, value: &str) -> Option<(SmolStr, SmolStr)> {
         if let (Some(name), Some(replacement)) =
             (self.target.constant(), self.replacement.constant())
@@ -175,7 +174,7 @@ impl RelabelRule {
         Some((name, SmolStr::new(&text)))
     }
 
-    /// Walks the labels as they stood before; later writes to one name win.
+    /// Applies `labelmap` to a snapshot of the labels. If several map to one name, the last wins.
     fn map_labels(&self, labels: &mut LabelSetBuilder) {
         let mapped: Vec<(String, SmolStr)> = labels
             .iter()
@@ -202,7 +201,7 @@ impl RelabelRule {
     }
 }
 
-/// The last eight bytes of the md5 sum as a number, highest byte first.
+/// The last eight bytes of the MD5, as a big-endian integer.
 fn hash(value: &str) -> u64 {
     let sum = md5::compute(value);
     sum.0[8..].iter().fold(0, |number, byte| number << 8 | u64::from(*byte))
@@ -212,13 +211,13 @@ fn map_characters(text: &str, map: impl Fn(char) -> char) -> String {
     text.chars().map(map).collect()
 }
 
-/// Unicode's simple mapping, one character to one: `İ` becomes `i`, not two characters.
+/// Unicode's simple case mapping, as in Go: `İ` becomes `i`, not two characters.
 fn lower_character(character: char) -> char {
     if character == 'İ' { 'i' } else { single(character, character.to_lowercase()) }
 }
 
-/// Unicode's simple mapping, one character to one: `ß` stays. Greek letters with iota have a capital of one
-/// character besides the full mapping of two.
+/// Unicode's simple case mapping, as in Go: `ß` is unchanged. Greek letters with iota subscript
+/// have a one-character mapping that `char::to_uppercase` does not return.
 fn upper_character(character: char) -> char {
     match u32::from(character) {
         0x1f80..=0x1f87 | 0x1f90..=0x1f97 | 0x1fa0..=0x1fa7 => {

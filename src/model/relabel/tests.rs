@@ -1,7 +1,7 @@
 use super::*;
 use crate::model::{LabelSet, unquote};
 
-/// Reads `{a="x", b="y"}`.
+/// Parses `{a="x", b="y"}`.
 fn label_set(text: &str) -> LabelSet {
     let inner = text.strip_prefix('{').and_then(|text| text.strip_suffix('}')).unwrap();
     inner
@@ -11,7 +11,7 @@ fn label_set(text: &str) -> LabelSet {
         .collect()
 }
 
-/// Reads `key=value key=value`.
+/// Parses `key=value key=value`.
 fn config(text: &str) -> RelabelConfig {
     let mut config = RelabelConfig::default();
     for (key, value) in text.split(' ').filter_map(|field| field.split_once('=')) {

@@ -8,12 +8,12 @@ pub struct Part {
     /// Which state: `sil` or `nfl`.
     #[prost(string, tag = "1")]
     pub key: String,
-    /// Its entries, each with its length in front.
+    /// The state's length-delimited entries.
     #[prost(bytes = "bytes", tag = "2")]
     pub data: Bytes,
 }
 
-/// Everything a node knows, as push/pulls carry it.
+/// A peer's complete state, as exchanged in a push/pull.
 #[derive(Clone, PartialEq, Eq, prost::Message)]
 pub struct FullState {
     /// One part for each state, in no particular order.
@@ -40,7 +40,7 @@ pub struct MemberlistMessage {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, prost::Enumeration)]
 #[repr(i32)]
 pub enum MessageKind {
-    /// The connection goes on as a stream.
+    /// The connection continues as a stream.
     Stream = 0,
     Packet = 1,
 }

@@ -1,4 +1,4 @@
-//! Between the protobuf of silences and log entries and the values that the engine works with.
+//! Converts silences and log entries to and from protobuf.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,44 +15,32 @@ use crate::model::{
     ReceiverValue, Silence, SilenceMatcher, Timestamp,
 };
 
-/// Why an entry says nothing that we can use.
+/// An entry that cannot be used.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum StateError {
-    /// Bytes that are not the message.
     #[error("not a valid message: {0}")]
     Protobuf(String),
-    /// A part without which it means nothing.
+    /// A required field is missing.
     #[error("invalid state: the {0} is missing")]
     Missing(&'static str),
-    /// A matcher of a type that nobody knows.
     #[error("silence {id:?}: unknown matcher type {number}")]
-    MatcherType {
-        /// The silence.
-        id: String,
-        /// The type's number.
-        number: i32,
-    },
+    MatcherType { id: String, number: i32 },
     /// Matchers that cannot be used.
     #[error("silence {id:?}: {reason}")]
-    Matchers {
-        /// The silence.
-        id: String,
-        /// Why.
-        reason: String,
-    },
-    /// A group key that is not UTF-8.
+    Matchers { id: String, reason: String },
     #[error("a group key is not valid UTF-8")]
     GroupKey,
-    /// A time that is none.
+    /// An invalid timestamp.
     #[error(transparent)]
     Entries(#[from] EntriesError),
 }
 
-/// An Alertmanager would take an acknowledgement for a silence. Among peers it asks for this label too, which no alert has.
+/// Alertmanager would treat an acknowledgement as a silence. On the wire it therefore gets an extra
+/// matcher for this label, which no alert has.
 const ONLY_FOR_TOCSIN: &str = "__tocsin_acknowledgement__";
 
-/// Reads a `MeshSilence`: the silence, and until when it is kept. Its bytes are kept with it if they hold what we do
-/// not know.
+/// Decodes a `MeshSilence` into the silence and its retention deadline. The original bytes are kept
+/// if they have unknown fields.
 pub fn decode_silence(bytes: &Bytes) -> Result<(Silence, Timestamp), StateError> {
     let mesh = MeshSilence::decode(bytes.clone())
         .map_err(|error| StateError::Protobuf(error.to_string()))?;
@@ -82,7 +70,7 @@ pub fn decode_silence(bytes: &Bytes) -> Result<(Silence, Timestamp), StateError>
     Ok((silence, expires_at))
 }
 
-/// Writes a `MeshSilence`: the bytes in which it came, if they hold more than we know.
+/// Encodes a `MeshSilence`, reusing the original bytes if they were kept.
 #[must_use]
 pub fn encode_silence(silence: &Silence, expires_at: Timestamp) -> Bytes {
     if let Some(wire) = &silence.wire {
@@ -94,8 +82,8 @@ pub fn encode_silence(silence: &Silence, expires_at: Timestamp) -> Bytes {
         .into()
 }
 
-/// The bytes of a `MeshSilence`, as `--silences.max-silence-size-bytes` counts them: without the copy of the matchers
-/// for old versions.
+/// The encoded size for `--silences.max-silence-size-bytes`, which excludes the copy of the
+/// matchers for older versions.
 #[must_use]
 pub fn silence_len(silence: &Silence, expires_at: Timestamp) -> usize {
     mesh_of(silence, expires_at).encoded_len()
@@ -132,12 +120,13 @@ fn mesh_of(silence: &Silence, expires_at: Timestamp) -> MeshSilence {
     MeshSilence { silence: Some(pb), expires_at: Some(WireTime::from(expires_at)) }
 }
 
-/// The prefix of the integration's kind by which tocsin 0.1 marks an estimate ([`NotifiedBy::Alertmanager`]).
+/// The prefix of the integration's kind by which tocsin 0.1 marks an estimate
+/// ([`NotifiedBy::Alertmanager`]).
 const SUPPOSED: &str = "~";
-/// In bytes: a name and an address.
+/// Enough for a peer's name and address.
 const LONGEST_PEER: usize = 320;
 
-/// Reads a `MeshEntry` of the notification log, of what was notified `by` somebody.
+/// Decodes a notification log `MeshEntry` and attributes it to `by`.
 pub fn decode_log_entry(bytes: &Bytes, by: NotifiedBy) -> Result<(LogKey, LogEntry), StateError> {
     let mesh = MeshEntry::decode(bytes.clone())
         .map_err(|error| StateError::Protobuf(error.to_string()))?;
@@ -266,12 +255,12 @@ mod tests {
         };
         let bytes = encode_silence(&silence, at(100));
         assert_eq!(decode_silence(&bytes).unwrap(), (silence.clone(), at(100)));
-        // Field 15 of the wrapper, a varint: nobody knows it yet.
+        // Append an unknown field: number 15, a varint.
         let later: Bytes = [&bytes[..], &[0x78, 1]].concat().into();
         let (read, expires_at) = decode_silence(&later).unwrap();
         assert_eq!(encode_silence(&read, expires_at), later);
         assert_eq!(Silence { wire: None, ..read }, silence);
-        // What 0.34 carries and nobody evaluates is passed on.
+        // `receiver_matcher_sets` from Alertmanager 0.34 is unused but must be passed on.
         let mut mesh = MeshSilence::decode(bytes).unwrap();
         let carrying = mesh.silence.as_mut().unwrap();
         carrying.receiver_matcher_sets.clone_from(&carrying.matcher_sets);
@@ -309,7 +298,8 @@ mod tests {
             decode_log_entry(&Bytes::new(), NotifiedBy::Peer),
             Err(StateError::Missing("entry"))
         );
-        // What an Alertmanager must have notified is under another key for those who would believe that it was.
+        // An estimate has a different key, so that no Alertmanager mistakes it for a real
+        // notification.
         let supposed = LogEntry { by: NotifiedBy::Alertmanager, ..entry };
         let bytes = encode_log_entry(&key, &supposed);
         let receiver = MeshEntry::decode(bytes.clone()).unwrap().entry.unwrap().receiver.unwrap();
@@ -330,7 +320,7 @@ mod tests {
             [&theirs.matchers[1].name, &theirs.matcher_sets[0].matchers[1].name],
             [ONLY_FOR_TOCSIN; 2]
         );
-        // An old one passes on only what it knows.
+        // An old Alertmanager relays only the fields that it knows.
         theirs.annotations.clear();
         theirs.matcher_sets.clear();
         assert_eq!(decode_silence(&mesh.encode_to_vec().into()).unwrap().0, ours);

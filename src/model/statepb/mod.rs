@@ -1,8 +1,8 @@
-//! The protobuf of Alertmanager's state: what it gossips and what it writes to its snapshot files.
+//! The protobuf formats of Alertmanager's gossip messages and snapshot files.
 //!
-//! A gossiped `data`, a part of a full state and the files `silences` and `nflog` are one format: entries, each
-//! with its length in front as a varint. [`entries`] cuts such a run into the bytes of its entries. Whoever
-//! relays an entry relays those bytes, so that fields of later versions survive.
+//! Gossiped `data`, the parts of a full state and the files `silences` and `nflog` share one
+//! format: a sequence of entries, each prefixed with its length as a varint. [`entries`] splits
+//! such a sequence. Entries are relayed as raw bytes, so that fields from later versions survive.
 
 pub mod clusterpb;
 mod convert;
@@ -17,7 +17,7 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 
 use super::Timestamp;
 
-/// The largest entry that is read: Alertmanager 0.34 refuses larger ones.
+/// The size limit for an entry, the same as in Alertmanager 0.34.
 pub const MAX_ENTRY: usize = 4 << 20;
 
 /// `google.protobuf.Timestamp`.
@@ -26,21 +26,20 @@ pub struct WireTime {
     /// Seconds since 1970.
     #[prost(int64, tag = "1")]
     pub seconds: i64,
-    /// Nanoseconds after them, below a billion.
+    /// Nanoseconds within the second.
     #[prost(int32, tag = "2")]
     pub nanos: i32,
 }
 
-/// Bytes that are not a run of entries.
+/// A malformed sequence of entries.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum EntriesError {
-    /// The last entry is cut off, or its length is.
+    /// The last entry or its length prefix is truncated.
     #[error("an entry is cut off at its byte {0}")]
     Truncated(usize),
-    /// A length that no entry has.
     #[error("an entry of {0} bytes is over the limit of 4 MiB")]
     TooLarge(u64),
-    /// A time with nanoseconds beyond a second.
+    /// A timestamp's nanoseconds are out of range.
     #[error("{0} nanoseconds are not part of a second")]
     Time(i32),
 }
@@ -62,12 +61,12 @@ impl TryFrom<WireTime> for Timestamp {
     }
 }
 
-/// A field's time; one that is missing is the beginning of 1970, as in Alertmanager 0.34.
+/// Converts an optional timestamp. A missing one is the Unix epoch, as in Alertmanager 0.34.
 pub fn time_or_epoch(time: Option<WireTime>) -> Result<Timestamp, EntriesError> {
     time.map_or(Ok(Timestamp::UNIX_EPOCH), Timestamp::try_from)
 }
 
-/// The entries of `data`, each without its length. After an error there are no more.
+/// Iterates over the entries in `data`, without their length prefixes. Stops after the first error.
 pub fn entries(data: Bytes) -> impl Iterator<Item = Result<Bytes, EntriesError>> {
     let mut rest = Some(data);
     std::iter::from_fn(move || {
@@ -95,7 +94,7 @@ fn split_entry(mut data: Bytes) -> Result<(Bytes, Bytes), EntriesError> {
     Ok((entry, data))
 }
 
-/// Appends `entry` with its length in front.
+/// Appends `entry` with its length prefix.
 pub fn push_entry(data: &mut BytesMut, entry: &[u8]) {
     prost::encoding::encode_varint(entry.len() as u64, data);
     data.put_slice(entry);

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::WireTime;
 
-/// Whom an entry is about: one integration of one receiver.
+/// Identifies one integration of one receiver.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, prost::Message)]
 pub struct Receiver {
     #[prost(string, tag = "1")]
@@ -12,12 +12,12 @@ pub struct Receiver {
     /// The kind of the integration, such as `webhook`.
     #[prost(string, tag = "2")]
     pub integration: String,
-    /// Its index among those of its kind.
+    /// The index among the receiver's integrations of this kind.
     #[prost(uint32, tag = "3")]
     pub idx: u32,
 }
 
-/// What a receiver was last notified of for a group, and when.
+/// The last notification of a group to an integration.
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct Entry {
     #[prost(bytes = "vec", tag = "1")]
@@ -41,17 +41,16 @@ pub struct Entry {
     /// What the integration keeps between notifications (0.31 and later).
     #[prost(btree_map = "string, message", tag = "8")]
     pub receiver_data: BTreeMap<String, ReceiverDataValue>,
-    /// Our own: which member has notified. An Alertmanager does not look at it.
+    /// A tocsin extension that Alertmanager ignores: the peer that sent the notification.
     #[prost(string, tag = "1000")]
     pub peer: String,
 }
 
-/// An entry and until when it counts.
+/// An entry with its retention deadline.
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct MeshEntry {
     #[prost(message, optional, tag = "1")]
     pub entry: Option<Entry>,
-    /// When it is forgotten.
     #[prost(message, optional, tag = "2")]
     pub expires_at: Option<WireTime>,
 }
@@ -75,8 +74,8 @@ pub enum DataValue {
 }
 
 impl Entry {
-    /// The key under which the log holds the entry: one for each group, receiver and integration. `None` where
-    /// the entry does not say whom it is about.
+    /// The entry's key in the log, unique per group, receiver and integration. `None` if the
+    /// receiver is missing.
     #[must_use]
     pub fn log_key(&self) -> Option<Vec<u8>> {
         let Receiver { group_name, integration, idx } = self.receiver.as_ref()?;

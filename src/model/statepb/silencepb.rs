@@ -7,7 +7,6 @@ use super::WireTime;
 /// One matcher of a silence.
 #[derive(Clone, PartialEq, Eq, prost::Message)]
 pub struct Matcher {
-    /// How the pattern is compared.
     #[prost(enumeration = "MatcherType", tag = "1")]
     pub r#type: i32,
     #[prost(string, tag = "2")]
@@ -17,7 +16,7 @@ pub struct Matcher {
     pub pattern: String,
 }
 
-/// How a matcher compares.
+/// A matcher's operator.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, prost::Enumeration)]
 #[repr(i32)]
 pub enum MatcherType {
@@ -45,14 +44,13 @@ pub struct Comment {
     pub author: String,
     #[prost(string, tag = "2")]
     pub comment: String,
-    /// When it was written.
     #[prost(message, optional, tag = "3")]
     pub timestamp: Option<WireTime>,
 }
 
 #[derive(Clone, PartialEq, Eq, prost::Message)]
 pub struct Silence {
-    /// Its id, a UUID.
+    /// A UUID.
     #[prost(string, tag = "1")]
     pub id: String,
     /// The first matcher set, for versions before 0.32, which read no other.
@@ -62,7 +60,7 @@ pub struct Silence {
     pub starts_at: Option<WireTime>,
     #[prost(message, optional, tag = "4")]
     pub ends_at: Option<WireTime>,
-    /// When it was changed; the last change wins.
+    /// The later version wins a merge.
     #[prost(message, optional, tag = "5")]
     pub updated_at: Option<WireTime>,
     /// Comments of old versions.
@@ -78,24 +76,23 @@ pub struct Silence {
     /// Matcher sets, of which one must match (0.32 and later).
     #[prost(message, repeated, tag = "11")]
     pub matcher_sets: Vec<MatcherSet>,
-    /// Carried by 0.34, evaluated by nothing.
+    /// Present since Alertmanager 0.34, but never evaluated.
     #[prost(message, repeated, tag = "12")]
     pub receiver_matcher_sets: Vec<MatcherSet>,
 }
 
-/// A silence and until when it is kept.
+/// A silence with its retention deadline.
 #[derive(Clone, PartialEq, Eq, prost::Message)]
 pub struct MeshSilence {
     #[prost(message, optional, tag = "1")]
     pub silence: Option<Silence>,
-    /// When it is forgotten: its end and the retention.
+    /// The silence's end plus the retention period.
     #[prost(message, optional, tag = "2")]
     pub expires_at: Option<WireTime>,
 }
 
 impl Silence {
-    /// The silence as today's versions mean it: the comment of an old version in its own field, and all matchers
-    /// in the matcher sets.
+    /// Moves the legacy `comments` and `matchers` into their current fields.
     #[must_use]
     pub fn upgraded(mut self) -> Self {
         if let Some(first) = self.comments.drain(..).next() {
@@ -109,7 +106,7 @@ impl Silence {
         self
     }
 
-    /// The silence as it is written: its first matcher set repeated where older versions look for it.
+    /// Copies the first matcher set into `matchers`, where older versions expect it.
     #[must_use]
     pub fn for_the_wire(mut self) -> Self {
         if let Some(first) = self.matcher_sets.first() {

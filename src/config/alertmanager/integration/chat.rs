@@ -1,5 +1,4 @@
-//! Chats with few keys: `telegram_configs`, `discord_configs`, `webex_configs`, `msteams_configs`,
-//! `msteamsv2_configs`.
+//! Chat integrations with few settings: Telegram, Discord, Webex and Microsoft Teams.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -12,21 +11,20 @@ use crate::config::url::{SecretUrl, ServiceUrl};
 use crate::config::yaml::{Scalar, always};
 
 settings! {
-    /// Notifications by a Telegram bot.
+    /// Settings for a Telegram bot.
     TelegramConfig(context: &Context<'_>) {
         api_url: ServiceUrl => |key| key.url_or(&context.global.telegram_api_url, "no global Telegram URL set"),
         bot_token: Source<Secret> => |key| key.source_or(
             &context.global.telegram_bot_token,
             "missing bot_token or bot_token_file on telegram_config",
         ),
-        /// A number.
         chat_id: Source<i64> => chat_id,
-        /// 0 for none.
+        /// 0 means no thread.
         message_thread_id: i64,
-        /// With HTML escaping if `parse_mode` is HTML.
+        /// HTML-escaped if `parse_mode` is HTML.
         message: String = template("telegram.default.message"),
         disable_notifications: bool,
-        /// No template.
+        /// Not a template.
         parse_mode: String => |key| key.one_of(
             "HTML",
             &["", "Markdown", "MarkdownV2", "HTML"],
@@ -39,7 +37,7 @@ fn chat_id(key: Key<'_, '_>) -> Option<Source<i64>> {
     let fields = key.fields;
     let number: i64 = fields.get_or_default("chat_id");
     let file: Option<PathBuf> = fields.get_if_set("chat_id_file");
-    // A text that is no number has its own fault; 0 counts as left out.
+    // A non-numeric value is reported by its decoder. 0 counts as unset.
     let is_zero = |value: &Scalar| value.as_integer() == Some(0);
     let is_written =
         fields.present(&["chat_id"]).iter().any(|value| !value.scalar().is_some_and(is_zero));
@@ -52,21 +50,21 @@ fn chat_id(key: Key<'_, '_>) -> Option<Source<i64>> {
 }
 
 settings! {
-    /// Notifications by Discord.
     DiscordConfig(_context: &Context<'_>) {
         webhook_url: Source<SecretUrl> => |key| key.own_source(),
         content: String,
         title: String = template("discord.default.title"),
         message: String = template("discord.default.message"),
-        /// No template.
+        /// Not a template.
         username: String,
-        /// No template.
+        /// Not a template.
         avatar_url: String,
     }
 }
 
 settings! {
-    /// Notifications by Webex. The token is the authorization of the integration's own HTTP client.
+    /// Settings for Webex. The token comes from `authorization` in the integration's own
+    /// `http_config`.
     WebexConfig(context: &Context<'_>) {
         api_url: ServiceUrl => |key| key.url_or(&context.global.webex_api_url, "no global Webex URL set"),
         message: String = template("webex.default.message"),
@@ -81,7 +79,7 @@ settings! {
 }
 
 settings! {
-    /// Notifications by the connectors of Microsoft Teams that are no more.
+    /// Settings for the retired Microsoft Teams connectors.
     MsTeamsConfig(_context: &Context<'_>) {
         webhook_url: Source<SecretUrl> => |key| key.own_source(),
         title: String = template("msteams.default.title"),
@@ -91,7 +89,7 @@ settings! {
 }
 
 settings! {
-    /// Notifications by the workflows of Microsoft Teams.
+    /// Settings for Microsoft Teams workflows.
     MsTeamsV2Config(context: &mut Context<'_>) {
         webhook_url: Source<SecretUrl> => |key| {
             inherit_proxy(context);
@@ -102,7 +100,7 @@ settings! {
     }
 }
 
-/// Of all integrations only this one takes the proxy's URL of `global` into an `http_config` of its own.
+/// Only this integration inherits the global `proxy_url` when it has its own `http_config`.
 fn inherit_proxy(context: &mut Context<'_>) {
     if let (None, Some(proxy)) = (&context.http.proxy, &context.global.http_config.proxy)
         && let ProxyAddress::Url { proxy_url, .. } = &proxy.address

@@ -12,23 +12,23 @@ use crate::config::secret::Secret;
 use crate::config::yaml::Fields;
 
 settings! {
-    /// Notifications by mail.
+    /// Settings for email.
     EmailConfig(context: &Context<'_>) {
-        /// Addresses, separated by commas.
+        /// Comma-separated addresses.
         to: String => |key| key.text("missing to address in email config"),
         /// One address.
         from: String => |key| {
             let from = key.fields.text(key.name).or_else(|| context.global.smtp_from.clone());
             key.needed(from, "no global SMTP from set")
         },
-        /// The name for EHLO; no template.
+        /// The name for EHLO. Not a template.
         hello: String => |key| key.text_or(&context.global.smtp_hello),
         /// The mail server.
         smarthost: HostPort => |key| {
             let smarthost = key.fields.get_if_set(key.name).or_else(|| context.global.smtp_smarthost.clone());
             key.needed(smarthost, "no global SMTP smarthost set")
         },
-        /// Empty: no authentication. No template.
+        /// Empty disables authentication. Not a template.
         auth_username: String => |key| key.text_or(&context.global.smtp_auth_username),
         /// For PLAIN and LOGIN.
         auth_password: Option<Source<Secret>> => |mut key| {
@@ -38,9 +38,9 @@ settings! {
         auth_secret: Option<Source<Secret>> => |mut key| {
             Some(key.source().or_else(|| context.global.smtp_auth_secret.clone()))
         },
-        /// For PLAIN. No template.
+        /// For PLAIN. Not a template.
         auth_identity: String => |key| key.text_or(&context.global.smtp_auth_identity),
-        /// By canonical name; `Subject`, `To` and `From` are always there.
+        /// Keyed by canonical name. Always contains `Subject`, `To` and `From`.
         headers: BTreeMap<String, String> => |key| {
             let mut headers = decode_headers(key.fields);
             let subject = "{{ template \"email.default.subject\" . }}".to_owned();
@@ -49,23 +49,23 @@ settings! {
             }
             Some(headers)
         },
-        /// With HTML escaping; empty: no such part.
+        /// HTML-escaped. Empty omits the HTML part.
         html: String = template("email.default.html"),
-        /// Empty: no such part.
+        /// Empty omits the plain text part.
         text: String,
         #[serde(serialize_with = "crate::config::yaml::always")]
         require_tls: bool => |key| key.pointer(None).or(Some(context.global.smtp_require_tls)),
-        /// Paths in it are not joined to the directory of the file.
+        /// Relative paths here are not resolved against the file's directory.
         tls_config: TlsConfig => |key| {
             let is_written = key.fields.value_of(key.name).is_some_and(|value| !value.is_null());
             let own = TlsConfig::decode_at(key.fields, key.name);
             Some(if is_written { own } else { context.global.smtp_tls_config.clone() })
         },
-        /// Unset: TLS from the start on port 465.
+        /// If unset, port 465 uses implicit TLS.
         force_implicit_tls: Option<bool> => |key| {
             Some(key.pointer(None).or(context.global.smtp_force_implicit_tls))
         },
-        /// Mails of one group refer to each other; unset: off.
+        /// Puts a group's emails in one thread. Off if unset.
         threading: Option<ThreadByDate> => |key| {
             let headers = headers.as_ref()?;
             Some(key.fields.block(key.name, |fields| ThreadByDate::decode(fields, headers)))
@@ -73,12 +73,12 @@ settings! {
     }
 }
 
-/// Which mails of a group belong to one thread.
+/// Which emails of a group share a thread.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ThreadByDate {
-    /// All.
+    /// One thread for all emails.
     None,
-    /// Those of one day.
+    /// One thread per day.
     Daily,
 }
 
@@ -96,7 +96,7 @@ impl Serialize for ThreadByDate {
     }
 }
 
-/// The headers under their canonical names, no two of which may be the same.
+/// Decodes `headers` under their canonical names, which must be unique.
 fn decode_headers(fields: &mut Fields<'_>) -> BTreeMap<String, String> {
     let not_found = |key: &str| format!("field {key} not found");
     fields.refuse(&["subject"], &not_found("subject"), "write `headers: {Subject: …}`");
@@ -117,7 +117,8 @@ fn decode_headers(fields: &mut Fields<'_>) -> BTreeMap<String, String> {
     headers
 }
 
-/// `x-foo` as `X-Foo` (Go's `textproto.CanonicalMIMEHeaderKey`); what cannot be a header's name stays.
+/// Turns `x-foo` into `X-Foo`, like Go's `textproto.CanonicalMIMEHeaderKey`. An invalid header name
+/// is returned unchanged.
 fn canonical(name: &str) -> String {
     let is_token = |byte: u8| byte.is_ascii_alphanumeric() || b"!#$%&'*+-.^_`|~".contains(&byte);
     if !name.bytes().all(is_token) {

@@ -1,4 +1,4 @@
-//! `exec_configs`, which Alertmanager does not have.
+//! `exec_configs`, a tocsin extension.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,17 +10,17 @@ use crate::config::secret::Secret;
 use crate::config::yaml::{Decode as _, Value};
 
 settings! {
-    /// Notifications by a program that is started for each and reads the webhook's JSON from its standard input. The
-    /// daemon builds such an integration only if a flag allows it.
+    /// Runs a program for each notification, with the webhook JSON on its standard input. Requires
+    /// `--notify.allow-exec`.
     ExecConfig(_context: &Context<'_>) {
-        /// The program and its arguments, none of them a template; no shell is involved. A program with a slash in its
-        /// relative path is joined to the directory of the file, one without is looked for in `PATH`.
+        /// The program and its arguments, used without templating or a shell. A relative path with
+        /// a slash is resolved against the file's directory. A bare name is looked up in `PATH`.
         command: Vec<String> => command,
-        /// Variables added to those that programs inherit.
+        /// Variables added to the inherited environment.
         environment: BTreeMap<String, Secret>,
-        /// How many alerts a notification holds; 0 for all.
+        /// The maximum number of alerts per notification. 0 means no limit.
         max_alerts: u64,
-        /// After it the program is killed; never zero.
+        /// The program is killed after this time. Never zero.
         #[serde(serialize_with = "serialize_go_duration")]
         timeout: Duration => |key| {
             let (name, fields) = (key.name, key.fields);

@@ -1,4 +1,4 @@
-//! `hipchat_configs`, as Alertmanager had them until 0.20.
+//! `hipchat_configs`, which Alertmanager supported up to 0.20.
 
 use super::Context;
 use crate::config::alertmanager::settings::template;
@@ -6,9 +6,8 @@ use crate::config::secret::Secret;
 use crate::config::url::ServiceUrl;
 
 settings! {
-    /// Notifications by HipChat.
     HipChatConfig(context: &Context<'_>) {
-        /// With a slash at its end.
+        /// Always ends with a slash.
         api_url: ServiceUrl => |key| {
             let url = key.url_or(&context.global.hipchat_api_url, "no global Hipchat API URL set");
             url.map(ServiceUrl::with_trailing_slash)
@@ -20,9 +19,9 @@ settings! {
         room_id: String => |key| key.text("missing room id in Hipchat config"),
         from: String = template("hipchat.default.from"),
         notify: bool,
-        /// With HTML escaping if `message_format` is `html`.
+        /// HTML-escaped if `message_format` is `html`.
         message: String = template("hipchat.default.message"),
-        /// No template.
+        /// Not a template.
         message_format: String = "text".to_owned(),
         color: String = "{{ if eq .Status \"firing\" }}red{{ else }}green{{ end }}".to_owned(),
     }

@@ -14,12 +14,11 @@ use crate::config::url::ServiceUrl;
 use crate::config::yaml::{Always, always};
 
 settings! {
-    /// Notifications by incident.io.
     IncidentioConfig(context: &Context<'_>) {
-        /// No template.
+        /// Not a template.
         #[serde(rename = "", serialize_with = "serialize_url")]
         url: Source<ServiceUrl> => |key| key.own_source(),
-        /// Unset: the HTTP client's authorization is used.
+        /// If unset, the HTTP client's `authorization` is used.
         alert_source_token: Option<Source<Secret>> => |mut key| {
             let token = key.source();
             if context.has_local_http && context.is_authorized() && token.is_some() {
@@ -37,16 +36,16 @@ settings! {
             }
             Some(token)
         },
-        /// How many alerts a notification holds; 0 for all.
+        /// The maximum number of alerts per notification. 0 means no limit.
         #[serde(serialize_with = "always")]
         max_alerts: u64,
-        /// Of one attempt; zero for none.
+        /// The timeout for one attempt. Zero means none.
         #[serde(serialize_with = "serialize_go_duration")]
         timeout: Duration => |key| key.go_duration(Duration::ZERO),
     }
 }
 
-/// Both keys, one of them null or empty.
+/// Prints both `url` and `url_file`, as Alertmanager does, with the unused one null or empty.
 fn serialize_url<S: Serializer>(
     url: &Source<ServiceUrl>,
     serializer: S,

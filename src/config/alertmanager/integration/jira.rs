@@ -11,11 +11,11 @@ use crate::config::url::ServiceUrl;
 use crate::config::yaml::NodeKind;
 
 settings! {
-    /// Notifications as issues in Jira.
+    /// Settings for Jira issues.
     JiraConfig(context: &Context<'_>) {
-        /// With the API's path.
+        /// Includes the API path.
         api_url: ServiceUrl => |key| key.url_or(&context.global.jira_api_url, "no global Jira Cloud URL set"),
-        /// No template.
+        /// Not a template.
         api_type: String => |key| key.one_of(
             "auto",
             &["auto", "cloud", "datacenter"],
@@ -27,16 +27,16 @@ settings! {
         labels: Vec<String>,
         priority: String = template("jira.default.priority"),
         issue_type: String => |key| key.text("missing issue_type in jira_config"),
-        /// The name of the transition that reopens an issue; empty: none.
+        /// The transition that reopens an issue. Empty disables reopening.
         reopen_transition: String,
-        /// The name of the transition that resolves an issue; empty: none.
+        /// The transition that resolves an issue. Empty disables resolving.
         resolve_transition: String,
-        /// Issues resolved so are left alone.
+        /// Issues with this resolution are not reopened.
         wont_fix_resolution: String,
-        /// For how long a resolved issue is reopened.
+        /// How long after its resolution an issue can be reopened.
         #[serde(serialize_with = "serialize_if_set")]
         reopen_duration: Duration,
-        /// Others of the issue; their texts are templates.
+        /// Additional issue fields. String values are templates.
         fields: BTreeMap<String, serde_json::Value>,
     }
 }
@@ -44,9 +44,8 @@ settings! {
 /// A field of the issue.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct JiraField {
-    /// A template.
     pub template: String,
-    /// Whether a known issue is updated too; unset: yes.
+    /// Whether the field is updated on existing issues. Defaults to true.
     pub enable_update: Option<bool>,
 }
 
@@ -59,7 +58,7 @@ fn serialize_if_set<S: serde::Serializer>(
 }
 
 impl JiraField {
-    /// Reads a text or a mapping.
+    /// Accepts a string or a mapping.
     fn decode(key: Key<'_, '_>) -> Option<Self> {
         let default = template(&format!("jira.default.{}", key.name));
         let value = key.fields.value_of(key.name);

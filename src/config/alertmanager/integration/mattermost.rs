@@ -11,7 +11,6 @@ use crate::config::http::Source;
 use crate::config::url::SecretUrl;
 
 settings! {
-    /// Notifications by Mattermost.
     MattermostConfig(context: &Context<'_>) {
         webhook_url: Source<SecretUrl> => |key| key.source_or(
             &context.global.mattermost_webhook_url,
@@ -19,7 +18,7 @@ settings! {
         ),
         channel: String,
         username: String = template("mattermost.default.username"),
-        /// The keys of the one attachment that is sent if `attachments` is empty; otherwise only its text counts.
+        /// The attachment that is sent if `attachments` is empty. Otherwise only its text is used.
         #[serde(rename = "")]
         attachment: MattermostAttachment => |key| MattermostAttachment::decode(key.fields, &defaults()),
         icon_url: String,
@@ -28,7 +27,7 @@ settings! {
             key.blocks(|fields| MattermostAttachment::decode(fields, &MattermostAttachment::default()))
         },
         kind as "type": String,
-        /// Its `card`.
+        /// `props.card`.
         #[serde(serialize_with = "serialize_props")]
         props_card as "props": Option<String> => |key| {
             Some(key.fields.block(key.name, |fields| Some(fields.get_or_default("card"))))
@@ -40,7 +39,7 @@ settings! {
 }
 
 settings! {
-    /// An attachment.
+    /// A message attachment.
     #[derive(Default)]
     MattermostAttachment(default: &Self) {
         text: String = default.text.clone(),

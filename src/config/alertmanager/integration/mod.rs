@@ -1,7 +1,7 @@
-//! The integrations: what each kind of notification needs to know, one file a kind.
+//! Settings for each kind of integration.
 //!
-//! A text is a template, rendered for each notification, unless its comment says otherwise. A key that a file leaves out
-//! has Alertmanager's default here, and what it inherits from `global`.
+//! String settings are templates, rendered for each notification, unless their comment states
+//! otherwise. Alertmanager's defaults and the values inherited from `global` are already applied.
 
 mod chat;
 mod email;
@@ -43,17 +43,17 @@ use super::global::GlobalConfig;
 use crate::config::http::{Authentication, HttpClientConfig};
 use crate::config::yaml::Fields;
 
-/// What an integration inherits.
+/// The settings that an integration inherits.
 pub(in crate::config) struct Context<'g> {
     pub(super) global: &'g GlobalConfig,
     /// Whether the integration has an `http_config` of its own.
     pub(super) has_local_http: bool,
-    /// Its own `http_config`, or else that of `global`; the integration may add to it.
+    /// The integration's own `http_config`, or else the global one. Its decoder may add to it.
     pub(super) http: HttpClientConfig,
 }
 
 impl Context<'_> {
-    /// Whether the HTTP client has a fixed `Authorization` header.
+    /// Returns true if the HTTP client sends a static `Authorization` header.
     fn is_authorized(&self) -> bool {
         matches!(self.http.authentication, Some(Authentication::Authorization(_)))
     }
@@ -65,9 +65,9 @@ pub(super) struct Kind {
     pub(super) name: &'static str,
     /// The key of a receiver that lists integrations of this kind.
     pub(super) key: &'static str,
-    /// What `send_resolved` is if left out.
+    /// The default for `send_resolved`.
     pub(super) send_resolved: bool,
-    /// Whether there is an `http_config`.
+    /// Whether this kind accepts `http_config`.
     pub(super) has_http: bool,
     pub(super) decode: fn(&mut Fields<'_>, &mut Context<'_>) -> Option<Integration>,
 }
@@ -75,7 +75,8 @@ pub(super) struct Kind {
 /// Declares the kinds, in the order in which Alertmanager builds them.
 macro_rules! kinds {
     ($($(#[$attribute:meta])* $name:literal $kind:ident($settings:ty), $send_resolved:literal, $has_http:literal;)*) => {
-        /// What the keys of one integration say, by kind. Kinds that no Alertmanager of today reads are not printed.
+        /// The settings of one integration. Kinds that current Alertmanager versions reject are not
+        /// printed.
         #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
         #[serde(untagged)]
         pub enum Integration {
@@ -99,7 +100,7 @@ macro_rules! kinds {
 }
 
 kinds! {
-    // name, settings, `send_resolved` if left out, whether there is an `http_config`
+    // name, settings type, default for `send_resolved`, accepts `http_config`
     "webhook" Webhook(WebhookConfig), true, true;
     "email" Email(EmailConfig), false, false;
     "pagerduty" Pagerduty(PagerdutyConfig), true, true;
@@ -118,10 +119,10 @@ kinds! {
     "incidentio" Incidentio(IncidentioConfig), true, true;
     "rocketchat" Rocketchat(RocketchatConfig), false, true;
     "mattermost" Mattermost(MattermostConfig), true, true;
-    /// Alertmanager has given it up in 0.21.
+    /// Removed in Alertmanager 0.21.
     #[serde(skip)]
     "hipchat" HipChat(HipChatConfig), false, true;
-    /// Alertmanager does not have it.
+    /// A tocsin extension.
     #[serde(skip)]
     "exec" Exec(ExecConfig), true, false;
 }

@@ -9,14 +9,13 @@ use crate::config::secret::Secret;
 use crate::config::url::ServiceUrl;
 
 settings! {
-    /// Notifications by OpsGenie.
     OpsGenieConfig(context: &Context<'_>) {
-        /// The integration's own comes before that of `global`, whichever form it has.
+        /// Overrides the global key, whether inline or from a file.
         api_key: Source<Secret> => |key| key.source_or(
             &context.global.opsgenie_api_key,
             "no global OpsGenie API Key set either inline or in a file",
         ),
-        /// With a slash at its end.
+        /// Always ends with a slash.
         api_url: ServiceUrl => |key| {
             let url = key.url_or(&context.global.opsgenie_api_url, "no global OpsGenie URL set");
             url.map(ServiceUrl::with_trailing_slash)
@@ -27,19 +26,19 @@ settings! {
         details: BTreeMap<String, String>,
         entity: String,
         responders: Vec<OpsGenieResponder> => |key| key.blocks(OpsGenieResponder::decode),
-        /// A list separated by commas.
+        /// A comma-separated list.
         actions: String,
-        /// A list separated by commas.
+        /// A comma-separated list.
         tags: String,
         note: String,
         priority: String,
-        /// Message and description of a known alert are updated.
+        /// Whether the message and description of an existing alert are updated.
         update_alerts: bool,
     }
 }
 
 settings! {
-    /// Who responds; at least one of the first three is there.
+    /// A responder. At least one of `id`, `name` and `username` is set.
     OpsGenieResponder {
         id: String,
         name: String,
@@ -50,7 +49,7 @@ settings! {
             }
             Some(key.or_default())
         },
-        /// Of a known kind in any case, or a template; sent as it is.
+        /// A known type (case-insensitive) or a template. Sent as written.
         kind as "type": String => |key| {
             let kind: String = key.fields.get_or_default(key.name);
             let known = ["team", "teams", "user", "escalation", "schedule"];

@@ -13,18 +13,18 @@ use crate::config::secret::Secret;
 use crate::config::url::ServiceUrl;
 
 settings! {
-    /// Notifications by PagerDuty's events API.
+    /// Settings for the PagerDuty Events API.
     PagerdutyConfig(context: &Context<'_>) {
-        /// It says which version of the API is used.
+        /// Also selects the API version.
         #[serde(rename = "")]
         key: PagerdutyKey => PagerdutyKey::decode,
-        /// Of the API, version 2 only.
+        /// Used for Events API v2 only.
         url: ServiceUrl => |key| key.url_or(&context.global.pagerduty_url, "no global PagerDuty URL set"),
         client: String = template("pagerduty.default.client"),
         client_url: String = template("pagerduty.default.clientURL"),
-        // Without the blank that the others have, as Alertmanager has it and prints it.
+        // Alertmanager's default has no space before the closing braces, and prints it that way.
         description: String = "{{ template \"pagerduty.default.description\" .}}".to_owned(),
-        /// Alertmanager's own four are always there.
+        /// Always contains Alertmanager's four default details.
         details: BTreeMap<String, serde_json::Value> => |key| {
             let mut details: BTreeMap<String, serde_json::Value> = key.or_default();
             for (name, template) in DETAILS {
@@ -34,26 +34,26 @@ settings! {
         },
         images: Vec<PagerdutyImage> => |key| key.blocks(PagerdutyImage::decode),
         links: Vec<PagerdutyLink> => |key| key.blocks(PagerdutyLink::decode),
-        /// By default what `client` says.
+        /// Defaults to `client`.
         source: String => |key| key.text_or(client.as_deref().unwrap_or_default()),
-        /// Empty: `error`.
+        /// Empty means `error`.
         severity: String,
         class: String,
         component: String,
         group: String,
-        /// Of one attempt; zero for none.
+        /// The timeout for one attempt. Zero means none.
         #[serde(serialize_with = "serialize_go_duration")]
         timeout: Duration => |key| key.go_duration(Duration::ZERO),
     }
 }
 
-/// The key of an integration, and with it the version of the API.
+/// The integration key, which selects the API version.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum PagerdutyKey {
-    /// `service_key`: version 1. It counts if both are given.
+    /// `service_key`: Events API v1. Takes precedence if both keys are set.
     ServiceKey(Source<Secret>),
-    /// `routing_key`: version 2.
+    /// `routing_key`: Events API v2.
     RoutingKey(Source<Secret>),
 }
 
@@ -72,7 +72,7 @@ impl PagerdutyKey {
 }
 
 settings! {
-    /// An image with the notification; one whose `src` renders empty is left out.
+    /// An attached image. Omitted if `src` renders empty.
     PagerdutyImage {
         src: String,
         alt: String,
@@ -81,14 +81,14 @@ settings! {
 }
 
 settings! {
-    /// A link with the notification; one whose `href` renders empty is left out.
+    /// An attached link. Omitted if `href` renders empty.
     PagerdutyLink {
         href: String,
         text: String,
     }
 }
 
-/// The details that every notification has.
+/// The default details.
 const DETAILS: [(&str, &str); 4] = [
     ("firing", "{{ .Alerts.Firing | toJson }}"),
     ("num_firing", "{{ .Alerts.Firing | len }}"),

@@ -9,25 +9,24 @@ use crate::config::http::Source;
 use crate::config::secret::Secret;
 
 settings! {
-    /// Notifications by Pushover.
     PushoverConfig(_context: &Context<'_>) {
         user_key: Source<Secret> => |key| key.own_source(),
         token: Source<Secret> => |key| key.own_source(),
         title: String = template("pushover.default.title"),
-        /// With HTML escaping if `html` is set.
+        /// HTML-escaped if `html` is set.
         message: String = template("pushover.default.message"),
         url: String = template("pushover.default.url"),
         url_title: String,
         device: String,
         sound: String,
         priority: String = "{{ if eq .Status \"firing\" }}2{{ else }}0{{ end }}".to_owned(),
-        /// How often an emergency is repeated.
+        /// How often Pushover repeats an emergency notification.
         #[serde(serialize_with = "serialize_go_duration_if_set")]
         retry: Duration => |key| key.go_duration(Duration::from_mins(1)),
-        /// How long it is repeated.
+        /// When Pushover stops repeating it.
         #[serde(serialize_with = "serialize_go_duration_if_set")]
         expire: Duration => |key| key.go_duration(Duration::from_hours(1)),
-        /// How long the message is kept; zero: for ever.
+        /// How long the message is kept. Zero means forever.
         #[serde(serialize_with = "serialize_go_duration_if_set")]
         ttl: Duration => |key| key.go_duration(Duration::ZERO),
         html: bool,

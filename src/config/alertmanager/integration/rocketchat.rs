@@ -8,16 +8,14 @@ use crate::config::url::ServiceUrl;
 use crate::config::yaml::always;
 
 settings! {
-    /// Notifications by Rocket.Chat.
     RocketchatConfig(context: &Context<'_>) {
-        /// The server.
         api_url: ServiceUrl => |key| key.url_or(&context.global.rocketchat_api_url, "no global Rocketchat URL set"),
-        /// The integration's own comes before that of `global`, whichever form it has.
+        /// Overrides the global token ID, whether inline or from a file.
         token_id: Source<Secret> => |key| key.source_or(
             &context.global.rocketchat_token_id,
             "no global Rocketchat TokenID set either inline or in a file",
         ),
-        /// Likewise.
+        /// Overrides the global token, whether inline or from a file.
         token: Source<Secret> => |key| key.source_or(
             &context.global.rocketchat_token,
             "no global Rocketchat Token set either inline or in a file",
@@ -29,14 +27,14 @@ settings! {
         text: String = template("rocketchat.default.text"),
         /// Title and value may be empty.
         fields: Vec<RocketchatField> => |key| key.blocks(RocketchatField::decode),
-        /// What `short` of a field is if left out.
+        /// The default for each field's `short`.
         #[serde(serialize_with = "always")]
         short_fields: bool,
         emoji: String = template("rocketchat.default.emoji"),
         icon_url: String = template("rocketchat.default.iconurl"),
         image_url: String,
         thumb_url: String,
-        /// Alertmanager does not use it.
+        /// Accepted but unused, as in Alertmanager.
         #[serde(serialize_with = "always")]
         link_names: bool,
         actions: Vec<RocketchatAction> => |key| key.blocks(RocketchatAction::decode),
@@ -46,7 +44,7 @@ settings! {
 settings! {
     /// A field of the message.
     RocketchatField {
-        /// Whether it stands beside others; unset: as `short_fields` says.
+        /// Whether the field is shown next to others. Defaults to `short_fields`.
         #[serde(serialize_with = "always")]
         short: Option<bool> => |key| Some(key.pointer(None)),
         #[serde(serialize_with = "always")]
@@ -57,7 +55,8 @@ settings! {
 }
 
 settings! {
-    /// A button. Alertmanager reads the keys without an underscore, and sends `text`, `url` and `msg` only.
+    /// A button. Alertmanager spells these keys without underscores and sends only `text`, `url`
+    /// and `msg`.
     RocketchatAction {
         /// Always sent as `button`.
         #[serde(serialize_with = "always")]

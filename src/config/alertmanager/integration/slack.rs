@@ -12,13 +12,11 @@ use crate::config::secret::Secret;
 use crate::config::url::{SecretUrl, ServiceUrl};
 use crate::config::yaml::always;
 
-/// The API that can change a message.
+/// The only API URL that supports `update_message`.
 const POST_MESSAGE: &str = "https://slack.com/api/chat.postMessage";
 
 settings! {
-    /// Notifications by Slack.
     SlackConfig(context: &mut Context<'_>) {
-        /// Where a message goes, and under whose name.
         #[serde(rename = "")]
         target: SlackTarget => |key| SlackTarget::decode(key, context),
         channel: String,
@@ -31,7 +29,7 @@ settings! {
         /// The text outside of the attachment.
         message_text: String,
         fields: Vec<SlackField> => |key| key.blocks(|fields| SlackField::decode(fields, "Slack")),
-        /// What `short` of a field is if left out.
+        /// The default for each field's `short`.
         #[serde(serialize_with = "always")]
         short_fields: bool,
         footer: String = template("slack.default.footer"),
@@ -43,10 +41,10 @@ settings! {
         thumb_url: String,
         #[serde(serialize_with = "always")]
         link_names: bool,
-        /// Empty: fallback, pretext and text.
+        /// Empty means `fallback`, `pretext` and `text`.
         mrkdwn_in: Vec<String>,
         actions: Vec<SlackAction> => |key| key.blocks(SlackAction::decode),
-        /// A later notification replaces the message.
+        /// Whether later notifications edit the first message.
         #[serde(serialize_with = "always")]
         update_message: bool => |key| {
             let updates = key.fields.get_or_default(key.name);
@@ -59,20 +57,21 @@ settings! {
             }
             Some(updates)
         },
-        /// Of one attempt; zero for none.
+        /// The timeout for one attempt. Zero means none.
         #[serde(serialize_with = "serialize_go_duration")]
         timeout: Duration => |key| key.go_duration(Duration::ZERO),
     }
 }
 
-/// Where a message goes, and under whose name.
+/// The URL and credentials for posting a message.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct SlackTarget {
-    /// `api_url` or its file. With `app_token` it is `app_url`, and the token is the authorization of the HTTP client.
+    /// `api_url` or `api_url_file`. With an app token this is `app_url`, and the HTTP client sends
+    /// the token as its authorization.
     pub api_url: Source<SecretUrl>,
     /// `app_token` or its file.
     pub app_token: Option<Source<Secret>>,
-    /// `app_url`: the API that takes the token.
+    /// `app_url`: the API that accepts the app token.
     pub app_url: ServiceUrl,
 }
 
@@ -97,7 +96,7 @@ impl SlackTarget {
             own_token.or_else(|| global.slack_app_token.clone().filter(|_| takes_global_token));
         let api_url = own_url.or_else(|| global.slack_api_url.clone());
         let Some(token) = app_token else {
-            // One that is there has a fault of its own.
+            // A key that is present but invalid has already been reported.
             let written = ["api_url", "api_url_file", "app_token", "app_token_file"];
             if api_url.is_none() && fields.present(&written).is_empty() {
                 fields
@@ -124,17 +123,17 @@ impl SlackTarget {
 }
 
 settings! {
-    /// A field of the attachment; `chat` is named in faults.
+    /// An attachment field. `chat` names the service in error messages.
     SlackField(chat: &str) {
         title: String => |key| key.text(&format!("missing title in {chat} field configuration")),
         value: String => |key| key.text(&format!("missing value in {chat} field configuration")),
-        /// Whether it stands beside others; unset: as `short_fields` says.
+        /// Whether the field is shown next to others. Defaults to `short_fields`.
         short: Option<bool> => |key| Some(key.pointer(None)),
     }
 }
 
 settings! {
-    /// A button, or a link, which has no name, value and confirmation.
+    /// A button or a link. Links have no name, value or confirmation.
     SlackAction {
         kind as "type": String => |key| key.text("missing type in Slack action configuration"),
         text: String => |key| key.text("missing text in Slack action configuration"),
@@ -151,7 +150,6 @@ settings! {
             let value = key.or_default();
             Some(if is_link(&url) { String::new() } else { value })
         },
-        /// What is asked before.
         confirm: Option<SlackConfirmation> => |key| {
             let confirm = key.fields.block(key.name, SlackConfirmation::decode);
             Some(confirm.filter(|_| !is_link(&url)))
@@ -164,13 +162,13 @@ fn is_link(url: &Option<String>) -> bool {
 }
 
 settings! {
-    /// What is asked before an action.
+    /// The confirmation dialog shown before an action.
     SlackConfirmation {
         text: String => |key| key.text("missing text in Slack confirmation configuration"),
         title: String,
-        /// What yes is called.
+        /// The label of the confirm button.
         ok_text: String,
-        /// What no is called.
+        /// The label of the cancel button.
         dismiss_text: String,
     }
 }

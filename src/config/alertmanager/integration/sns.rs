@@ -10,9 +10,9 @@ use crate::config::http::SigV4Config;
 use crate::config::yaml::always;
 
 settings! {
-    /// Notifications by Amazon's Simple Notification Service.
+    /// Settings for Amazon SNS.
     SnsConfig(_context: &Context<'_>) {
-        /// Empty: the endpoint of the region.
+        /// Empty means the region's endpoint.
         api_url: String,
         #[serde(serialize_with = "serialize_sigv4")]
         sigv4: SigV4Config => |key| {
@@ -22,7 +22,7 @@ settings! {
         topic_arn: String,
         phone_number: String,
         target_arn: String => |key| {
-            // Alertmanager counts them so: one is right, and so are all three.
+            // Alertmanager combines the three with XOR, so it accepts one or all three.
             if key.fields.present(&["topic_arn", "phone_number", "target_arn"]).len() % 2 == 0 {
                 let message = "must provide either a Target ARN, Topic ARN, or Phone Number for SNS config";
                 key.fields.value().fault(message);
@@ -31,14 +31,14 @@ settings! {
         },
         subject: String = template("sns.default.subject"),
         message: String = template("sns.default.message"),
-        /// Both sides are templates.
+        /// Both names and values are templates.
         attributes: BTreeMap<String, String>,
-        /// Of the HTTP client only TLS and proxy apply.
+        /// If set, only the TLS and proxy settings of `http_config` apply.
         use_aws_http_client: bool,
     }
 }
 
-/// The block without the name of the service, which is always `sns`.
+/// Omits the service name, which is always `sns`.
 fn serialize_sigv4<S: Serializer>(sigv4: &SigV4Config, serializer: S) -> Result<S::Ok, S::Error> {
     let shown = SigV4Config { service_name: String::new(), ..sigv4.clone() };
     always(&shown, serializer)

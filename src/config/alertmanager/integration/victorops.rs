@@ -10,13 +10,12 @@ use crate::config::url::ServiceUrl;
 use crate::config::yaml::always;
 
 settings! {
-    /// Notifications by VictorOps.
     VictorOpsConfig(context: &Context<'_>) {
-        /// The integration's own comes before that of `global`, whichever form it has. No template.
+        /// Overrides the global key, whether inline or from a file. Not a template.
         api_key: Source<Secret> => |key| {
             key.source_or(&context.global.victorops_api_key, "no global VictorOps API Key set")
         },
-        /// With a slash at its end.
+        /// Always ends with a slash.
         api_url: ServiceUrl => |key| {
             let url = key.url_or(&context.global.victorops_api_url, "no global VictorOps URL set");
             url.map(ServiceUrl::with_trailing_slash)
@@ -44,7 +43,7 @@ settings! {
     }
 }
 
-/// The fields that every notification has.
+/// Field names that `custom_fields` must not use.
 const RESERVED: [&str; 7] = [
     "routing_key",
     "message_type",

@@ -12,58 +12,58 @@ use crate::config::url::ServiceUrl;
 use crate::config::yaml::{Decode, Fields, Value, always};
 
 settings! {
-    /// Notifications by a request to a server of one's own.
+    /// Settings for a generic webhook.
     WebhookConfig(_context: &Context<'_>) {
-        /// A URL without `{{` was checked.
+        /// Validated at load time unless it contains `{{`.
         #[serde(serialize_with = "always")]
         url: Source<Secret> => |key| match key.own_source()? {
             Source::Inline(TemplateUrl(url)) => Some(Source::Inline(url)),
             Source::File(file) => Some(Source::File(file)),
         },
-        /// How many alerts a notification holds; 0 for all.
+        /// The maximum number of alerts per notification. 0 means no limit.
         #[serde(serialize_with = "always")]
         max_alerts: u64,
-        /// Of one attempt; zero for none.
+        /// The timeout for one attempt. Zero means none.
         #[serde(serialize_with = "serialize_go_duration")]
         timeout: Duration => |key| key.go_duration(Duration::ZERO),
-        /// What to send instead of Alertmanager's JSON; its texts are templates.
+        /// Replaces the default JSON body. String values are templates.
         payload: Option<serde_json::Value> => |key| Some(key.pointer(None)),
-        /// The keys that Alertmanager does not have.
+        /// tocsin's extensions.
         #[serde(skip)]
         request: WebhookRequest => |key| Some(WebhookRequest::decode(key.fields)),
     }
 }
 
-/// What a webhook sends where that is not what Alertmanager sends. Alertmanager refuses a file with any of these keys,
-/// so they change the meaning of no file of its own.
+/// Extensions that customize the webhook request. Alertmanager rejects these keys, so they cannot
+/// change the meaning of a file that it accepts.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct WebhookRequest {
-    /// `preset`: the service whose requests are made, less what the other keys say.
+    /// `preset`: the request format of a known service. The other keys override it.
     pub preset: Option<WebhookPreset>,
-    /// `method`, such as `PUT`; unset: the preset's, or else POST.
+    /// `method`. Defaults to the preset's method, or POST.
     pub method: Option<String>,
-    /// `query`: templates, added to the query of the URL by name.
+    /// `query`: parameters added to the URL. Values are templates.
     pub query: BTreeMap<String, Secret>,
-    /// `headers`: templates by name. Headers that stay the same may stand in `http_config.http_headers`.
+    /// `headers`: values are templates. Static headers can also go in `http_config.http_headers`.
     pub headers: BTreeMap<String, Secret>,
     /// `body` or `form`, where `payload` is not set.
     pub body: Option<WebhookBody>,
-    /// `content_type`; unset: what the body's kind has.
+    /// `content_type`. The default depends on the kind of body.
     pub content_type: Option<String>,
-    /// `secret` or its file, with which DingTalk and Feishu have requests signed.
+    /// `secret` or `secret_file`: signs requests to DingTalk and Feishu.
     pub secret: Option<Source<Secret>>,
 }
 
 /// A body that is not JSON.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum WebhookBody {
-    /// `body`, a template, sent as it is (`text/plain` unless `content_type` says otherwise); empty: no body.
+    /// `body`: a template, sent as `text/plain` by default. Empty sends no body.
     Text(String),
-    /// `form`, templates by name (`application/x-www-form-urlencoded`).
+    /// `form`: sent as `application/x-www-form-urlencoded`. Values are templates.
     Form(BTreeMap<String, Secret>),
 }
 
-/// A service that a webhook can talk to by itself.
+/// A service whose request format is built in.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum WebhookPreset {
     /// `dingtalk`: DingTalk's group robot, signed if there is a `secret`.
@@ -87,7 +87,7 @@ pub enum WebhookPreset {
 }
 
 impl WebhookPreset {
-    /// All, in the order in which errors list them.
+    /// All presets, in the order that error messages list them.
     pub const ALL: [Self; 9] = [
         Self::DingTalk,
         Self::Feishu,
@@ -100,7 +100,7 @@ impl WebhookPreset {
         Self::Twilio,
     ];
 
-    /// The name in a configuration.
+    /// The value of `preset`.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -116,7 +116,7 @@ impl WebhookPreset {
         }
     }
 
-    /// Whether the service can have requests signed with a secret.
+    /// Returns true if the service supports signed requests.
     #[must_use]
     pub fn is_signed(self) -> bool {
         matches!(self, Self::DingTalk | Self::Feishu)
@@ -135,7 +135,7 @@ impl Decode for WebhookPreset {
     }
 }
 
-/// A secret that is a URL unless it is a template.
+/// A secret URL, validated unless it is a template.
 struct TemplateUrl(Secret);
 
 impl Decode for TemplateUrl {
@@ -151,7 +151,7 @@ impl Decode for TemplateUrl {
     }
 }
 
-/// Headers that follow from the request, or have a key of their own.
+/// Headers that `headers` must not set, each with the hint for its error message.
 const RESERVED_HEADERS: [(&str, &str); 6] = [
     ("content-type", "use content_type"),
     ("authorization", "use http_config.authorization or http_config.basic_auth"),
@@ -162,7 +162,7 @@ const RESERVED_HEADERS: [(&str, &str); 6] = [
 ];
 
 impl WebhookRequest {
-    /// The names of those keys that this says something with, in the order of the documentation.
+    /// Returns the names of the keys that are set, in documentation order.
     #[must_use]
     pub fn keys(&self) -> Vec<&'static str> {
         let body = match self.body {
@@ -229,7 +229,7 @@ fn decode_headers(fields: &mut Fields<'_>) -> BTreeMap<String, Secret> {
     fields.get_or_default("headers")
 }
 
-/// A method or the name of a header (`token` of RFC 9110).
+/// Returns true for a valid method or header name (`token` in RFC 9110).
 fn is_token(text: &str) -> bool {
     let is_token = |byte: u8| byte.is_ascii_alphanumeric() || b"!#$%&'*+-.^_`|~".contains(&byte);
     !text.is_empty() && text.bytes().all(is_token)

@@ -7,7 +7,6 @@ use crate::config::secret::Secret;
 use crate::config::url::ServiceUrl;
 
 settings! {
-    /// Notifications by WeChat.
     WechatConfig(context: &Context<'_>) {
         api_secret: Source<Secret> => |key| key.source_or(
             &context.global.wechat_api_secret,
@@ -18,7 +17,7 @@ settings! {
             key.needed(id.filter(|id| !id.is_empty()), "no global Wechat CorpID set")
         },
         message: String = template("wechat.default.message"),
-        /// With a slash at its end.
+        /// Always ends with a slash.
         api_url: ServiceUrl => |key| {
             let url = key.url_or(&context.global.wechat_api_url, "no global Wechat URL set");
             url.map(ServiceUrl::with_trailing_slash)
