@@ -28,7 +28,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn pauses_grow_to_the_longest_and_scatter_by_half() {
+    fn delay_grows_to_the_limit_with_jitter() {
         let backoff =
             Backoff { first: Duration::from_millis(100), longest: Duration::from_secs(5) };
         let millis = |failures, random| backoff.pause(failures, random).as_millis();

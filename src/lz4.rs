@@ -11,9 +11,9 @@ pub struct Compressor(Vec<u8>);
 impl Compressor {
     pub fn compress(&mut self, bytes: &[u8]) -> &[u8] {
         let length = u32::try_from(bytes.len()).unwrap_or(u32::MAX).to_le_bytes();
-        let most = length.len() + get_maximum_output_size(bytes.len());
-        if self.0.len() < most {
-            self.0.resize(most, 0);
+        let capacity = length.len() + get_maximum_output_size(bytes.len());
+        if self.0.len() < capacity {
+            self.0.resize(capacity, 0);
         }
         let (start, rest) = self.0.split_at_mut(length.len());
         start.copy_from_slice(&length);

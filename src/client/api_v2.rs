@@ -14,9 +14,9 @@ use crate::model::{
 use crate::net::{Request, SendError};
 
 /// Enough for several hundred thousand alerts.
-const MAX_ANSWER: usize = 512 << 20;
+const MAX_RESPONSE_BYTES: usize = 512 << 20;
 /// How much of a non-JSON response body an error message includes.
-const SHOWN: usize = 300;
+const MAX_ERROR_CHARS: usize = 300;
 
 /// An operation as named in the OpenAPI specification.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -56,7 +56,7 @@ pub enum ApiError {
     },
     /// A failure that the OpenAPI specification declares: 400, 404 or 500, with a JSON string or an
     /// empty body.
-    #[error("[{method} {path}][{}] {id}{}{}", .status.as_u16(), failure_name(*.status), spaced(.payload))]
+    #[error("[{method} {path}][{}] {id}{}{}", .status.as_u16(), failure_name(*.status), with_leading_space(.payload))]
     Refused {
         /// The request method.
         method: Method,
@@ -101,7 +101,7 @@ fn failure_name(status: StatusCode) -> &'static str {
     }
 }
 
-fn spaced(payload: &str) -> String {
+fn with_leading_space(payload: &str) -> String {
     if payload.is_empty() { String::new() } else { format!(" {payload}") }
 }
 
@@ -177,7 +177,7 @@ impl ApiV2 {
     /// The request fails or the server rejects some alerts. It still accepts the valid ones.
     pub async fn post_alerts(&self, alerts: &[PostableAlert]) -> Result<(), ApiError> {
         let url = self.url(&POST_ALERTS);
-        self.exchange(&POST_ALERTS, url, json(&POST_ALERTS, alerts)?).await.map(drop)
+        self.send(&POST_ALERTS, url, json(&POST_ALERTS, alerts)?).await.map(drop)
     }
 
     /// Returns the silences, in any state, that have all the matchers in `filter`.
@@ -213,8 +213,8 @@ impl ApiV2 {
             id: String,
         }
         let url = self.url(&POST_SILENCES);
-        let answer = self.exchange(&POST_SILENCES, url, json(&POST_SILENCES, silence)?).await?;
-        read(&POST_SILENCES, &answer).map(|created: Created| created.id)
+        let response = self.send(&POST_SILENCES, url, json(&POST_SILENCES, silence)?).await?;
+        decode(&POST_SILENCES, &response).map(|created: Created| created.id)
     }
 
     /// Expires a silence.
@@ -223,7 +223,7 @@ impl ApiV2 {
     ///
     /// The request fails or the silence does not exist.
     pub async fn delete_silence(&self, id: &str) -> Result<(), ApiError> {
-        self.exchange(&DELETE_SILENCE, self.silence_url(id), Bytes::new()).await.map(drop)
+        self.send(&DELETE_SILENCE, self.silence_url(id), Bytes::new()).await.map(drop)
     }
 
     fn url(&self, operation: &Operation) -> Url {
@@ -243,19 +243,14 @@ impl ApiV2 {
         operation: &Operation,
         url: Url,
     ) -> Result<T, ApiError> {
-        read(operation, &self.exchange(operation, url, Bytes::new()).await?)
+        decode(operation, &self.send(operation, url, Bytes::new()).await?)
     }
 
     /// Sends one request and returns the body of a 2xx response.
-    async fn exchange(
-        &self,
-        operation: &Operation,
-        url: Url,
-        body: Bytes,
-    ) -> Result<Bytes, ApiError> {
+    async fn send(&self, operation: &Operation, url: Url, body: Bytes) -> Result<Bytes, ApiError> {
         let timeout = self.deadline.saturating_duration_since(Instant::now());
         let mut request = Request::new(operation.method.clone(), url, timeout);
-        request.max_answer = MAX_ANSWER;
+        request.max_answer = MAX_RESPONSE_BYTES;
         request.headers.insert(header::ACCEPT, HeaderValue::from_static("application/json"));
         if !body.is_empty() {
             request
@@ -264,22 +259,22 @@ impl ApiV2 {
         }
         request.body = body;
         let (method, url) = (request.method.clone(), Box::new(without_credentials(&request.url)));
-        let answer = self.http.0.send(request).await.map_err(|source| ApiError::Send {
+        let response = self.http.0.send(request).await.map_err(|source| ApiError::Send {
             method,
             url,
             source,
         })?;
-        if answer.truncated {
+        if response.truncated {
             return Err(unexpected(
                 operation,
-                answer.status,
-                format!("the answer is longer than {} MB", MAX_ANSWER >> 20),
+                response.status,
+                format!("the answer is longer than {} MB", MAX_RESPONSE_BYTES >> 20),
             ));
         }
-        if answer.status.is_success() {
-            return Ok(answer.body);
+        if response.status.is_success() {
+            return Ok(response.body);
         }
-        Err(refusal(operation, answer.status, &answer.body))
+        Err(error_from_response(operation, response.status, &response.body))
     }
 }
 
@@ -302,7 +297,7 @@ fn json(operation: &Operation, value: &(impl Serialize + ?Sized)) -> Result<Byte
     Ok(Bytes::from(body))
 }
 
-fn read<T: DeserializeOwned>(operation: &Operation, body: &[u8]) -> Result<T, ApiError> {
+fn decode<T: DeserializeOwned>(operation: &Operation, body: &[u8]) -> Result<T, ApiError> {
     serde_json::from_slice(body).map_err(|error| {
         unexpected(
             operation,
@@ -319,9 +314,9 @@ fn unexpected(operation: &Operation, status: StatusCode, message: String) -> Api
 
 /// Converts an error response. Handlers return a JSON string, go-openapi returns an object with
 /// `message`, and a proxy may return anything.
-fn refusal(operation: &Operation, status: StatusCode, body: &[u8]) -> ApiError {
+fn error_from_response(operation: &Operation, status: StatusCode, body: &[u8]) -> ApiError {
     #[derive(serde::Deserialize)]
-    struct Framework {
+    struct OpenApiError {
         message: String,
     }
     let declared = matches!(
@@ -333,12 +328,12 @@ fn refusal(operation: &Operation, status: StatusCode, body: &[u8]) -> ApiError {
         let Operation { method, path, id } = operation.clone();
         return ApiError::Refused { method, path, id, status, payload: text };
     }
-    let message = match serde_json::from_slice::<Framework>(body) {
-        Ok(framework) => framework.message,
+    let message = match serde_json::from_slice::<OpenApiError>(body) {
+        Ok(error) => error.message,
         Err(_) if text.is_empty() => {
             status.canonical_reason().unwrap_or("an answer without a body").to_owned()
         }
-        Err(_) => text.chars().take(SHOWN).collect(),
+        Err(_) => text.chars().take(MAX_ERROR_CHARS).collect(),
     };
     unexpected(operation, status, message)
 }
@@ -348,7 +343,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn failures_read_as_amtools() {
+    fn error_messages_match_amtool() {
         let cases: [(&Operation, u16, &str, &str); 7] = [
             (
                 &GET_ALERTS,
@@ -384,14 +379,18 @@ mod tests {
             (&GET_STATUS, 502, "", "[GET /status] getStatus (status 502): Bad Gateway"),
         ];
         for (operation, status, body, expected) in cases {
-            let error = refusal(operation, StatusCode::from_u16(status).unwrap(), body.as_bytes());
+            let error = error_from_response(
+                operation,
+                StatusCode::from_u16(status).unwrap(),
+                body.as_bytes(),
+            );
             assert_eq!(error.to_string(), expected);
             assert_eq!(error.is_not_found(), status == 404 && body.is_empty(), "{expected}");
         }
     }
 
     #[test]
-    fn ids_are_escaped_and_credentials_not_shown() {
+    fn ids_are_escaped_and_credentials_are_redacted() {
         let endpoint = Endpoint::parse("http://user:secret@am:9093/prefix").unwrap();
         let client = ApiV2::new(HttpClient::new(&endpoint).unwrap(), endpoint, Instant::now());
         let url = client.silence_url("a/b?c");

@@ -41,7 +41,7 @@ impl Default for PushOptions {
 }
 
 /// How much of a response body an error message includes.
-const MAX_ANSWER: usize = 4096;
+const MAX_ERROR_BYTES: usize = 4096;
 const BACKOFF: Backoff =
     Backoff { first: Duration::from_millis(50), longest: Duration::from_secs(5) };
 
@@ -117,9 +117,10 @@ impl Client {
         let generator_url = Arc::from(generator_url);
         let mut due: Vec<&mut Alert> =
             alerts.iter_mut().filter(|alert| alert.is_due(at, resend_delay)).collect();
-        let mut refused = None;
+        let mut rejection = None;
         for batch in due.chunks_mut(self.options.batch_size.max(1)) {
-            let before: Vec<Timestamp> = batch.iter().map(|alert| alert.last_sent_at).collect();
+            let previous_sends: Vec<Timestamp> =
+                batch.iter().map(|alert| alert.last_sent_at).collect();
             let sent: Vec<model::Alert> = batch
                 .iter_mut()
                 .map(|alert| alert.send(at, interval, resend_delay, &generator_url))
@@ -127,17 +128,17 @@ impl Client {
             match self.push(&sent).await {
                 Ok(()) => {}
                 Err(error @ PushError::Refused { .. }) => {
-                    refused.get_or_insert(error);
+                    rejection.get_or_insert(error);
                 }
                 Err(error @ PushError::Unavailable { .. }) => {
-                    for (alert, last_sent_at) in batch.iter_mut().zip(before) {
+                    for (alert, last_sent_at) in batch.iter_mut().zip(previous_sends) {
                         alert.last_sent_at = last_sent_at;
                     }
                     return Err(error);
                 }
             }
         }
-        refused.map_or(Ok(due.len()), Err)
+        rejection.map_or(Ok(due.len()), Err)
     }
 
     /// Posts `alerts` unchanged in one request, and retries temporary failures.
@@ -168,9 +169,9 @@ impl Client {
     async fn attempt(&self, body: Bytes) -> Result<Option<String>, PushError> {
         let request =
             self.http.post(self.url.clone()).header(CONTENT_TYPE, "application/json").body(body);
-        let (status, message) = match answer(request).await {
-            Ok(answer) => answer,
-            Err(error) => return Ok(Some(cause(&error))),
+        let (status, message) = match send(request).await {
+            Ok(response) => response,
+            Err(error) => return Ok(Some(root_cause(&error))),
         };
         if status.is_success() {
             return Ok(None);
@@ -187,19 +188,19 @@ impl Client {
 }
 
 /// Sends the request and returns the status and the start of the response body.
-async fn answer(request: RequestBuilder) -> Result<(StatusCode, String), reqwest::Error> {
-    let mut answer = request.send().await?;
+async fn send(request: RequestBuilder) -> Result<(StatusCode, String), reqwest::Error> {
+    let mut response = request.send().await?;
     let mut text = Vec::new();
-    while text.len() < MAX_ANSWER
-        && let Some(chunk) = answer.chunk().await?
+    while text.len() < MAX_ERROR_BYTES
+        && let Some(chunk) = response.chunk().await?
     {
         text.extend_from_slice(&chunk);
     }
-    text.truncate(MAX_ANSWER);
-    Ok((answer.status(), String::from_utf8_lossy(&text).trim().to_owned()))
+    text.truncate(MAX_ERROR_BYTES);
+    Ok((response.status(), String::from_utf8_lossy(&text).trim().to_owned()))
 }
 
 /// Returns the innermost error. The outer ones only report that the request failed.
-fn cause(error: &dyn Error) -> String {
-    error.source().map_or_else(|| error.to_string(), cause)
+fn root_cause(error: &dyn Error) -> String {
+    error.source().map_or_else(|| error.to_string(), root_cause)
 }

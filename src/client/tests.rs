@@ -22,13 +22,13 @@ fn firing(name: &str, since: i64) -> Alert {
 
 /// A mock server that records request bodies. It responds with the given statuses, then with 200.
 #[derive(Clone, Default)]
-struct Receiver {
+struct MockServer {
     statuses: Arc<Mutex<Vec<u16>>>,
     bodies: Arc<Mutex<Vec<String>>>,
 }
 
-impl Receiver {
-    fn answering(statuses: &[u16]) -> Self {
+impl MockServer {
+    fn responding(statuses: &[u16]) -> Self {
         let receiver = Self::default();
         *receiver.statuses.lock().unwrap() = statuses.to_vec();
         receiver
@@ -61,8 +61,8 @@ impl Receiver {
                     let mut statuses = self.statuses.lock().unwrap();
                     if statuses.is_empty() { 200 } else { statuses.remove(0) }
                 };
-                let answer = format!("HTTP/1.1 {status} X\r\nContent-Length: 5\r\n\r\n\"why\"");
-                if stream.write_all(answer.as_bytes()).await.is_err() {
+                let response = format!("HTTP/1.1 {status} X\r\nContent-Length: 5\r\n\r\n\"why\"");
+                if stream.write_all(response.as_bytes()).await.is_err() {
                     return;
                 }
             }
@@ -91,8 +91,8 @@ fn client(endpoint: &Endpoint, options: PushOptions) -> Client {
 }
 
 #[tokio::test]
-async fn sends_start_end_and_source_as_prometheus_does() {
-    let receiver = Receiver::default();
+async fn push_body_has_prometheus_times_and_generator_url() {
+    let receiver = MockServer::default();
     let client = client(&receiver.on_tcp().await, PushOptions::default());
     let labels = LabelSet::from_iter([("l1", "v1")]);
     let annotations = LabelSet::from_iter([("a2", "v2")]);
@@ -115,7 +115,7 @@ async fn sends_start_end_and_source_as_prometheus_does() {
 }
 
 #[test]
-fn links_are_escaped_as_go_does() {
+fn generator_url_is_escaped_like_go() {
     assert_eq!(
         generator_url("https://p/x", "a*b{c=~\"é.+\"} > ~-_."),
         "https://p/x/graph?g0.expr=a%2Ab%7Bc%3D~%22%C3%A9.%2B%22%7D+%3E+~-_.&g0.tab=1"
@@ -123,8 +123,8 @@ fn links_are_escaped_as_go_does() {
 }
 
 #[tokio::test]
-async fn repeats_after_the_delay_and_ends_at_once() {
-    let receiver = Receiver::default();
+async fn resends_after_the_delay_and_resolves_immediately() {
+    let receiver = MockServer::default();
     let options = PushOptions { resend_delay: Duration::from_secs(2), ..PushOptions::default() };
     let client = client(&receiver.on_tcp().await, options);
     let second = Duration::from_secs(1);
@@ -150,7 +150,7 @@ async fn repeats_after_the_delay_and_ends_at_once() {
 
 #[tokio::test]
 async fn sends_large_rules_in_batches_over_a_socket() {
-    let receiver = Receiver::default();
+    let receiver = MockServer::default();
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("t.sock");
     let listener = UnixListener::bind(&path).unwrap();
@@ -170,8 +170,8 @@ async fn sends_large_rules_in_batches_over_a_socket() {
 }
 
 #[tokio::test]
-async fn tries_again_while_the_receiver_cannot_answer() {
-    let receiver = Receiver::answering(&[503, 429]);
+async fn retries_temporary_failures() {
+    let receiver = MockServer::responding(&[503, 429]);
     let client = client(&receiver.on_tcp().await, PushOptions::default());
     assert_eq!(client.send_alerts(at(10), MINUTE, "", &mut [firing("a", 10)]).await.unwrap(), 1);
     let bodies = receiver.bodies();
@@ -180,21 +180,21 @@ async fn tries_again_while_the_receiver_cannot_answer() {
 }
 
 #[tokio::test]
-async fn what_did_not_arrive_stays_due() {
+async fn undelivered_alerts_stay_due() {
     let nobody = crate::net::testing::Nobody::new();
-    let gone = Endpoint::parse(&nobody.url()).unwrap();
+    let closed = Endpoint::parse(&nobody.url()).unwrap();
     let options =
         PushOptions { give_up_after: Duration::from_millis(200), ..PushOptions::default() };
     let mut alerts = [firing("a", 10)];
     let error =
-        client(&gone, options).send_alerts(at(10), MINUTE, "", &mut alerts).await.unwrap_err();
+        client(&closed, options).send_alerts(at(10), MINUTE, "", &mut alerts).await.unwrap_err();
     assert!(matches!(error, PushError::Unavailable { attempts: 2.., .. }), "{error}");
     assert!(alerts[0].is_due(at(10), MINUTE));
 }
 
 #[tokio::test]
-async fn what_is_refused_is_not_repeated() {
-    let receiver = Receiver::answering(&[400]);
+async fn rejected_alerts_are_not_retried() {
+    let receiver = MockServer::responding(&[400]);
     let options = PushOptions { batch_size: 1, ..PushOptions::default() };
     let endpoint = receiver.on_tcp().await;
     let mut alerts = [firing("a", 10), firing("b", 10)];

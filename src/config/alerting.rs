@@ -99,7 +99,7 @@ impl AlertmanagerConfig {
         if config.sigv4.is_some() && config.http_client.authentication.is_some() {
             let message =
                 "at most one of basic_auth, authorization, oauth2, & sigv4 must be configured";
-            fields.fault_at(&["sigv4"], message);
+            fields.error_at_keys(&["sigv4"], message);
         }
         if fields.items("relabel_configs").is_empty() {
             StaticConfig::check_addresses(fields);
@@ -115,7 +115,7 @@ fn check_api_version(fields: &mut Fields<'_>) {
     };
     match version.scalar().map_or("", |scalar| scalar.text.as_str()) {
         "v2" => {}
-        "v1" => version.fault_with_help(
+        "v1" => version.error_with_help(
             "expected Alertmanager api version to be one of [v2] but got v1",
             "Alertmanager has had no API v1 since 0.27: write `api_version: v2`, or leave the key out",
         ),

@@ -43,7 +43,7 @@ impl ClusterTls {
             fields.value().fault("missing 'tls_server_config' entry in the TLS configuration");
         }
         if fields.value_of("tls_client_config").is_some_and(|client| client.is_null()) {
-            fields.fault_at_key(
+            fields.error_at_value(
                 "tls_client_config",
                 "missing 'tls_client_config' entry in the TLS configuration",
             );
@@ -66,7 +66,7 @@ fn decode_server(fields: &mut Fields<'_>) -> Option<ServerTls> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::tests::{cases, faults};
+    use crate::config::tests::{cases, error_report};
     use crate::config::{ClientAuth, Source};
 
     fn parse(text: &str) -> Result<ClusterTls, ConfigError> {
@@ -74,7 +74,7 @@ mod tests {
     }
 
     #[test]
-    fn both_sides_are_read() {
+    fn parses_server_and_client_settings() {
         let text = "tls_server_config: {cert_file: node.crt, key_file: node.key, client_ca_file: ca.crt, \
                     client_auth_type: RequireAndVerifyClientCert}\ntls_client_config: {ca_file: ca.crt, \
                     server_name: peers}";
@@ -88,10 +88,10 @@ mod tests {
     }
 
     #[test]
-    fn errors_of_bad_files() {
-        let faults = faults(&cases(include_str!("testdata/cluster-tls-bad.txt")), |text| {
+    fn invalid_files_report_errors() {
+        let errors = error_report(&cases(include_str!("testdata/cluster-tls-bad.txt")), |text| {
             parse(text).expect_err(text)
         });
-        insta::assert_snapshot!("cluster_tls_bad", faults);
+        insta::assert_snapshot!("cluster_tls_bad", errors);
     }
 }

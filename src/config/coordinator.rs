@@ -134,9 +134,9 @@ impl Coordinator {
         let loaded = load(&self.paths, &self.kinds, &self.environment, self.matcher_mode)?;
         let config = Arc::new(loaded.config);
         let prepared = self.subscribers.iter_mut().map(|prepare| {
-            prepare(&config).map_err(|refusal| match refusal.downcast::<ConfigError>() {
+            prepare(&config).map_err(|rejection| match rejection.downcast::<ConfigError>() {
                 Ok(error) => *error,
-                Err(refusal) => ConfigError::Refused(Arc::from(refusal)),
+                Err(rejection) => ConfigError::Rejected(Arc::from(rejection)),
             })
         });
         let commits = prepared.collect::<Result<Vec<Commit>, _>>()?;
@@ -191,14 +191,14 @@ fn load(
     mode: MatcherMode,
 ) -> Result<Loaded, ConfigError> {
     let mut config = Config::default();
-    let mut faults = Vec::new();
+    let mut errors = Vec::new();
     let mut seen: Vec<(FileKind, &Path)> = Vec::new();
     let mut digest = md5::Context::new();
-    for (place, path) in paths.iter().enumerate() {
+    for (index, path) in paths.iter().enumerate() {
         let text = read_file(path)?;
         digest.consume(&text);
         let parsed = FileKind::of(path, &text).and_then(|kind| {
-            if let Some(was) = kinds.get(place).filter(|was| **was != kind) {
+            if let Some(was) = kinds.get(index).filter(|was| **was != kind) {
                 return Err(ConfigError::KindChanged {
                     path: path.clone(),
                     was: was.name(),
@@ -207,7 +207,7 @@ fn load(
             }
             if let Some((_, first)) = seen.iter().find(|(seen, _)| *seen == kind) {
                 let first = first.to_path_buf();
-                return Err(ConfigError::TwoOfOneKind {
+                return Err(ConfigError::DuplicateKind {
                     kind: kind.name(),
                     first,
                     second: path.clone(),
@@ -224,12 +224,12 @@ fn load(
         });
         match parsed {
             Ok(()) => {}
-            Err(ConfigError::Faults(found)) => faults.extend(found),
+            Err(ConfigError::Invalid(found)) => errors.extend(found),
             Err(error) => return Err(error),
         }
     }
-    if !faults.is_empty() {
-        return Err(ConfigError::Faults(faults));
+    if !errors.is_empty() {
+        return Err(ConfigError::Invalid(errors));
     }
     let digest = digest.finalize();
     let hash = digest.0.iter().take(6).rev().fold(0, |hash, byte| (hash << 8) | u64::from(*byte));
@@ -242,13 +242,13 @@ mod tests {
     use super::*;
 
     /// A coordinator over a temporary directory, with a log of subscriber calls.
-    struct Bench {
+    struct Fixture {
         directory: tempfile::TempDir,
         coordinator: Coordinator,
-        done: Arc<Mutex<Vec<String>>>,
+        calls: Arc<Mutex<Vec<String>>>,
     }
 
-    impl Bench {
+    impl Fixture {
         fn new(files: &[(&str, &str)]) -> Self {
             let directory = tempfile::tempdir().unwrap();
             let paths = files.iter().map(|(name, text)| {
@@ -257,7 +257,7 @@ mod tests {
                 path
             });
             let coordinator = Coordinator::new(paths.collect(), Box::new(|_| None));
-            Self { directory, coordinator, done: Arc::default() }
+            Self { directory, coordinator, calls: Arc::default() }
         }
 
         fn write(&self, name: &str, text: &str) {
@@ -267,7 +267,7 @@ mod tests {
         /// Adds a subscriber that logs its calls and rejects a config whose label `bad` equals
         /// `name`.
         fn subscribe(&mut self, name: &'static str) {
-            let done = Arc::clone(&self.done);
+            let calls = Arc::clone(&self.calls);
             self.coordinator.subscribe(move |config| {
                 let prometheus = config.prometheus.as_ref().unwrap();
                 let cluster =
@@ -275,14 +275,16 @@ mod tests {
                 if prometheus.external_labels.get("bad") == Some(name) {
                     return Err("something happened".into());
                 }
-                done.lock().unwrap().push(format!("{name} prepares {cluster}"));
-                let done = Arc::clone(&done);
-                Ok(Box::new(move || done.lock().unwrap().push(format!("{name} commits {cluster}"))))
+                calls.lock().unwrap().push(format!("{name} prepares {cluster}"));
+                let calls = Arc::clone(&calls);
+                Ok(Box::new(move || {
+                    calls.lock().unwrap().push(format!("{name} commits {cluster}"))
+                }))
             });
         }
 
-        fn done(&self) -> Vec<String> {
-            std::mem::take(&mut self.done.lock().unwrap())
+        fn calls(&self) -> Vec<String> {
+            std::mem::take(&mut self.calls.lock().unwrap())
         }
     }
 
@@ -296,111 +298,111 @@ mod tests {
 
     #[test]
     fn subscribers_prepare_and_then_all_commit() {
-        let mut bench = Bench::new(&[("p.yml", &labels("cluster: a"))]);
-        bench.subscribe("one");
-        bench.subscribe("two");
-        bench.coordinator.reload(at(5)).unwrap();
+        let mut fixture = Fixture::new(&[("p.yml", &labels("cluster: a"))]);
+        fixture.subscribe("one");
+        fixture.subscribe("two");
+        fixture.coordinator.reload(at(5)).unwrap();
         assert_eq!(
-            bench.done(),
+            fixture.calls(),
             ["one prepares a", "two prepares a", "one commits a", "two commits a"]
         );
-        let status = bench.coordinator.status();
+        let status = fixture.coordinator.status();
         assert_eq!(status.last_success, Some(at(5)));
         assert!(status.last_error.is_none() && status.hash != 0 && status.hash < 1 << 48);
     }
 
     #[test]
-    fn a_subscriber_that_refuses_leaves_everything_as_it_was() {
-        let mut bench = Bench::new(&[("p.yml", &labels("cluster: a"))]);
-        bench.subscribe("one");
-        bench.subscribe("two");
-        bench.coordinator.reload(at(5)).unwrap();
+    fn rejected_reload_changes_nothing() {
+        let mut fixture = Fixture::new(&[("p.yml", &labels("cluster: a"))]);
+        fixture.subscribe("one");
+        fixture.subscribe("two");
+        fixture.coordinator.reload(at(5)).unwrap();
         let (before, hash) =
-            (Arc::clone(bench.coordinator.current()), bench.coordinator.status().hash);
-        bench.done();
+            (Arc::clone(fixture.coordinator.current()), fixture.coordinator.status().hash);
+        fixture.calls();
 
-        bench.write("p.yml", &labels("cluster: b, bad: two"));
-        let error = bench.coordinator.reload(at(6)).unwrap_err();
+        fixture.write("p.yml", &labels("cluster: b, bad: two"));
+        let error = fixture.coordinator.reload(at(6)).unwrap_err();
         assert_eq!(error.to_string(), "something happened");
-        assert_eq!(bench.done(), ["one prepares b"]);
-        assert!(Arc::ptr_eq(&before, bench.coordinator.current()));
-        let status = bench.coordinator.status();
+        assert_eq!(fixture.calls(), ["one prepares b"]);
+        assert!(Arc::ptr_eq(&before, fixture.coordinator.current()));
+        let status = fixture.coordinator.status();
         assert_eq!((status.last_success, status.hash), (Some(at(5)), hash));
         assert!(status.last_error.is_some());
 
-        bench.write("p.yml", &labels("cluster: c"));
-        bench.coordinator.reload(at(7)).unwrap();
-        assert!(bench.coordinator.status().last_error.is_none());
-        assert_eq!(bench.done().last().unwrap(), "two commits c");
+        fixture.write("p.yml", &labels("cluster: c"));
+        fixture.coordinator.reload(at(7)).unwrap();
+        assert!(fixture.coordinator.status().last_error.is_none());
+        assert_eq!(fixture.calls().last().unwrap(), "two commits c");
     }
 
     #[test]
-    fn a_place_that_a_subscriber_names_is_reported_as_it_is() {
-        let mut bench =
-            Bench::new(&[("p.yml", "alerting: {alertmanagers: [{tls_config: {ca_file: x}}]}")]);
-        bench.coordinator.subscribe(|config| {
+    fn subscriber_error_keeps_its_position() {
+        let mut fixture =
+            Fixture::new(&[("p.yml", "alerting: {alertmanagers: [{tls_config: {ca_file: x}}]}")]);
+        fixture.coordinator.subscribe(|config| {
             let prometheus = config.prometheus.as_ref().unwrap();
             let position = &prometheus.alerting.alertmanagers[0].http_client.tls_config.position;
             Err(Box::new(ConfigError::at(position, "unable to read CA cert")))
         });
-        let error = bench.coordinator.reload(at(1)).unwrap_err().to_string();
+        let error = fixture.coordinator.reload(at(1)).unwrap_err().to_string();
         assert!(error.ends_with("p.yml:1:41: unable to read CA cert"), "{error}");
     }
 
     #[test]
     fn a_bad_file_reaches_no_subscriber() {
-        let mut bench = Bench::new(&[("p.yml", "alertng: {}")]);
-        bench.subscribe("one");
-        assert!(bench.coordinator.reload(at(1)).unwrap_err().to_string().contains("p.yml:1:1: "));
-        std::fs::remove_file(bench.directory.path().join("p.yml")).unwrap();
-        assert!(matches!(bench.coordinator.reload(at(1)), Err(ConfigError::Read { .. })));
-        assert!(bench.done().is_empty());
-        assert!(bench.coordinator.current().prometheus.is_none());
+        let mut fixture = Fixture::new(&[("p.yml", "alertng: {}")]);
+        fixture.subscribe("one");
+        assert!(fixture.coordinator.reload(at(1)).unwrap_err().to_string().contains("p.yml:1:1: "));
+        std::fs::remove_file(fixture.directory.path().join("p.yml")).unwrap();
+        assert!(matches!(fixture.coordinator.reload(at(1)), Err(ConfigError::Read { .. })));
+        assert!(fixture.calls().is_empty());
+        assert!(fixture.coordinator.current().prometheus.is_none());
     }
 
     #[test]
     fn two_files_of_one_kind_are_an_error() {
-        let mut bench = Bench::new(&[("a.yml", "alerting:"), ("b.yml", "scrape_configs:")]);
-        let error = bench.coordinator.reload(at(1)).unwrap_err().to_string();
+        let mut fixture = Fixture::new(&[("a.yml", "alerting:"), ("b.yml", "scrape_configs:")]);
+        let error = fixture.coordinator.reload(at(1)).unwrap_err().to_string();
         assert!(error.contains("are both prometheus.yml files"), "{error}");
-        bench.write("a.yml", "");
-        let error = bench.coordinator.reload(at(1)).unwrap_err().to_string();
+        fixture.write("a.yml", "");
+        let error = fixture.coordinator.reload(at(1)).unwrap_err().to_string();
         assert!(error.contains("a.yml:1:1: the file is empty"), "{error}");
     }
 
     #[test]
-    fn a_file_keeps_its_kind_and_whatever_is_left_of_it_is_refused() {
+    fn reload_rejects_a_truncated_file_or_a_changed_kind() {
         const ROUTING: &str =
             "global: {resolve_timeout: 5m}\nroute: {receiver: a}\nreceivers: [{name: a}]\n";
-        let mut bench = Bench::new(&[("a.yml", ROUTING)]);
-        bench.coordinator.reload(at(1)).unwrap();
-        let before = Arc::clone(bench.coordinator.current());
-        for (text, faults) in [
+        let mut fixture = Fixture::new(&[("a.yml", ROUTING)]);
+        fixture.coordinator.reload(at(1)).unwrap();
+        let before = Arc::clone(fixture.coordinator.current());
+        for (text, expected) in [
             ("", "a.yml:1:1: the file is empty"),
             ("global:", "a.yml:1:1: neither a prometheus.yml nor an alertmanager.yml"),
             ("global: {resolve_timeout: 5m}", "a.yml:1:1: no route provided in config"),
             ("alerting: {}", "a.yml: was alertmanager.yml and is now prometheus.yml"),
         ] {
-            bench.write("a.yml", text);
-            let error = bench.coordinator.reload(at(2)).unwrap_err().to_string();
-            assert!(error.contains(faults), "{error}");
-            assert!(Arc::ptr_eq(&before, bench.coordinator.current()));
+            fixture.write("a.yml", text);
+            let error = fixture.coordinator.reload(at(2)).unwrap_err().to_string();
+            assert!(error.contains(expected), "{error}");
+            assert!(Arc::ptr_eq(&before, fixture.coordinator.current()));
         }
-        bench.write("a.yml", ROUTING);
-        bench.coordinator.reload(at(3)).unwrap();
+        fixture.write("a.yml", ROUTING);
+        fixture.coordinator.reload(at(3)).unwrap();
 
         // Only a successful load fixes a file's kind.
-        let mut bench = Bench::new(&[("a.yml", "alerting: 1")]);
-        bench.coordinator.reload(at(1)).unwrap_err();
-        bench.write("a.yml", ROUTING);
-        bench.coordinator.reload(at(2)).unwrap();
+        let mut fixture = Fixture::new(&[("a.yml", "alerting: 1")]);
+        fixture.coordinator.reload(at(1)).unwrap_err();
+        fixture.write("a.yml", ROUTING);
+        fixture.coordinator.reload(at(2)).unwrap();
     }
 
     #[test]
-    fn a_configuration_without_alertmanagers_and_integrations_delivers_to_nobody() {
+    fn delivers_requires_an_alertmanager_or_a_routed_integration() {
         let delivers = |text: &str| {
-            let bench = Bench::new(&[("a.yml", text)]);
-            let paths = bench.coordinator.paths();
+            let fixture = Fixture::new(&[("a.yml", text)]);
+            let paths = fixture.coordinator.paths();
             Config::load(paths, &|_| None, MatcherMode::default()).unwrap().delivers()
         };
         assert!(!delivers("alerting:"));
@@ -414,50 +416,52 @@ mod tests {
     }
 
     #[test]
-    fn a_file_of_each_kind_is_one_configuration() {
+    fn both_files_reload_together() {
         let routing = |wait: &str| {
             format!(
                 "route: {{receiver: a, group_wait: {wait}, group_by: ['a b']}}\nreceivers: [{{name: a}}]"
             )
         };
-        let mut bench = Bench::new(&[("a.yml", &routing("1s")), ("p.yml", &labels("cluster: a"))]);
-        bench.subscribe("one");
-        bench.coordinator.reload(at(1)).unwrap();
-        let config = Arc::clone(bench.coordinator.current());
+        let mut fixture =
+            Fixture::new(&[("a.yml", &routing("1s")), ("p.yml", &labels("cluster: a"))]);
+        fixture.subscribe("one");
+        fixture.coordinator.reload(at(1)).unwrap();
+        let config = Arc::clone(fixture.coordinator.current());
         assert!(config.alertmanager.is_some() && config.prometheus.is_some());
-        bench.done();
+        fixture.calls();
 
         // An error in one file blocks the other, and the errors of both are reported.
-        bench.write("a.yml", &routing("1x"));
-        bench.write("p.yml", &labels("cluster: b"));
+        fixture.write("a.yml", &routing("1x"));
+        fixture.write("p.yml", &labels("cluster: b"));
         assert!(
-            bench
+            fixture
                 .coordinator
                 .reload(at(2))
                 .unwrap_err()
                 .to_string()
                 .contains("a.yml:1:34: route.group_wait")
         );
-        bench.write("p.yml", "alertng: {}");
-        let error = bench.coordinator.reload(at(2)).unwrap_err();
+        fixture.write("p.yml", "alertng: {}");
+        let error = fixture.coordinator.reload(at(2)).unwrap_err();
         assert_eq!(error.faults().len(), 2, "{error}");
-        assert!(bench.done().is_empty() && Arc::ptr_eq(&config, bench.coordinator.current()));
+        assert!(fixture.calls().is_empty() && Arc::ptr_eq(&config, fixture.coordinator.current()));
 
-        let paths = bench.coordinator.paths().to_vec();
-        bench.write("a.yml", &routing("1s"));
-        bench.write("p.yml", "alerting:");
+        let paths = fixture.coordinator.paths().to_vec();
+        fixture.write("a.yml", &routing("1s"));
+        fixture.write("p.yml", "alerting:");
         let classic =
             Config::load(&paths, &|_| None, MatcherMode::Classic).unwrap_err().to_string();
         assert!(classic.contains("invalid label name \"a b\" in group_by list"), "{classic}");
-        bench.write("p.yml", &routing("1s"));
+        fixture.write("p.yml", &routing("1s"));
         let two = Config::load(&paths, &|_| None, MatcherMode::default()).unwrap_err().to_string();
         assert!(two.contains("are both alertmanager.yml files"), "{two}");
     }
 
     #[test]
-    fn the_hash_of_one_file_is_alertmanagers() {
-        let mut bench = Bench::new(&[("a.yml", "route: {receiver: a}\nreceivers: [{name: a}]\n")]);
-        bench.coordinator.reload(at(1)).unwrap();
-        assert_eq!(bench.coordinator.status().hash, 184_816_797_860_636);
+    fn config_hash_matches_alertmanager() {
+        let mut fixture =
+            Fixture::new(&[("a.yml", "route: {receiver: a}\nreceivers: [{name: a}]\n")]);
+        fixture.coordinator.reload(at(1)).unwrap();
+        assert_eq!(fixture.coordinator.status().hash, 184_816_797_860_636);
     }
 }

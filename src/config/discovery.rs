@@ -110,7 +110,7 @@ pub enum DnsRecordType {
 }
 
 /// The Prometheus discovery mechanisms that tocsin does not support.
-const NOT_BUILT: [&str; 31] = [
+const UNSUPPORTED_SECTIONS: [&str; 31] = [
     "aws_sd_configs",
     "azure_sd_configs",
     "digitalocean_sd_configs",
@@ -159,12 +159,12 @@ impl SdConfig {
         );
         let clusters = section(fields, "kubernetes_sd_configs", KubernetesSdConfig::decode);
         sources.extend(clusters.into_iter().map(|config| Self::Kubernetes(Box::new(config))));
-        let catalogues = section(fields, "consul_sd_configs", ConsulSdConfig::decode);
-        sources.extend(catalogues.into_iter().map(|config| Self::Consul(Box::new(config))));
-        for key in NOT_BUILT {
+        let catalogs = section(fields, "consul_sd_configs", ConsulSdConfig::decode);
+        sources.extend(catalogs.into_iter().map(|config| Self::Consul(Box::new(config))));
+        for key in UNSUPPORTED_SECTIONS {
             if let Some(value) = fields.value_of(key).filter(|value| !value.items().is_empty()) {
                 let kind = key.trim_end_matches("_sd_configs");
-                value.key_fault_with_help(
+                value.key_error_with_help(
                     format!("{kind} service discovery is not supported by tocsin"),
                     "use kubernetes_sd_configs, consul_sd_configs, dns_sd_configs, http_sd_configs, file_sd_configs or static_configs",
                 );
@@ -214,7 +214,7 @@ impl StaticConfig {
                     target.scalar().filter(|scalar| scalar.text.contains('/'))
                 {
                     let message = format!("{:?} is not a valid hostname", scalar.text);
-                    target.fault_with_help(
+                    target.error_with_help(
                         message,
                         "write host:port; scheme and path_prefix are keys of the entry",
                     );
@@ -240,7 +240,7 @@ fn decode_labels(value: &Value<'_>) -> LabelSet {
 fn refresh_interval(fields: &mut Fields<'_>, default: Duration) -> Duration {
     let interval = fields.get_or("refresh_interval", default);
     if interval.is_zero() {
-        fields.fault_at_key("refresh_interval", "must be greater than 0");
+        fields.error_at_value("refresh_interval", "must be greater than 0");
     }
     interval
 }
@@ -256,7 +256,7 @@ impl FileSdConfig {
         for pattern in &patterns {
             let text = pattern.scalar().map_or("", |scalar| scalar.text.as_str());
             if !is_file_pattern(text) {
-                pattern.fault_with_help(
+                pattern.error_with_help(
                     format!("path name {text:?} is not valid for file discovery"),
                     "names end in .json, .yml or .yaml; * stands in the last part of the path only",
                 );
@@ -286,10 +286,10 @@ impl HttpSdConfig {
             None if configured => {}
             None => fields.value().fault("URL is missing"),
             Some(url) if !matches!(url.scheme(), "http" | "https") => {
-                fields.fault_at(&["url"], "URL scheme must be 'http' or 'https'");
+                fields.error_at_keys(&["url"], "URL scheme must be 'http' or 'https'");
             }
             Some(url) if url.host_str().is_none_or(str::is_empty) => {
-                fields.fault_at(&["url"], "host is missing in URL");
+                fields.error_at_keys(&["url"], "host is missing in URL");
             }
             Some(_) => {}
         }
@@ -327,7 +327,7 @@ impl Decode for DnsRecordType {
             "NS" => Self::Ns,
             _ => {
                 let message = format!("invalid DNS-SD records type {text}");
-                value.fault_with_help(message, "known are SRV, A, AAAA, MX and NS");
+                value.error_with_help(message, "known are SRV, A, AAAA, MX and NS");
                 return None;
             }
         };

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use annotate_snippets::{AnnotationKind, Level, Renderer, Snippet};
 
 use super::position::Position;
-use super::yaml::MOST_BYTES;
+use super::yaml::MAX_FILE_BYTES;
 
 /// A configuration that cannot be used. Diagnostics display as one `file:line:column: key: message`
 /// line each and never contain a secret.
@@ -19,10 +19,10 @@ pub enum ConfigError {
     Read { path: PathBuf, source: Arc<std::io::Error> },
     /// The file is invalid.
     #[error("{}", lines(.0))]
-    Faults(Vec<Fault>),
+    Invalid(Vec<Diagnostic>),
     /// Two files of one kind were given.
     #[error("{} and {} are both {kind} files: give one of each kind", .first.display(), .second.display())]
-    TwoOfOneKind {
+    DuplicateKind {
         /// `prometheus.yml` or `alertmanager.yml`.
         kind: &'static str,
         /// The file given first.
@@ -37,7 +37,7 @@ pub enum ConfigError {
     KindChanged { path: PathBuf, was: &'static str, is: &'static str },
     /// A subscriber rejected the configuration.
     #[error("{0}")]
-    Refused(Arc<dyn std::error::Error + Send + Sync>),
+    Rejected(Arc<dyn std::error::Error + Send + Sync>),
 }
 
 impl ConfigError {
@@ -45,7 +45,7 @@ impl ConfigError {
     #[must_use]
     pub fn at(position: &Position, message: impl Into<String>) -> Self {
         let message = message.into();
-        Self::Faults(vec![Fault {
+        Self::Invalid(vec![Diagnostic {
             position: position.clone(),
             path: String::new(),
             message,
@@ -56,9 +56,9 @@ impl ConfigError {
 
     /// Returns the diagnostics in file order. Empty for errors without a position.
     #[must_use]
-    pub fn faults(&self) -> &[Fault] {
+    pub fn faults(&self) -> &[Diagnostic] {
         match self {
-            Self::Faults(faults) => faults,
+            Self::Invalid(diagnostics) => diagnostics,
             _ => &[],
         }
     }
@@ -66,34 +66,35 @@ impl ConfigError {
     /// Renders the error for a terminal, with a source snippet for each diagnostic. A snippet shows
     /// only the offending key or value, and never a secret.
     #[must_use]
-    pub fn render(&self, colour: bool) -> String {
-        let faults = self.faults();
-        if faults.is_empty() {
+    pub fn render(&self, color: bool) -> String {
+        let diagnostics = self.faults();
+        if diagnostics.is_empty() {
             return format!("error: {self}");
         }
-        let renderer = if colour { Renderer::styled() } else { Renderer::plain() };
-        let rendered: Vec<String> = faults.iter().map(|fault| fault.render(&renderer)).collect();
+        let renderer = if color { Renderer::styled() } else { Renderer::plain() };
+        let rendered: Vec<String> =
+            diagnostics.iter().map(|diagnostic| diagnostic.render(&renderer)).collect();
         rendered.join("\n\n")
     }
 }
 
-fn lines(faults: &[Fault]) -> String {
-    faults.iter().map(Fault::to_string).collect::<Vec<_>>().join("\n")
+fn lines(diagnostics: &[Diagnostic]) -> String {
+    diagnostics.iter().map(Diagnostic::to_string).collect::<Vec<_>>().join("\n")
 }
 
 /// One error or warning in a file. Displays as `file:line:column: key: message (help)`.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Fault {
+pub struct Diagnostic {
     pub position: Position,
     /// The key path, such as `alerting.alertmanagers[0].timeout`. Empty for the whole file.
     pub path: String,
     pub message: String,
     /// How to fix it, if known.
     pub help: Option<String>,
-    pub(super) line: Option<ShownLine>,
+    pub(super) line: Option<SourceLine>,
 }
 
-impl Fault {
+impl Diagnostic {
     fn title(&self) -> String {
         if self.path.is_empty() {
             self.message.clone()
@@ -120,7 +121,7 @@ impl Fault {
     }
 }
 
-impl fmt::Display for Fault {
+impl fmt::Display for Diagnostic {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}: {}", self.position, self.title())?;
         self.help.as_ref().map_or(Ok(()), |help| write!(f, " ({help})"))
@@ -130,14 +131,14 @@ impl fmt::Display for Fault {
 /// A source line that is safe to print: the indentation, the key, and the offending text unless it
 /// is a secret. The rest is elided because it might contain one.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct ShownLine {
+pub(super) struct SourceLine {
     text: String,
     /// The byte range of the offending part of `text`.
     start: usize,
     end: usize,
 }
 
-impl ShownLine {
+impl SourceLine {
     /// Extracts the line at `position`. The offending part is `width` characters long.
     pub(super) fn new(text: &str, position: &Position, width: u32, secret: bool) -> Option<Self> {
         let line = text.lines().nth(position.line() as usize - 1)?;
@@ -145,18 +146,19 @@ impl ShownLine {
             |column: usize| line.char_indices().nth(column).map_or(line.len(), |(byte, _)| byte);
         let first = position.column() as usize - 1;
         let (start, end) = (byte(first), byte(first + width as usize));
-        let (before, fault, after) = (&line[..start], &line[start..end], &line[end..]);
+        let (before, offending, after) = (&line[..start], &line[start..end], &line[end..]);
 
-        let mut shown = if is_key_prefix(before) { before.to_owned() } else { "… ".to_owned() };
-        let start = shown.len();
-        shown.push_str(if secret { "<secret>" } else { fault });
-        let end = shown.len();
+        let mut snippet_text =
+            if is_key_prefix(before) { before.to_owned() } else { "… ".to_owned() };
+        let start = snippet_text.len();
+        snippet_text.push_str(if secret { "<secret>" } else { offending });
+        let end = snippet_text.len();
         let colon = after.starts_with(':');
-        shown.push_str(if colon { ":" } else { "" });
+        snippet_text.push_str(if colon { ":" } else { "" });
         if !after[usize::from(colon)..].trim().is_empty() {
-            shown.push_str(" …");
+            snippet_text.push_str(" …");
         }
-        Some(Self { text: shown, start, end })
+        Some(Self { text: snippet_text, start, end })
     }
 }
 
@@ -175,7 +177,7 @@ fn is_key_prefix(text: &str) -> bool {
 pub(super) fn read_file(path: &Path) -> Result<String, ConfigError> {
     let read = || {
         let mut bytes = Vec::new();
-        std::fs::File::open(path)?.take(MOST_BYTES as u64 + 1).read_to_end(&mut bytes)?;
+        std::fs::File::open(path)?.take(MAX_FILE_BYTES as u64 + 1).read_to_end(&mut bytes)?;
         String::from_utf8(bytes).map_err(|_not_text| {
             std::io::Error::new(std::io::ErrorKind::InvalidData, "it is not in UTF-8")
         })
@@ -187,31 +189,34 @@ pub(super) fn read_file(path: &Path) -> Result<String, ConfigError> {
 mod tests {
     use super::*;
 
-    fn shown(text: &str, column: u32, width: u32, secret: bool) -> String {
+    fn snippet_text(text: &str, column: u32, width: u32, secret: bool) -> String {
         let position = Position::new(Arc::from(Path::new("f.yml")), 1, column);
-        ShownLine::new(text, &position, width, secret).unwrap().text
+        SourceLine::new(text, &position, width, secret).unwrap().text
     }
 
     #[test]
-    fn shows_of_a_line_what_cannot_be_a_secret() {
-        assert_eq!(shown("  - pasword: hunter2", 5, 7, false), "  - pasword: …");
-        assert_eq!(shown("  timeout: 5 minutes # x", 12, 9, false), "  timeout: 5 minutes …");
-        assert_eq!(shown("  password: [hunter2]", 13, 9, true), "  password: <secret>");
-        assert_eq!(shown("{password: hunter2, tmeout: 1s}", 21, 6, false), "… tmeout: …");
-        assert_eq!(shown("a: b", 40, 1, false), "… ");
+    fn snippet_elides_possible_secrets() {
+        assert_eq!(snippet_text("  - pasword: hunter2", 5, 7, false), "  - pasword: …");
+        assert_eq!(
+            snippet_text("  timeout: 5 minutes # x", 12, 9, false),
+            "  timeout: 5 minutes …"
+        );
+        assert_eq!(snippet_text("  password: [hunter2]", 13, 9, true), "  password: <secret>");
+        assert_eq!(snippet_text("{password: hunter2, tmeout: 1s}", 21, 6, false), "… tmeout: …");
+        assert_eq!(snippet_text("a: b", 40, 1, false), "… ");
     }
 
     #[test]
     fn displays_on_one_line_and_renders_on_several() {
         let position = Position::new(Arc::from(Path::new("f.yml")), 3, 5);
-        let fault = Fault {
-            line: ShownLine::new("\n\n    tmeout: 1s\n", &position, 6, false),
+        let diagnostic = Diagnostic {
+            line: SourceLine::new("\n\n    tmeout: 1s\n", &position, 6, false),
             position,
             path: "alerting".to_owned(),
             message: "field tmeout not found".to_owned(),
             help: Some("did you mean timeout?".to_owned()),
         };
-        let error = ConfigError::Faults(vec![fault]);
+        let error = ConfigError::Invalid(vec![diagnostic]);
         assert_eq!(
             error.to_string(),
             "f.yml:3:5: alerting: field tmeout not found (did you mean timeout?)"

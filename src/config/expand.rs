@@ -13,8 +13,8 @@ pub(super) fn expand(text: &str, mut variable: impl FnMut(&str) -> String) -> St
         rest = &rest[dollar + 1..];
         match name(rest) {
             Name::None => expanded.push('$'),
-            Name::Broken { width } => rest = &rest[width..],
-            Name::Known { name, width } => {
+            Name::Malformed { width } => rest = &rest[width..],
+            Name::Valid { name, width } => {
                 expanded.push_str(&variable(name));
                 rest = &rest[width..];
             }
@@ -27,23 +27,23 @@ pub(super) fn expand(text: &str, mut variable: impl FnMut(&str) -> String) -> St
 /// The token after a `$`, with its width in bytes.
 enum Name<'a> {
     None,
-    Broken { width: usize },
-    Known { name: &'a str, width: usize },
+    Malformed { width: usize },
+    Valid { name: &'a str, width: usize },
 }
 
 fn name(text: &str) -> Name<'_> {
     if let Some(inner) = text.strip_prefix('{') {
         return match inner.find('}') {
-            None => Name::Broken { width: 1 },
-            Some(0) => Name::Broken { width: 2 },
-            Some(end) => Name::Known { name: &inner[..end], width: end + 2 },
+            None => Name::Malformed { width: 1 },
+            Some(0) => Name::Malformed { width: 2 },
+            Some(end) => Name::Valid { name: &inner[..end], width: end + 2 },
         };
     }
     let special =
         text.starts_with(|first: char| first.is_ascii_digit() || "*#$@!?-".contains(first));
     let is_word = |byte: &u8| byte.is_ascii_alphanumeric() || *byte == b'_';
     let width = if special { 1 } else { text.bytes().take_while(|byte| is_word(byte)).count() };
-    if width == 0 { Name::None } else { Name::Known { name: &text[..width], width } }
+    if width == 0 { Name::None } else { Name::Valid { name: &text[..width], width } }
 }
 
 #[cfg(test)]

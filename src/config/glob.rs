@@ -39,7 +39,7 @@ pub(crate) fn is_valid(pattern: &Path) -> bool {
     let pattern: Vec<char> = pattern.chars().collect();
     let mut rest = pattern.as_slice();
     while !rest.is_empty() {
-        match one(rest, ' ').and_then(|(_, width)| rest.get(width..)) {
+        match match_element(rest, ' ').and_then(|(_, width)| rest.get(width..)) {
             Some(after) => rest = after,
             None => return false,
         }
@@ -62,7 +62,7 @@ pub(crate) fn matches(pattern: &str, name: &str) -> bool {
             continue;
         }
         if let (Some(&c), Some(width)) = (name.get(n), pattern.get(p..)) {
-            match one(width, c) {
+            match match_element(width, c) {
                 Some((true, width)) => {
                     p += width;
                     n += 1;
@@ -86,19 +86,19 @@ pub(crate) fn matches(pattern: &str, name: &str) -> bool {
 
 /// Matches `c` against the first element of the pattern. Returns the result and the element's
 /// length, or `None` if it is malformed.
-fn one(pattern: &[char], c: char) -> Option<(bool, usize)> {
+fn match_element(pattern: &[char], c: char) -> Option<(bool, usize)> {
     match pattern {
         [] => Some((false, 0)),
         ['?', ..] => Some((true, 1)),
         ['\\', escaped, ..] => Some((*escaped == c, 2)),
         ['\\'] => None,
-        ['[', rest @ ..] => class(rest, c).map(|(hit, width)| (hit, width + 1)),
+        ['[', rest @ ..] => match_class(rest, c).map(|(hit, width)| (hit, width + 1)),
         [literal, ..] => Some((*literal == c, 1)),
     }
 }
 
 /// Like [`match_element`], for the character class after a `[`.
-fn class(pattern: &[char], c: char) -> Option<(bool, usize)> {
+fn match_class(pattern: &[char], c: char) -> Option<(bool, usize)> {
     let negated = pattern.first() == Some(&'^');
     let mut at = usize::from(negated);
     let mut hit = false;
@@ -107,16 +107,19 @@ fn class(pattern: &[char], c: char) -> Option<(bool, usize)> {
         if pattern.get(at) == Some(&']') && !first {
             return Some((hit != negated, at + 1));
         }
-        let (low, next) = member(pattern, at)?;
-        let (high, next) =
-            if pattern.get(next) == Some(&'-') { member(pattern, next + 1)? } else { (low, next) };
+        let (low, next) = class_char(pattern, at)?;
+        let (high, next) = if pattern.get(next) == Some(&'-') {
+            class_char(pattern, next + 1)?
+        } else {
+            (low, next)
+        };
         hit = hit || (low..=high).contains(&c);
         at = next;
         first = false;
     }
 }
 
-fn member(pattern: &[char], at: usize) -> Option<(char, usize)> {
+fn class_char(pattern: &[char], at: usize) -> Option<(char, usize)> {
     match *pattern.get(at)? {
         '-' | ']' => None,
         '\\' => Some((*pattern.get(at + 1)?, at + 2)),
@@ -129,7 +132,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn broken_patterns_are_known() {
+    fn detects_malformed_patterns() {
         for text in
             ["", "*.tmpl", "a/*.t[a-z]", "a?[b-d]", "[^a]", r"\[", r"[\-]", "]", "a-b", r"[\]-a]"]
         {

@@ -19,7 +19,7 @@ impl Decode for GoDuration {
         }
         let parsed = parse_go_duration(&String::decode(value)?).map(Self);
         if parsed.is_none() {
-            value.fault_with_help(
+            value.error_with_help(
                 "not a valid duration",
                 "write a number with its unit, such as 500ms, 30s or 1h30m",
             );

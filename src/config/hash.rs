@@ -18,10 +18,10 @@ impl ConfigHash {
     #[must_use]
     pub fn of<T: Serialize + ?Sized>(entry: &T) -> Self {
         let mut digest = md5::Context::new();
-        let (written, secrets) = Secret::counted(|| serde_json::to_writer(&mut digest, entry));
+        let (result, secrets) = Secret::hashing(|| serde_json::to_writer(&mut digest, entry));
         // Serialization fails only for maps with non-string keys, which no config has. Hashing the
         // error keeps the result deterministic.
-        if let Err(error) = written {
+        if let Err(error) = result {
             digest.consume(error.to_string());
         }
         digest.consume(secrets.0);

@@ -26,12 +26,12 @@ impl FileKind {
     /// would turn off all notifications.
     pub fn of(path: &Path, text: &str) -> Result<Self, ConfigError> {
         let mut kind = None;
-        let faults = read(path, text, |root| {
+        let result = read(path, text, |root| {
             kind = Self::of_root(root);
             kind
         });
         // Other errors are reported when the file is parsed as its kind.
-        kind.map_or(faults, Ok)
+        kind.map_or(result, Ok)
     }
 
     /// The conventional file name.
@@ -45,7 +45,7 @@ impl FileKind {
 
     fn of_root(root: &Value<'_>) -> Option<Self> {
         if root.is_null() {
-            root.fault_with_help("the file is empty", HELP);
+            root.error_with_help("the file is empty", HELP);
             return None;
         }
         let entries = root.entries();
@@ -53,7 +53,7 @@ impl FileKind {
         let global = entries.iter().find(|(key, _)| *key == "global");
         let kind = Self::by_top_level(&keys).or_else(|| Self::by_global(&global?.1));
         if kind.is_none() && matches!(root.kind(), NodeKind::Mapping(_)) {
-            root.fault_with_help("neither a prometheus.yml nor an alertmanager.yml", HELP);
+            root.error_with_help("neither a prometheus.yml nor an alertmanager.yml", HELP);
         }
         kind
     }
@@ -68,14 +68,14 @@ impl FileKind {
         let prometheus: Vec<_> =
             prometheus.into_iter().filter(|key| !shared.contains(key)).collect();
         let kinds = [(Self::Alertmanager, alertmanager), (Self::Prometheus, prometheus)];
-        let having = |is_known: fn(&[&'static str], &str) -> bool| {
+        let find_kind = |is_known: fn(&[&'static str], &str) -> bool| {
             kinds
                 .iter()
                 .find(|(_, known)| keys.iter().any(|key| is_known(known, key)))
                 .map(|(kind, _)| *kind)
         };
-        having(|known, key| known.contains(&key))
-            .or_else(|| having(|known, key| nearest(key, known.iter().copied()).is_some()))
+        find_kind(|known, key| known.contains(&key))
+            .or_else(|| find_kind(|known, key| nearest(key, known.iter().copied()).is_some()))
     }
 
     /// Treats keys that Alertmanager lacks as Prometheus's, because Prometheus adds global keys
@@ -101,7 +101,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_is_what_its_keys_say() {
+    fn detects_the_kind_from_keys() {
         for text in [
             "route: {}",
             "global: {}\nreceivers: []",
@@ -126,7 +126,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_that_says_nothing_of_its_kind_is_an_error() {
+    fn ambiguous_file_is_an_error() {
         for text in ["", "# route: {}\n", "null"] {
             let error = kind(text).unwrap_err();
             assert!(

@@ -76,7 +76,7 @@ impl PrometheusConfig {
                 ("external_labels", _) | (_, None) => {}
                 (_, Some(near)) => {
                     let message = format!("field {key} not found");
-                    value.key_fault_with_help(message, format!("did you mean {near}?"));
+                    value.key_error_with_help(message, format!("did you mean {near}?"));
                 }
             }
         }
@@ -122,7 +122,7 @@ impl Decode for NameValidation {
             "" | "utf8" => Some(Self::Utf8),
             "legacy" => Some(Self::Legacy),
             _ => {
-                value.fault_with_help(
+                value.error_with_help(
                     format!("unrecognized ValidationScheme: {text:?}"),
                     "known are utf8 and legacy",
                 );

@@ -86,12 +86,12 @@ fn decode(fields: &mut Fields<'_>, names: NameValidation) -> Option<(RelabelConf
             let key = match error {
                 RelabelError::NoAction => "action",
                 RelabelError::BadTarget { .. } => "target_label",
-                RelabelError::BadReplacement { .. } | RelabelError::NeedlessReplacement(_) => {
+                RelabelError::BadReplacement { .. } | RelabelError::UnusedReplacement(_) => {
                     "replacement"
                 }
                 _ => "",
             };
-            fields.fault_at_key(key, &error.to_string());
+            fields.error_at_value(key, &error.to_string());
             None
         }
     }
@@ -136,17 +136,17 @@ impl fmt::Debug for RelabelConfigs {
 impl Serialize for RelabelConfigs {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer
-            .collect_seq(self.written.iter().map(|config| Written { config, names: self.names }))
+            .collect_seq(self.written.iter().map(|config| HashedRule { config, names: self.names }))
     }
 }
 
 /// The form of a rule that goes into the config hash.
-struct Written<'a> {
+struct HashedRule<'a> {
     config: &'a RelabelConfig,
     names: NameValidation,
 }
 
-impl Serialize for Written<'_> {
+impl Serialize for HashedRule<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let config = self.config;
         let mut fields = serializer.serialize_struct("RelabelConfig", 8)?;

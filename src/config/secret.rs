@@ -7,11 +7,11 @@ use std::sync::Arc;
 use serde::{Serialize, Serializer};
 
 /// The placeholder for secrets, the same as in Prometheus and Alertmanager.
-const ELIDED: &str = "<secret>";
+const REDACTED: &str = "<secret>";
 
 thread_local! {
     /// Receives the secrets that serialization redacts, while this thread hashes a config.
-    static COUNTED: RefCell<Option<md5::Context>> = const { RefCell::new(None) };
+    static DIGEST: RefCell<Option<md5::Context>> = const { RefCell::new(None) };
 }
 
 /// A password, token or key. `Debug` and `Serialize` write `<secret>`, and there is no `Display`.
@@ -41,17 +41,17 @@ impl Secret {
 
     /// Runs `serialize` and returns its result with the MD5 of the secrets it visited. This lets
     /// secrets affect a hash without appearing in any output.
-    pub(super) fn counted<R>(serialise: impl FnOnce() -> R) -> (R, md5::Digest) {
-        COUNTED.set(Some(md5::Context::new()));
-        let result = serialise();
-        let counted = COUNTED.take().unwrap_or_default();
-        (result, counted.finalize())
+    pub(super) fn hashing<R>(serialize: impl FnOnce() -> R) -> (R, md5::Digest) {
+        DIGEST.set(Some(md5::Context::new()));
+        let result = serialize();
+        let hashing = DIGEST.take().unwrap_or_default();
+        (result, hashing.finalize())
     }
 
     /// Adds the value to the digest, if a config is being hashed.
-    pub(super) fn count(&self) {
-        COUNTED.with_borrow_mut(|counted| {
-            if let Some(digest) = counted {
+    pub(super) fn add_to_hash(&self) {
+        DIGEST.with_borrow_mut(|hashing| {
+            if let Some(digest) = hashing {
                 // The length prefix keeps ("ab", "c") distinct from ("a", "bc").
                 digest.consume(self.0.len().to_le_bytes());
                 digest.consume(self.0.as_bytes());
@@ -59,21 +59,21 @@ impl Secret {
         });
     }
 
-    fn elided(&self) -> &'static str {
-        if self.is_empty() { "" } else { ELIDED }
+    fn redacted(&self) -> &'static str {
+        if self.is_empty() { "" } else { REDACTED }
     }
 }
 
 impl fmt::Debug for Secret {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.elided())
+        f.write_str(self.redacted())
     }
 }
 
 impl Serialize for Secret {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        self.count();
-        serializer.serialize_str(self.elided())
+        self.add_to_hash();
+        serializer.serialize_str(self.redacted())
     }
 }
 
@@ -91,10 +91,10 @@ mod tests {
     }
 
     #[test]
-    fn is_counted_but_not_shown() {
+    fn affects_the_hash_without_being_printed() {
         let digest = |texts: &[&str]| {
             let secrets: Vec<Secret> = texts.iter().map(|text| Secret::new(text)).collect();
-            let (json, digest) = Secret::counted(|| serde_json::to_string(&secrets).unwrap());
+            let (json, digest) = Secret::hashing(|| serde_json::to_string(&secrets).unwrap());
             assert!(!json.contains("ab"), "{json}");
             digest
         };

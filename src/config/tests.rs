@@ -14,23 +14,23 @@ pub(super) fn cases(fixture: &'static str) -> Vec<(&'static str, &'static str)> 
 
 /// Collects each case's errors without the file name, and asserts that none leaks the fixture
 /// secret.
-pub(super) fn faults(
+pub(super) fn error_report(
     cases: &[(&'static str, &'static str)],
     error: impl Fn(&str) -> ConfigError,
 ) -> String {
-    let mut faults = String::new();
+    let mut errors = String::new();
     for (name, text) in cases {
         let error = error(text);
         let rendered = format!("{error} {error:?} {}", error.render(false));
         assert!(!rendered.contains("hunter2"), "{name}: {rendered}");
-        assert!(error.faults().iter().all(|fault| fault.position.line() > 0));
-        writeln!(faults, "=== {name}").unwrap();
-        for fault in error.to_string().lines() {
-            writeln!(faults, "{}", fault.split_once(".yml:").map_or(fault, |(_, rest)| rest))
+        assert!(error.faults().iter().all(|diagnostic| diagnostic.position.line() > 0));
+        writeln!(errors, "=== {name}").unwrap();
+        for line in error.to_string().lines() {
+            writeln!(errors, "{}", line.split_once(".yml:").map_or(line, |(_, rest)| rest))
                 .unwrap();
         }
     }
-    faults
+    errors
 }
 
 fn no_variables(_name: &str) -> Option<String> {
@@ -42,10 +42,10 @@ fn parse(text: &str) -> Result<PrometheusConfig, ConfigError> {
 }
 
 #[test]
-fn errors_of_bad_files() {
+fn invalid_files_report_errors() {
     let cases = cases(include_str!("testdata/prometheus-bad.txt"));
-    let faults = faults(&cases, |text| parse(text).expect_err(text));
-    insta::assert_snapshot!("prometheus_bad", faults);
+    let errors = error_report(&cases, |text| parse(text).expect_err(text));
+    insta::assert_snapshot!("prometheus_bad", errors);
 }
 
 #[test]
@@ -58,7 +58,7 @@ fn an_empty_file_has_all_defaults() {
 }
 
 #[test]
-fn a_whole_file_is_read_unchanged() {
+fn complete_prometheus_config_loads() {
     let config = parse(include_str!("testdata/prometheus-whole.yml")).unwrap();
     insta::assert_debug_snapshot!("prometheus_whole", config);
 }
@@ -90,14 +90,14 @@ fn null_static_configs_are_legal() {
 }
 
 #[test]
-fn a_target_may_be_a_url_where_relabelling_can_repair_it() {
+fn url_target_is_allowed_with_relabeling() {
     let text = "alerting: {alertmanagers: [{static_configs: [{targets: ['a/b']}], \
                 relabel_configs: [{target_label: __address__, replacement: a}]}]}";
     assert!(parse(text).is_ok());
 }
 
 #[test]
-fn a_hash_counts_secrets_and_not_places() {
+fn hash_covers_secrets_but_not_positions() {
     let hash = |entry: &str| {
         let text = format!("alerting: {{alertmanagers: [{entry}]}}");
         parse(&text).unwrap().alerting.alertmanagers.last().unwrap().hash()
@@ -114,7 +114,7 @@ fn a_hash_counts_secrets_and_not_places() {
 }
 
 #[test]
-fn relative_paths_stand_beside_the_file() {
+fn relative_paths_resolve_against_the_config_directory() {
     let text = "alerting: {alertmanagers: [{file_sd_configs: [{files: [am/*.yml, /abs.json]}]}]}";
     let files = |path: &str| {
         let config = PrometheusConfig::parse(Path::new(path), text, &no_variables).unwrap();
@@ -134,7 +134,7 @@ fn a_missing_file_is_named() {
 }
 
 #[test]
-fn damaged_files_are_read_or_refused_with_a_place() {
+fn mutated_files_load_or_report_a_position() {
     let fixtures = [
         include_str!("testdata/prometheus-whole.yml"),
         include_str!("testdata/prometheus-bad.txt"),
@@ -143,19 +143,19 @@ fn damaged_files_are_read_or_refused_with_a_place() {
         include_str!("alertmanager/testdata/whole.yml"),
         include_str!("alertmanager/testdata/bad.txt"),
     ];
-    let signs: Vec<char> = "&*<>{}[]:,-?!|%@`'\"# \n\t\0é~1".chars().collect();
+    let special: Vec<char> = "&*<>{}[]:,-?!|%@`'\"# \n\t\0é~1".chars().collect();
     let mut random = fastrand::Rng::with_seed(7);
     for _ in 0..300 {
         let mut text: Vec<char> = fixtures[random.usize(..fixtures.len())].chars().collect();
         for _ in 0..random.usize(1..12) {
-            let place = random.usize(..text.len());
+            let index = random.usize(..text.len());
             match random.u8(..4) {
-                0 => _ = text.remove(place),
-                1 => text.insert(place, random.choice(signs.clone()).unwrap()),
-                2 => text.truncate(place.max(40)),
+                0 => _ = text.remove(index),
+                1 => text.insert(index, random.choice(special.clone()).unwrap()),
+                2 => text.truncate(index.max(40)),
                 _ => {
-                    let end = text.len().min(place + random.usize(1..60));
-                    let piece = text[place..end].to_vec();
+                    let end = text.len().min(index + random.usize(1..60));
+                    let piece = text[index..end].to_vec();
                     let target = random.usize(..text.len());
                     text.splice(target..target, piece);
                 }

@@ -38,10 +38,10 @@ impl Url {
     /// Formats the URL for messages. Redacts the password and the query, which may contain tokens.
     #[must_use]
     pub fn without_query(&self) -> String {
-        let shown = self.to_string();
-        match shown.split_once('?') {
+        let redacted = self.to_string();
+        match redacted.split_once('?') {
             Some((before, _)) => format!("{before}?<redacted>"),
-            None => shown,
+            None => redacted,
         }
     }
 }
@@ -58,7 +58,11 @@ impl ServiceUrl {
         let Some((scheme, rest)) = text.split_once("://") else {
             let has_scheme =
                 url::Url::parse(text).is_ok_and(|url| matches!(url.scheme(), "http" | "https"));
-            return Err(if has_scheme { UrlError::Host } else { UrlError::of_no_url(text) });
+            return Err(if has_scheme {
+                UrlError::Host
+            } else {
+                UrlError::without_authority(text)
+            });
         };
         if !scheme.eq_ignore_ascii_case("http") && !scheme.eq_ignore_ascii_case("https") {
             return Err(UrlError::Scheme(scheme.to_owned()));
@@ -69,7 +73,7 @@ impl ServiceUrl {
             return Err(UrlError::Host);
         }
         match url::Url::parse(text) {
-            Err(error) if !is_host_of_go(host) => Err(UrlError::Syntax(error)),
+            Err(error) if !is_valid_go_host(host) => Err(UrlError::Syntax(error)),
             _ => Ok(Self(text.to_owned())),
         }
     }
@@ -94,7 +98,7 @@ impl ServiceUrl {
 }
 
 /// Returns true if Go's `url.Parse` accepts this host and port.
-fn is_host_of_go(host: &str) -> bool {
+fn is_valid_go_host(host: &str) -> bool {
     let port = match host.strip_prefix('[') {
         Some(address) => address.split_once(']').map(|(_, port)| port),
         None => Some(host.rfind(':').map_or("", |colon| &host[colon..])),
@@ -102,12 +106,12 @@ fn is_host_of_go(host: &str) -> bool {
     let is_port = |port: &str| {
         port.strip_prefix(':').unwrap_or(port).bytes().all(|digit| digit.is_ascii_digit())
     };
-    let may_stand = |byte: u8| {
+    let is_allowed = |byte: u8| {
         byte.is_ascii_alphanumeric()
             || !byte.is_ascii()
             || b"-_.~!$&'()*+,;=:[]<>\"".contains(&byte)
     };
-    port.is_some_and(is_port) && host.bytes().all(may_stand)
+    port.is_some_and(is_port) && host.bytes().all(is_allowed)
 }
 
 /// An invalid HTTP URL. The scheme and host messages match Alertmanager's.
@@ -126,7 +130,7 @@ pub enum UrlError {
 }
 
 impl UrlError {
-    fn of_no_url(text: &str) -> Self {
+    fn without_authority(text: &str) -> Self {
         match url::Url::parse(text) {
             _ if text.starts_with('$') => Self::Variable,
             Ok(url) => Self::Scheme(url.scheme().to_owned()),
@@ -214,15 +218,15 @@ impl fmt::Display for Url {
         if self.parsed.password().is_none() {
             return f.write_str(&self.text);
         }
-        let mut shown = self.parsed.clone();
-        if shown.set_password(Some("xxxxx")).is_err() {
+        let mut redacted = self.parsed.clone();
+        if redacted.set_password(Some("xxxxx")).is_err() {
             return f.write_str("<secret>");
         }
         // The parser adds a `/` to a URL without a path.
         let has_path =
             self.text.split_once("://").is_some_and(|(_, rest)| rest.contains(['/', '?', '#']));
-        let shown = shown.as_str();
-        f.write_str(if has_path { shown } else { shown.trim_end_matches('/') })
+        let redacted = redacted.as_str();
+        f.write_str(if has_path { redacted } else { redacted.trim_end_matches('/') })
     }
 }
 
@@ -236,7 +240,7 @@ impl Serialize for Url {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         // The password is redacted in the output but must still affect the config hash.
         if let Some(password) = self.parsed.password() {
-            Secret::new(password).count();
+            Secret::new(password).add_to_hash();
         }
         serializer.collect_str(self)
     }
@@ -247,7 +251,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn urls_of_services_are_what_alertmanager_loads() {
+    fn service_url_validation_matches_alertmanager() {
         let error = |text: &str| ServiceUrl::new(text).unwrap_err().to_string();
         assert_eq!(error("ftp://x/"), "unsupported scheme \"ftp\" for URL");
         assert_eq!(error("mailto:x"), "unsupported scheme \"mailto\" for URL");
@@ -270,7 +274,7 @@ mod tests {
     }
 
     #[test]
-    fn a_slash_ends_the_path() {
+    fn trailing_slash_is_added_to_the_path() {
         let url = |text: &str| ServiceUrl::new(text).unwrap().with_trailing_slash().to_string();
         assert_eq!(url("https://api.example.org/v2?x=1"), "https://api.example.org/v2/?x=1");
         assert_eq!(url("https://api.example.org/"), "https://api.example.org/");
@@ -278,7 +282,7 @@ mod tests {
     }
 
     #[test]
-    fn shows_no_password() {
+    fn password_is_redacted() {
         let url = Url::parse("http://me:hunter2@proxy:3128").unwrap();
         assert_eq!(url.to_string(), "http://me:xxxxx@proxy:3128");
         assert_eq!(format!("{url:?}"), "http://me:xxxxx@proxy:3128");

@@ -14,15 +14,15 @@ use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 
 /// Events less than this far apart are one change.
-const QUIET: Duration = Duration::from_millis(50);
+const DEBOUNCE: Duration = Duration::from_millis(50);
 
 /// A change is reported after this time even if events keep coming.
-const LONGEST: Duration = Duration::from_millis(500);
+const MAX_DEBOUNCE: Duration = Duration::from_millis(500);
 
 /// How long all files must stay unchanged before a change is reported. Writers such as
 /// `rsync --inplace` pause between chunks, and half a file may be a valid config that pages the
 /// wrong team.
-const STILL: Duration = Duration::from_secs(2);
+const SETTLE_TIME: Duration = Duration::from_secs(2);
 
 /// A directory that cannot be watched.
 #[derive(Debug, thiserror::Error)]
@@ -85,20 +85,20 @@ impl DirectoryWatcher {
     pub async fn changed(&self) {
         self.events.notified().await;
         // If this call is cancelled while debouncing, the next one must still report the change.
-        let mut unreported = Unreported { events: &self.events, reported: false };
-        let settled = async { while timeout(QUIET, self.events.notified()).await.is_ok() {} };
+        let mut guard = RenotifyGuard { events: &self.events, reported: false };
+        let settled = async { while timeout(DEBOUNCE, self.events.notified()).await.is_ok() {} };
         // On timeout, report the change even though events are still arriving.
-        let _settled = timeout(LONGEST, settled).await;
-        unreported.reported = true;
+        let _settled = timeout(MAX_DEBOUNCE, settled).await;
+        guard.reported = true;
     }
 }
 
-struct Unreported<'a> {
+struct RenotifyGuard<'a> {
     events: &'a Notify,
     reported: bool,
 }
 
-impl Drop for Unreported<'_> {
+impl Drop for RenotifyGuard<'_> {
     fn drop(&mut self) {
         if !self.reported {
             self.events.notify_one();
@@ -121,15 +121,15 @@ fn directories(file: &Path) -> Vec<PathBuf> {
 /// file systems deliver no events.
 pub struct FileWatcher {
     files: Vec<PathBuf>,
-    known: Vec<Option<md5::Digest>>,
+    baseline: Vec<Option<md5::Digest>>,
     directories: Option<DirectoryWatcher>,
     interval: Duration,
-    still: Duration,
+    settle_time: Duration,
 }
 
 /// The state that shows whether a file is still being written.
 #[derive(Clone, PartialEq)]
-struct Stamp {
+struct FileState {
     modified: Option<SystemTime>,
     content: Option<md5::Digest>,
 }
@@ -151,14 +151,15 @@ impl FileWatcher {
                 tracing::warn!(component = "config", %err, "Cannot watch a directory for changes");
             }
         }
-        let mut watcher = Self { files, known: Vec::new(), directories, interval, still: STILL };
+        let mut watcher =
+            Self { files, baseline: Vec::new(), directories, interval, settle_time: SETTLE_TIME };
         watcher.mark_read();
         watcher
     }
 
     /// Resets the baseline. Call this before reading the files for another reason.
     pub fn mark_read(&mut self) {
-        self.known = self.stamps().into_iter().map(|stamp| stamp.content).collect();
+        self.baseline = self.states().into_iter().map(|state| state.content).collect();
     }
 
     /// Waits until a file differs from the baseline and all files have settled, then returns the
@@ -166,17 +167,17 @@ impl FileWatcher {
     pub async fn changed(&mut self) -> Vec<PathBuf> {
         loop {
             // Compare before waiting, because a cancelled call may have consumed the event.
-            let mut stamps = self.stamps();
-            if !self.differing(&stamps).is_empty() {
+            let mut states = self.states();
+            if !self.changed_files(&states).is_empty() {
                 loop {
-                    sleep(self.still).await;
-                    let before = std::mem::replace(&mut stamps, self.stamps());
-                    if before == stamps {
+                    sleep(self.settle_time).await;
+                    let before = std::mem::replace(&mut states, self.states());
+                    if before == states {
                         break;
                     }
                 }
-                let changed = self.differing(&stamps);
-                self.known = stamps.into_iter().map(|stamp| stamp.content).collect();
+                let changed = self.changed_files(&states);
+                self.baseline = states.into_iter().map(|state| state.content).collect();
                 if !changed.is_empty() {
                     return changed;
                 }
@@ -194,20 +195,20 @@ impl FileWatcher {
         }
     }
 
-    fn stamps(&self) -> Vec<Stamp> {
-        self.files.iter().map(|file| Stamp::of(file)).collect()
+    fn states(&self) -> Vec<FileState> {
+        self.files.iter().map(|file| FileState::of(file)).collect()
     }
 
-    fn differing(&self, stamps: &[Stamp]) -> Vec<PathBuf> {
-        let files = self.files.iter().zip(&self.known).zip(stamps);
+    fn changed_files(&self, states: &[FileState]) -> Vec<PathBuf> {
+        let files = self.files.iter().zip(&self.baseline).zip(states);
         files
-            .filter(|((_, known), stamp)| **known != stamp.content)
+            .filter(|((_, baseline), state)| **baseline != state.content)
             .map(|((file, _), _)| file.clone())
             .collect()
     }
 }
 
-impl Stamp {
+impl FileState {
     fn of(path: &Path) -> Self {
         let modified = std::fs::metadata(path).and_then(|metadata| metadata.modified()).ok();
         let digest = || {
@@ -230,11 +231,11 @@ mod tests {
 
     fn watch(file: &Path) -> FileWatcher {
         let mut watcher = FileWatcher::new(vec![file.to_owned()], DEADLINE * 10);
-        watcher.still = Duration::from_millis(20);
+        watcher.settle_time = Duration::from_millis(20);
         watcher
     }
 
-    async fn reports(watcher: &mut FileWatcher) -> usize {
+    async fn next_change(watcher: &mut FileWatcher) -> usize {
         timeout(DEADLINE, watcher.changed()).await.expect("the change is reported").len()
     }
 
@@ -245,17 +246,17 @@ mod tests {
         fs::write(&file, "a").unwrap();
         let mut watcher = watch(&file);
         fs::write(&file, "b").unwrap();
-        assert_eq!(reports(&mut watcher).await, 1);
+        assert_eq!(next_change(&mut watcher).await, 1);
         for text in ["c", "d"] {
             let new = directory.path().join("new");
             fs::write(&new, text).unwrap();
             fs::rename(&new, &file).unwrap();
-            assert_eq!(reports(&mut watcher).await, 1);
+            assert_eq!(next_change(&mut watcher).await, 1);
         }
         fs::remove_file(&file).unwrap();
-        assert_eq!(reports(&mut watcher).await, 1);
+        assert_eq!(next_change(&mut watcher).await, 1);
         fs::write(&file, "d").unwrap();
-        assert_eq!(reports(&mut watcher).await, 1);
+        assert_eq!(next_change(&mut watcher).await, 1);
     }
 
     #[tokio::test]
@@ -272,7 +273,7 @@ mod tests {
         for version in ["..2", "..3"] {
             symlink(version, at("..data_tmp")).unwrap();
             fs::rename(at("..data_tmp"), at("..data")).unwrap();
-            assert_eq!(reports(&mut watcher).await, 1, "{version}");
+            assert_eq!(next_change(&mut watcher).await, 1, "{version}");
         }
     }
 
@@ -285,7 +286,7 @@ mod tests {
         symlink(target.path().join("real.yml"), &link).unwrap();
         let mut watcher = watch(&link);
         fs::write(target.path().join("real.yml"), "b").unwrap();
-        assert_eq!(reports(&mut watcher).await, 1);
+        assert_eq!(next_change(&mut watcher).await, 1);
     }
 
     #[tokio::test]
@@ -299,22 +300,22 @@ mod tests {
         let nothing = timeout(Duration::from_millis(300), watcher.changed()).await;
         assert!(nothing.is_err(), "{nothing:?}");
         fs::write(&file, "b").unwrap();
-        assert_eq!(reports(&mut watcher).await, 1);
+        assert_eq!(next_change(&mut watcher).await, 1);
     }
 
     /// Creates a watcher that only polls, once a second, for tests in virtual time.
-    fn comparing(file: &Path) -> FileWatcher {
+    fn polling_watcher(file: &Path) -> FileWatcher {
         let mut watcher = FileWatcher::new(vec![file.to_owned()], Duration::from_secs(1));
         watcher.directories = None;
         watcher
     }
 
     #[tokio::test(start_paused = true)]
-    async fn without_events_the_interval_finds_the_change() {
+    async fn polling_finds_changes_without_events() {
         let directory = tempfile::tempdir().unwrap();
         let file = directory.path().join("p.yml");
         fs::write(&file, "a").unwrap();
-        let mut watcher = comparing(&file);
+        let mut watcher = polling_watcher(&file);
         let start = tokio::time::Instant::now();
         let write = async {
             sleep(Duration::from_millis(500)).await;
@@ -322,15 +323,15 @@ mod tests {
         };
         let (changed, ()) = tokio::join!(watcher.changed(), write);
         assert_eq!(changed, std::slice::from_ref(&file));
-        assert_eq!(start.elapsed(), Duration::from_secs(1) + STILL);
+        assert_eq!(start.elapsed(), Duration::from_secs(1) + SETTLE_TIME);
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_file_that_is_written_in_pieces_is_reported_once_it_is_whole() {
+    async fn incremental_write_is_reported_once_complete() {
         let directory = tempfile::tempdir().unwrap();
         let file = directory.path().join("p.yml");
         fs::write(&file, "old").unwrap();
-        let mut watcher = comparing(&file);
+        let mut watcher = polling_watcher(&file);
         let write = async {
             for whole in ["one", "one two", "one two three", "one two three four"] {
                 fs::write(&file, whole).unwrap();
@@ -356,13 +357,13 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_change_outlives_a_cancelled_call() {
+    async fn changed_is_cancel_safe() {
         let directory = tempfile::tempdir().unwrap();
         let file = directory.path().join("p.yml");
         fs::write(&file, "a").unwrap();
-        let mut watcher = comparing(&file);
+        let mut watcher = polling_watcher(&file);
         fs::write(&file, "b").unwrap();
-        assert!(timeout(STILL / 2, watcher.changed()).await.is_err());
+        assert!(timeout(SETTLE_TIME / 2, watcher.changed()).await.is_err());
         assert_eq!(watcher.changed().await, [file]);
     }
 

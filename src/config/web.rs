@@ -143,7 +143,7 @@ fn decode_headers(value: &Value<'_>) -> BTreeMap<String, String> {
             None => {
                 let known = HEADERS.map(|(known, _)| known).join(", ");
                 let message = format!("HTTP header {name:?} can not be configured");
-                value.key_fault_with_help(message, format!("known are {known}"));
+                value.key_error_with_help(message, format!("known are {known}"));
             }
             Some((_, values)) if !values.is_empty() && !values.contains(&text.as_str()) => {
                 value.fault(format!(
@@ -185,14 +185,15 @@ impl ServerTls {
         let client_auth = ClientAuth::decode(fields, auth_type.as_deref());
         if client_ca.is_some() && client_auth == ClientAuth::None {
             let message = "client CA's have been configured without a Client Auth Policy";
-            fields.fault_at(&["client_ca", "client_ca_file"], message);
+            fields.error_at_keys(&["client_ca", "client_ca_file"], message);
         }
         let min_version = fields.get_or("min_version", TlsVersion::Tls12);
         let max_version = fields.get_or("max_version", TlsVersion::Tls13);
         if max_version < min_version {
-            fields.fault_at(&["min_version", "max_version"], "max_version is below min_version");
+            fields
+                .error_at_keys(&["min_version", "max_version"], "max_version is below min_version");
         } else if max_version < TlsVersion::Tls12 {
-            fields.fault_at(
+            fields.error_at_keys(
                 &["max_version"],
                 "TLS 1.0 and 1.1 are not supported: use TLS12 or TLS13",
             );
@@ -237,7 +238,8 @@ impl ClientAuth {
             Some("VerifyClientCertIfGiven") => Self::VerifyIfGiven,
             Some("RequireAndVerifyClientCert") => Self::RequireAndVerify,
             Some(other) => {
-                fields.fault_at(&["client_auth_type"], &format!("invalid ClientAuth: {other}"));
+                fields
+                    .error_at_keys(&["client_auth_type"], &format!("invalid ClientAuth: {other}"));
                 Self::RequireAndVerify
             }
         }
@@ -285,22 +287,22 @@ fn numbers(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::tests::{cases, faults};
+    use crate::config::tests::{cases, error_report};
 
     fn parse(text: &str) -> Result<WebConfig, ConfigError> {
         WebConfig::parse(Path::new("/etc/tocsin/web.yml"), text)
     }
 
     #[test]
-    fn errors_of_bad_files() {
-        let faults = faults(&cases(include_str!("testdata/web-bad.txt")), |text| {
+    fn invalid_files_report_errors() {
+        let errors = error_report(&cases(include_str!("testdata/web-bad.txt")), |text| {
             parse(text).expect_err(text)
         });
-        insta::assert_snapshot!("web_bad", faults);
+        insta::assert_snapshot!("web_bad", errors);
     }
 
     #[test]
-    fn an_empty_file_protects_nothing() {
+    fn empty_file_enables_no_tls_or_authentication() {
         for text in [
             "",
             "tls_server_config:",
@@ -314,7 +316,7 @@ mod tests {
     }
 
     #[test]
-    fn every_key_arrives() {
+    fn every_key_is_parsed() {
         insta::assert_debug_snapshot!(
             "web_whole",
             parse(include_str!("testdata/web-whole.yml")).unwrap()
@@ -322,7 +324,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_wins_over_the_text() {
+    fn file_key_overrides_inline_key() {
         let tls =
             parse("tls_server_config: {cert: a, cert_file: b, key: hunter2}").unwrap().tls.unwrap();
         assert_eq!(tls.cert, Source::File("/etc/tocsin/b".into()));

@@ -13,7 +13,7 @@ use rustix::param::{clock_ticks_per_second, page_size};
 pub struct ProcessMetrics(Vec<Desc>);
 
 /// A metric's name, help text and current value. Names ending in `_total` are counters.
-type Figure = (&'static str, &'static str, Option<f64>);
+type Reading = (&'static str, &'static str, Option<f64>);
 
 impl ProcessMetrics {
     /// Creates the collector.
@@ -22,10 +22,10 @@ impl ProcessMetrics {
     ///
     /// A metric name is invalid.
     pub fn new() -> prometheus::Result<Self> {
-        let describe = |(name, help, _): Figure| {
+        let describe = |(name, help, _): Reading| {
             Desc::new(name.to_owned(), help.to_owned(), Vec::new(), HashMap::new())
         };
-        figures().into_iter().map(describe).collect::<prometheus::Result<_>>().map(Self)
+        readings().into_iter().map(describe).collect::<prometheus::Result<_>>().map(Self)
     }
 }
 
@@ -35,7 +35,7 @@ impl Collector for ProcessMetrics {
     }
 
     fn collect(&self) -> Vec<MetricFamily> {
-        figures()
+        readings()
             .into_iter()
             .filter_map(|(name, help, value)| Some(family(name, help, value?)))
             .collect()
@@ -43,7 +43,8 @@ impl Collector for ProcessMetrics {
 }
 
 fn family(name: &str, help: &str, value: f64) -> MetricFamily {
-    let (mut family, mut metric) = (MetricFamily::default(), Metric::default());
+    let mut family = MetricFamily::default();
+    let mut metric = Metric::default();
     family.set_name(name.to_owned());
     family.set_help(help.to_owned());
     if name.ends_with("_total") {
@@ -61,7 +62,7 @@ fn family(name: &str, help: &str, value: f64) -> MetricFamily {
     family
 }
 
-fn figures() -> [Figure; 10] {
+fn readings() -> [Reading; 10] {
     let stat = read_to_string("/proc/self/stat").unwrap_or_default();
     // The second field is the command name in parentheses, which may contain any character.
     let fields: Vec<&str> =
@@ -124,8 +125,8 @@ fn network() -> [Option<f64>; 2] {
     let mut lines = counts.lines().filter_map(|line| line.strip_prefix("IpExt: "));
     let (Some(names), Some(values)) = (lines.next(), lines.next()) else { return [None, None] };
     ["InOctets", "OutOctets"].map(|wanted| {
-        let place = names.split(' ').position(|name| name == wanted)?;
-        values.split(' ').nth(place)?.parse().ok()
+        let index = names.split(' ').position(|name| name == wanted)?;
+        values.split(' ').nth(index)?.parse().ok()
     })
 }
 
@@ -134,19 +135,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_figures_are_this_process() {
-        let figure = |wanted: &str| {
-            let found = figures().into_iter().find(|(name, ..)| *name == wanted);
+    fn reports_plausible_values_for_this_process() {
+        let reading = |wanted: &str| {
+            let found = readings().into_iter().find(|(name, ..)| *name == wanted);
             found.and_then(|(.., value)| value).unwrap_or_else(|| panic!("no {wanted}"))
         };
-        assert!(figure("process_start_time_seconds") > booted_at().unwrap());
-        assert!(figure("process_resident_memory_bytes") > 1e6);
-        assert!(figure("process_virtual_memory_bytes") > figure("process_resident_memory_bytes"));
-        assert!(figure("process_open_fds") >= 3.0);
-        assert!(figure("process_open_fds") < figure("process_max_fds"));
-        assert!(figure("process_threads") >= 1.0);
-        let before = figure("process_cpu_seconds_total");
-        while figure("process_cpu_seconds_total") <= before {}
+        assert!(reading("process_start_time_seconds") > booted_at().unwrap());
+        assert!(reading("process_resident_memory_bytes") > 1e6);
+        assert!(reading("process_virtual_memory_bytes") > reading("process_resident_memory_bytes"));
+        assert!(reading("process_open_fds") >= 3.0);
+        assert!(reading("process_open_fds") < reading("process_max_fds"));
+        assert!(reading("process_threads") >= 1.0);
+        let before = reading("process_cpu_seconds_total");
+        while reading("process_cpu_seconds_total") <= before {}
         assert_eq!(ProcessMetrics::new().unwrap().collect().len(), 10);
     }
 }

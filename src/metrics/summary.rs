@@ -11,7 +11,7 @@ use tokio::time::Instant;
 /// The window for quantiles, the same as client_golang's default.
 const WINDOW: Duration = Duration::from_secs(600);
 /// Quantiles use only the newest samples.
-const SAMPLES_MAX: usize = 2048;
+const MAX_SAMPLES: usize = 2048;
 const QUANTILES: [f64; 3] = [0.5, 0.9, 0.99];
 
 /// A summary for each combination of label values, with the quantiles 0.5, 0.9 and 0.99 of the last
@@ -61,7 +61,7 @@ impl SummaryVec {
         series.count += 1;
         series.sum += sample;
         series.recent.push_back((now, sample));
-        if series.recent.len() > SAMPLES_MAX {
+        if series.recent.len() > MAX_SAMPLES {
             series.recent.pop_front();
         }
     }
@@ -78,7 +78,7 @@ impl SummaryVec {
         let mean = (sum - series.sum) / (count - series.count) as f64;
         (series.count, series.sum) = (count, sum);
         series.recent.push_back((Instant::now(), mean));
-        if series.recent.len() > SAMPLES_MAX {
+        if series.recent.len() > MAX_SAMPLES {
             series.recent.pop_front();
         }
     }
@@ -150,7 +150,7 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn quantiles_forget_and_sums_do_not() {
+    async fn quantiles_expire_but_totals_remain() {
         let summary = SummaryVec::new("took_seconds", "How long it took.", &["what"]).unwrap();
         let registry = prometheus::Registry::new();
         registry.register(Box::new(summary.clone())).unwrap();

@@ -23,7 +23,7 @@ impl AlertId {
         let from = end.saturating_sub(id(last).0.saturating_sub(self.0)) as usize;
         let to = end.min(self.0.saturating_sub(id(first).0)) as usize;
         let found = list[from..=to].binary_search_by_key(&self, id);
-        found.map(|place| from + place).map_err(|place| from + place)
+        found.map(|index| from + index).map_err(|index| from + index)
     }
 }
 
@@ -289,9 +289,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_outcome_has_its_number_and_its_words() {
-        for (place, outcome) in Outcome::ALL.into_iter().enumerate() {
-            assert_eq!(usize::from(outcome.index()), place);
+    fn outcome_indexes_round_trip() {
+        for (index, outcome) in Outcome::ALL.into_iter().enumerate() {
+            assert_eq!(usize::from(outcome.index()), index);
             assert_eq!(Outcome::from_index(outcome.index()), Some(outcome));
             assert!(!outcome.name().is_empty());
         }

@@ -36,7 +36,7 @@ const UNITS: [(&str, u64); 7] = [
 ];
 
 /// Go's durations are 64-bit nanoseconds.
-const MOST_MILLIS: u64 = (i64::MAX / 1_000_000) as u64;
+const MAX_MILLIS: u64 = (i64::MAX / 1_000_000) as u64;
 
 /// Parses a duration in Prometheus syntax: `0`, or integers with the units y (365 days), w, d, h,
 /// m, s and ms, each at most once and in that order.
@@ -64,17 +64,17 @@ pub fn parse_duration(text: &str) -> Result<Duration, DurationError> {
         if unit.is_empty() {
             return Err(invalid());
         }
-        let Some(place) = UNITS.iter().position(|(name, _)| *name == unit) else {
+        let Some(index) = UNITS.iter().position(|(name, _)| *name == unit) else {
             return Err(DurationError::Unit { unit: unit.to_owned(), text: text.to_owned() });
         };
-        if place < next_unit {
+        if index < next_unit {
             return Err(invalid());
         }
-        next_unit = place + 1;
+        next_unit = index + 1;
         total = number
-            .checked_mul(UNITS[place].1)
+            .checked_mul(UNITS[index].1)
             .and_then(|millis| total.checked_add(millis))
-            .filter(|millis| *millis <= MOST_MILLIS)
+            .filter(|millis| *millis <= MAX_MILLIS)
             .ok_or(DurationError::Range)?;
     }
     Ok(Duration::from_millis(total))
@@ -148,10 +148,10 @@ fn scaled(number: &str, unit: u64) -> Option<u64> {
     }
     let whole: u64 = if whole.is_empty() { 0 } else { whole.parse().ok()? };
     let mut nanos = whole.checked_mul(unit)?;
-    let mut place = unit;
+    let mut scale = unit;
     for digit in fraction.bytes() {
-        place /= 10;
-        nanos = nanos.checked_add(place * u64::from(digit - b'0'))?;
+        scale /= 10;
+        nanos = nanos.checked_add(scale * u64::from(digit - b'0'))?;
     }
     Some(nanos)
 }
@@ -191,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn refuses_what_is_no_duration() {
+    fn rejects_invalid_durations() {
         let cases = [
             ("", "empty duration string"),
             ("1", "not a valid duration string: \"1\""),

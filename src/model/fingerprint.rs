@@ -33,13 +33,15 @@ impl Fingerprint {
     #[must_use]
     pub fn of_all(all: &[&LabelSet]) -> Vec<Self> {
         let (fours, rest) = all.as_chunks::<4>();
-        let (mut found, mut texts) = (Vec::with_capacity(all.len()), <[Vec<u8>; 4]>::default());
+        let mut found = Vec::with_capacity(all.len());
+        let mut texts = <[Vec<u8>; 4]>::default();
         for four in fours {
             for (labels, text) in four.iter().zip(&mut texts) {
                 text.clear();
                 labels.push_separated(text);
             }
-            let ([a, b, c, d], mut hashes) = (&texts, [OFFSET; 4]);
+            let [a, b, c, d] = &texts;
+            let mut hashes = [OFFSET; 4];
             let steps = a.iter().zip(b).zip(c).zip(d);
             let done = steps.len();
             for (((a, b), c), d) in steps {
@@ -61,8 +63,8 @@ impl Fingerprint {
     /// The 16 hexadecimal digits. Going through `fmt` would cost 3% when listing alerts.
     #[must_use]
     pub fn digits(self) -> [u8; 16] {
-        std::array::from_fn(|place| {
-            b"0123456789abcdef"[(self.0 >> (60 - 4 * place) & 0xf) as usize]
+        std::array::from_fn(|index| {
+            b"0123456789abcdef"[(self.0 >> (60 - 4 * index) & 0xf) as usize]
         })
     }
 }
@@ -110,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn many_at_once_are_the_same() {
+    fn batch_matches_single_fingerprints() {
         let sets: Vec<LabelSet> =
             (0..11).map(|n| LabelSet::from_iter([("a", "é".repeat(n * 37 % 50))])).collect();
         let one_by_one: Vec<_> = sets.iter().map(Fingerprint::of).collect();

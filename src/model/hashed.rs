@@ -8,7 +8,7 @@ use xxhash_rust::xxh64::xxh64;
 use super::LabelSet;
 
 /// A map keyed by a hash or a counter. Its iteration order must never affect output.
-pub type HashedMap<V> = HashMap<u64, V, BuildHasherDefault<HashedKey>>;
+pub type HashedMap<V> = HashMap<u64, V, BuildHasherDefault<PrehashedHasher>>;
 
 /// Hashes the packed form of a label set, for lookups in memory and in the history. Output for
 /// users has the [`Fingerprint`](super::Fingerprint) instead, which is ten times slower.
@@ -19,9 +19,9 @@ pub fn hash_labels(labels: &LabelSet) -> u64 {
 
 /// The hasher of [`HashedMap`].
 #[derive(Debug, Default)]
-pub struct HashedKey(u64);
+pub struct PrehashedHasher(u64);
 
-impl Hasher for HashedKey {
+impl Hasher for PrehashedHasher {
     fn finish(&self) -> u64 {
         self.0
     }

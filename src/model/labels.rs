@@ -90,9 +90,9 @@ impl LabelSet {
             pairs.iter().map(|(name, value)| name.as_ref().len() + value.as_ref().len() + 12).sum();
         pairs.sort_by(|left, right| left.0.as_ref().cmp(right.0.as_ref()));
         let mut packed = String::with_capacity(size);
-        for (place, (name, value)) in pairs.iter().enumerate() {
+        for (index, (name, value)) in pairs.iter().enumerate() {
             let replaced =
-                pairs.get(place + 1).is_some_and(|next| next.0.as_ref() == name.as_ref());
+                pairs.get(index + 1).is_some_and(|next| next.0.as_ref() == name.as_ref());
             if !replaced {
                 push_label(&mut packed, name.as_ref(), value.as_ref());
             }
@@ -103,7 +103,8 @@ impl LabelSet {
     /// Returns the labels whose names satisfy `is_wanted`.
     #[must_use]
     pub fn only(&self, is_wanted: impl Fn(&str) -> bool) -> Self {
-        let (mut packed, mut rest) = (String::new(), &*self.0);
+        let mut packed = String::new();
+        let mut rest = &*self.0;
         while let Some((name, _, after)) = split_label(rest) {
             if is_wanted(name) {
                 packed.push_str(&rest[..rest.len() - after.len()]);
@@ -117,15 +118,15 @@ impl LabelSet {
     /// truncated.
     #[must_use]
     pub fn shortened(&self) -> Self {
-        let mut room = 2 << 10;
-        if self.0.len() <= room {
+        let mut budget = 2 << 10;
+        if self.0.len() <= budget {
             return self.clone();
         }
         let labels = self.iter().map(|(name, value)| (short(name), short(value)));
         labels
             .take_while(|(name, value)| {
-                room = room.saturating_sub(2 + name.len() + value.len());
-                room > 0
+                budget = budget.saturating_sub(2 + name.len() + value.len());
+                budget > 0
             })
             .collect()
     }
@@ -149,7 +150,8 @@ impl LabelSet {
     #[must_use]
     pub fn compare(&self, other: &Self) -> Ordering {
         self.len().cmp(&other.len()).then_with(|| {
-            let (mut left, mut right) = (self.iter(), other.iter());
+            let mut left = self.iter();
+            let mut right = other.iter();
             loop {
                 match (left.next(), right.next()) {
                     (Some((left_name, left_value)), Some((right_name, right_value))) => {
@@ -217,36 +219,36 @@ impl<'a> Iterator for Iter<'a> {
 pub(super) struct SortedLabels<'a> {
     packed: String,
     last: &'a str,
-    before: LabelSet,
+    previous: LabelSet,
 }
 
 impl<'a> SortedLabels<'a> {
     pub(super) fn new() -> Self {
-        Self { packed: String::with_capacity(512), last: "", before: LabelSet::default() }
+        Self { packed: String::with_capacity(512), last: "", previous: LabelSet::default() }
     }
 
     /// Appends a label and returns its byte range, or `None` if it is out of order.
     #[inline]
     pub(super) fn push(&mut self, name: &'a str, value: &str) -> Option<Range<usize>> {
-        let start = self.place_for(name)?;
+        let start = self.start_of(name)?;
         push_label(&mut self.packed, name, value);
         Some(start..self.packed.len())
     }
 
     /// Like [`Self::push`], but copies the label from `range` in the previous set.
     #[inline]
-    pub(super) fn push_again(
+    pub(super) fn push_unchanged(
         &mut self,
         name: &'a str,
-        place: Range<usize>,
+        range: Range<usize>,
     ) -> Option<Range<usize>> {
-        let start = self.place_for(name)?;
-        self.packed.push_str(self.before.0.get(place)?);
+        let start = self.start_of(name)?;
+        self.packed.push_str(self.previous.0.get(range)?);
         Some(start..self.packed.len())
     }
 
     #[inline]
-    fn place_for(&mut self, name: &'a str) -> Option<usize> {
+    fn start_of(&mut self, name: &'a str) -> Option<usize> {
         std::mem::replace(&mut self.last, name)
             .bytes()
             .lt(name.bytes())
@@ -255,12 +257,12 @@ impl<'a> SortedLabels<'a> {
 
     /// Completes the set. It shares the previous set's allocation if both are equal.
     pub(super) fn finish(&mut self) -> LabelSet {
-        if *self.before.0 != *self.packed {
-            self.before = LabelSet(Arc::from(self.packed.as_str()));
+        if *self.previous.0 != *self.packed {
+            self.previous = LabelSet(Arc::from(self.packed.as_str()));
         }
         self.packed.clear();
         self.last = "";
-        self.before.clone()
+        self.previous.clone()
     }
 }
 
@@ -282,13 +284,13 @@ fn push_length(packed: &mut String, mut length: usize) {
 
 fn split_length(packed: &str) -> Option<(usize, &str)> {
     let mut length = 0_usize;
-    for (place, byte) in packed.bytes().enumerate().take(8) {
+    for (index, byte) in packed.bytes().enumerate().take(8) {
         if !byte.is_ascii() {
             return None;
         }
-        length |= usize::from(byte & 0x3f) << (6 * place);
+        length |= usize::from(byte & 0x3f) << (6 * index);
         if byte & 0x40 == 0 {
-            return Some((length, &packed[place + 1..]));
+            return Some((length, &packed[index + 1..]));
         }
     }
     None
@@ -353,7 +355,7 @@ impl LabelSetBuilder {
         } else {
             self.next += 1;
             let change = self.changes.entry(name.into()).or_default();
-            *change = Some((change.as_ref().map_or(self.next, |(place, _)| *place), value.into()));
+            *change = Some((change.as_ref().map_or(self.next, |(index, _)| *index), value.into()));
         }
     }
 
@@ -366,7 +368,7 @@ impl LabelSetBuilder {
     pub fn iter(&self) -> impl Iterator<Item = (&str, &str)> {
         let added = self.changes.iter().filter_map(|(name, change)| Some((change.as_ref()?, name)));
         let mut added: Vec<_> = added.collect();
-        added.sort_unstable_by_key(|((place, _), _)| *place);
+        added.sort_unstable_by_key(|((index, _), _)| *index);
         let base = self.base.iter().filter(|(name, _)| !self.changes.contains_key(*name));
         base.chain(added.into_iter().map(|((_, value), name)| (&**name, &**value)))
     }
@@ -392,7 +394,9 @@ pub fn is_legacy_label_name(name: &str) -> bool {
 /// `SanitizeLabelName`.
 #[must_use]
 pub fn to_legacy_label_name(text: &str) -> String {
-    text.chars().map(|letter| if letter.is_ascii_alphanumeric() { letter } else { '_' }).collect()
+    text.chars()
+        .map(|character| if character.is_ascii_alphanumeric() { character } else { '_' })
+        .collect()
 }
 
 #[cfg(test)]
@@ -400,7 +404,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn sorts_and_keeps_the_later_of_two() {
+    fn sorts_and_keeps_the_last_duplicate() {
         let labels = LabelSet::from_iter([("b", "1"), ("a", "2"), ("b", "3")]);
         assert_eq!(labels.iter().collect::<Vec<_>>(), [("a", "2"), ("b", "3")]);
         assert_eq!(labels.get("b"), Some("3"));
@@ -410,7 +414,7 @@ mod tests {
     }
 
     #[test]
-    fn packs_long_and_odd_texts() {
+    fn packs_long_empty_and_multibyte_strings() {
         let long = "ü".repeat(5000);
         let labels = LabelSet::from_iter([("n", long.as_str()), ("🙂", ""), ("", "x")]);
         assert_eq!(
@@ -421,7 +425,7 @@ mod tests {
     }
 
     #[test]
-    fn refuses_what_is_not_packed() {
+    fn rejects_malformed_packed_form() {
         for packed in
             ["\u{1}", "\u{1}\u{1}a", "é", "\u{1}\u{1}bx\u{1}\u{1}ax", "\u{7f}\u{7f}\u{7f}"]
         {
@@ -439,9 +443,9 @@ mod tests {
             set(&[("a", "2")]),
             set(&[("a", "1"), ("b", "1")]),
         ];
-        for (place, left) in ordered.iter().enumerate() {
+        for (index, left) in ordered.iter().enumerate() {
             for (other, right) in ordered.iter().enumerate() {
-                assert_eq!(left.compare(right), place.cmp(&other), "{left:?} {right:?}");
+                assert_eq!(left.compare(right), index.cmp(&other), "{left:?} {right:?}");
             }
         }
     }

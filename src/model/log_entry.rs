@@ -96,10 +96,10 @@ impl LogEntry {
 }
 
 /// Lists up to this length are compared by linear scan instead of through a set.
-const SCANNED: usize = 16;
+const MAX_LINEAR_SCAN: usize = 16;
 
 fn is_subset(part: &[u64], whole: &[u64]) -> bool {
-    if part.len() <= SCANNED || whole.len() <= SCANNED {
+    if part.len() <= MAX_LINEAR_SCAN || whole.len() <= MAX_LINEAR_SCAN {
         return part.iter().all(|hash| whole.contains(hash));
     }
     let whole: BTreeSet<u64> = whole.iter().copied().collect();

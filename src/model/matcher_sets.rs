@@ -11,7 +11,7 @@ use super::matcher::write_matcher;
 use super::{Allowance, MatchType, Matcher, Regex, RegexError, is_legacy_label_name, quote, short};
 
 /// The limit per silence.
-const MOST: usize = 1000;
+const MAX_MATCHERS: usize = 1000;
 
 /// An uncompiled silence matcher. A peer may send an invalid regex, which must still be stored and
 /// gossiped.
@@ -70,11 +70,11 @@ pub struct CompiledSets {
 impl MatcherSets {
     /// Checks the number of matchers and the regex syntax without compiling anything.
     pub fn check(&self) -> Result<(), String> {
-        if self.sets.iter().map(|set| set.len().max(1)).sum::<usize>() > MOST {
-            return Err(format!("more than {MOST} matchers"));
+        if self.sets.iter().map(|set| set.len().max(1)).sum::<usize>() > MAX_MATCHERS {
+            return Err(format!("more than {MAX_MATCHERS} matchers"));
         }
         let mut allowance = Allowance::default();
-        for (place, set) in self.sets.iter().enumerate() {
+        for (index, set) in self.sets.iter().enumerate() {
             for (number, matcher) in
                 set.iter().enumerate().filter(|(_, matcher)| matcher.kind.is_regex())
             {
@@ -83,7 +83,7 @@ impl MatcherSets {
                         "invalid regular expression {}: {error}",
                         quote(&*short(&matcher.value))
                     );
-                    return Err(format!("invalid label matcher {number} in set {place}: {what}"));
+                    return Err(format!("invalid label matcher {number} in set {index}: {what}"));
                 }
             }
         }

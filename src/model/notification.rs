@@ -150,11 +150,11 @@ pub struct Receipt {
 }
 
 impl Receipt {
-    pub const LONGEST: usize = 200;
+    pub const MAX_RESPONSE_BYTES: usize = 200;
 
     #[must_use]
     pub fn new(mut answer: String, duration: Duration) -> Self {
-        answer.truncate(answer.floor_char_boundary(Self::LONGEST));
+        answer.truncate(answer.floor_char_boundary(Self::MAX_RESPONSE_BYTES));
         Self { answer, duration }
     }
 }

@@ -7,29 +7,29 @@ use std::fmt::Write as _;
 /// tabs are kept.
 #[must_use]
 pub fn printable(text: &str) -> Cow<'_, str> {
-    if !text.contains(is_hidden) {
+    if !text.contains(needs_escape) {
         return Cow::Borrowed(text);
     }
-    let mut shown = String::with_capacity(text.len() + 16);
+    let mut escaped = String::with_capacity(text.len() + 16);
     for character in text.chars() {
-        if is_hidden(character) {
-            let written = write!(shown, "\\u{:04x}", u32::from(character));
+        if needs_escape(character) {
+            let written = write!(escaped, "\\u{:04x}", u32::from(character));
             debug_assert!(written.is_ok(), "writing to a String cannot fail");
         } else {
-            shown.push(character);
+            escaped.push(character);
         }
     }
-    Cow::Owned(shown)
+    Cow::Owned(escaped)
 }
 
 /// Truncates a string to 300 bytes, for list rows and history entries.
 #[must_use]
 pub fn short(text: &str) -> Cow<'_, str> {
-    const BYTES: usize = 300;
-    if text.len() <= BYTES {
+    const MAX_BYTES: usize = 300;
+    if text.len() <= MAX_BYTES {
         text.into()
     } else {
-        format!("{}…", &text[..text.floor_char_boundary(BYTES)]).into()
+        format!("{}…", &text[..text.floor_char_boundary(MAX_BYTES)]).into()
     }
 }
 
@@ -41,7 +41,7 @@ pub fn printable_line(text: &str) -> String {
 
 /// Returns true for line separators, bidirectional marks, and control characters other than newline
 /// and tab.
-fn is_hidden(character: char) -> bool {
+fn needs_escape(character: char) -> bool {
     matches!(character,
         '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
         || (character.is_control() && !matches!(character, '\n' | '\t'))
@@ -52,7 +52,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn nothing_that_a_terminal_obeys_is_left() {
+    fn escapes_terminal_control_characters() {
         assert_eq!(printable("Über\tzwei\nZeilen 漢字"), "Über\tzwei\nZeilen 漢字");
         assert_eq!(
             printable("\u{1b}[2J \u{9b}31m a\rb \u{202e}txt.exe"),

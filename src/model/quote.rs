@@ -139,8 +139,8 @@ fn split_number(text: &str, digits: usize, radix: u32) -> Option<(u32, &str)> {
 #[must_use]
 pub fn format_label_set(labels: &LabelSet) -> String {
     let mut text = String::from("{");
-    for (place, (name, value)) in labels.iter().enumerate() {
-        if place > 0 {
+    for (index, (name, value)) in labels.iter().enumerate() {
+        if index > 0 {
             text.push_str(", ");
         }
         text.push_str(name);
@@ -198,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn templates_need_more_than_text() {
+    fn handles_invalid_utf8_and_other_delimiters() {
         assert_eq!(quote(b"\xffa\xe2\x82"), r#""\xffa\xe2\x82""#);
         assert_eq!(unquote_bytes(r#""\xff""#), Some(vec![0xff]));
         assert_eq!(unquote_bytes("`a\\n\r`"), Some(b"a\\n".to_vec()));

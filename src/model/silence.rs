@@ -69,16 +69,16 @@ impl Silence {
         if let Err(error) = &self.matcher_sets.compiled().checked {
             return invalid(error);
         }
-        for ((place, set), compiled) in
+        for ((index, set), compiled) in
             self.matcher_sets.iter().enumerate().zip(&self.matcher_sets.compiled().sets)
         {
             if set.is_empty() {
-                return invalid(&format!("matcher set {place} is empty"));
+                return invalid(&format!("matcher set {index} is empty"));
             }
             for (number, matcher) in set.iter().enumerate() {
                 if let Err(error) = matcher.validate(classic_mode) {
                     return invalid(&format!(
-                        "invalid label matcher {number} in set {place}: {error}"
+                        "invalid label matcher {number} in set {index}: {error}"
                     ));
                 }
             }
@@ -92,7 +92,7 @@ impl Silence {
                 .all(|matcher| matcher.kind().is_positive() && matcher.matches_value(""))
             {
                 return invalid(&format!(
-                    "matcher set {place}: at least one matcher must not match the empty string"
+                    "matcher set {index}: at least one matcher must not match the empty string"
                 ));
             }
         }

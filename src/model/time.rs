@@ -117,12 +117,14 @@ impl Timestamp {
     /// alerts. Negative years are written as 0.
     #[must_use]
     pub fn rfc3339_millis(self) -> [u8; 24] {
-        let (civil, mut text) = (self.civil(), *b"0000-00-00T00:00:00.000Z");
-        let (year, millis) = (civil.year().max(0), civil.millisecond());
-        let mut put = |place: usize, number: i16| {
+        let civil = self.civil();
+        let mut text = *b"0000-00-00T00:00:00.000Z";
+        let year = civil.year().max(0);
+        let millis = civil.millisecond();
+        let mut put = |index: usize, number: i16| {
             let number = number as u8;
-            text[place] += number / 10;
-            text[place + 1] += number % 10;
+            text[index] += number / 10;
+            text[index + 1] += number % 10;
         };
         put(0, year / 100);
         put(2, year % 100);
@@ -159,7 +161,7 @@ impl Timestamp {
         if text.is_empty() {
             return Ok((Self::UNIX_EPOCH, None));
         }
-        if let Some(time) = Self::parse_plain(text) {
+        if let Some(time) = Self::parse_fast(text) {
             return Ok((time, None));
         }
         let pieces =
@@ -177,18 +179,18 @@ impl Timestamp {
 
     /// A fast path for Prometheus's format, `2006-01-02T15:04:05.000Z`. The general parser would be
     /// 10% of intake time.
-    fn parse_plain(text: &str) -> Option<Self> {
+    fn parse_fast(text: &str) -> Option<Self> {
         let text: &[u8; 24] = text.as_bytes().try_into().ok()?;
         let number = |digits: &[u8]| {
             let digits =
                 digits.iter().map(|byte| byte.is_ascii_digit().then(|| i16::from(byte - b'0')));
             digits.reduce(|number, digit| Some(number? * 10 + digit?))?
         };
-        if [4, 7, 10, 13, 16, 19, 23].map(|place| text[place]) != *b"--T::.Z" {
+        if [4, 7, 10, 13, 16, 19, 23].map(|index| text[index]) != *b"--T::.Z" {
             return None;
         }
-        let two = |place: usize| {
-            number(&text[place..place + 2]).and_then(|number| i8::try_from(number).ok())
+        let two = |index: usize| {
+            number(&text[index..index + 2]).and_then(|number| i8::try_from(number).ok())
         };
         let date = Date::new(number(&text[..4])?, two(5)?, two(8)?).ok()?;
         let time = Time::new(two(11)?, two(14)?, two(17)?, 0).ok()?;
@@ -282,7 +284,7 @@ mod tests {
     }
 
     #[test]
-    fn refuses_what_is_no_time() {
+    fn rejects_invalid_timestamps() {
         for text in [
             "yesterday",
             "2026-13-01",

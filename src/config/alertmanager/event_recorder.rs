@@ -30,7 +30,7 @@ settings! {
     WebhookOutputConfig {
         url: SecretUrl => |key| {
             let url = key.fields.get_if_set(key.name);
-            key.needed(url, "event_recorder webhook output requires a url")
+            key.require(url, "event_recorder webhook output requires a url")
         },
         http_config: Option<HttpClientConfig> => |key| {
             Some(key.fields.block(key.name, HttpClientConfig::decode))
@@ -84,7 +84,10 @@ impl WebhookOutputConfig {
         let config = Self::decode(fields)?;
         if !config.batch {
             let settings = ["batch_max_events", "batch_max_bytes", "batch_flush_interval"];
-            fields.fault_at(&settings, "event_recorder webhook batch settings require batch: true");
+            fields.error_at_keys(
+                &settings,
+                "event_recorder webhook batch settings require batch: true",
+            );
         }
         Some(config)
     }

@@ -9,12 +9,12 @@ use super::event_recorder::EventRecorderConfig;
 use super::global::GlobalConfig;
 use super::inhibit::InhibitRuleConfig;
 use super::receiver::ReceiverConfig;
-use super::route::{Names, RouteConfig};
+use super::route::{DefinedNames, RouteConfig};
 use super::time_interval;
-use crate::config::error::{ConfigError, Fault, read_file};
+use crate::config::error::{ConfigError, Diagnostic, read_file};
 use crate::config::glob::is_valid;
 use crate::config::http::TlsConfig;
-use crate::config::yaml::{Decode, Fields, read_with_notices};
+use crate::config::yaml::{Decode, Fields, read_with_warnings};
 use crate::model::{Allowance, MatcherMode, NamedTimeInterval};
 
 /// An `alertmanager.yml`.
@@ -41,7 +41,7 @@ pub struct AlertmanagerFile {
     pub event_recorder: Option<EventRecorderConfig>,
     /// Warnings, such as ambiguous matchers and sections that tocsin ignores.
     #[serde(skip)]
-    pub notices: Vec<Fault>,
+    pub notices: Vec<Diagnostic>,
 }
 
 impl AlertmanagerFile {
@@ -68,9 +68,9 @@ impl AlertmanagerFile {
         mode: MatcherMode,
         allowance: Option<Allowance>,
     ) -> Result<Self, ConfigError> {
-        let (mut file, notices) = read_with_notices(path, text, allowance, |root| {
+        let (mut file, notices) = read_with_warnings(path, text, allowance, |root| {
             // Alertmanager resolves only a few relative paths against the file's directory.
-            root.joining_paths(false).fields(|fields| Self::decode(fields, mode))?
+            root.resolving_paths(false).fields(|fields| Self::decode(fields, mode))?
         })?;
         file.notices = notices;
         Ok(file)
@@ -122,14 +122,14 @@ impl AlertmanagerFile {
             receivers.iter().map(|receiver| receiver.name.as_str()).collect();
         let intervals = mute_time_intervals.iter().chain(&time_intervals);
         let interval_names: HashSet<&str> = intervals.map(|interval| &*interval.name).collect();
-        let names = Names {
+        let names = DefinedNames {
             receivers: &|name| receiver_names.contains(name),
             time_intervals: &|name| interval_names.contains(name),
         };
         fields.refuse(&["routes"], "field routes not found", "it belongs under `route`");
         let route = fields.value_of("route").filter(|value| !value.is_null());
         if route.is_none() {
-            fields.value().fault_with_help(
+            fields.value().error_with_help(
                 "no route provided in config",
                 "write at least `route: {receiver: NAME}` and a receiver of that name",
             );
@@ -161,12 +161,12 @@ fn decode_templates(fields: &mut Fields<'_>) -> Vec<PathBuf> {
         // As in Alertmanager, an empty pattern is not an error.
         let pattern = if item.is_null() { String::new() } else { String::decode(&item)? };
         if !is_valid(Path::new(&pattern)) {
-            item.fault_with_help(
+            item.error_with_help(
                 format!("syntax error in pattern {pattern:?}"),
                 "close `[` with `]`, or write `\\\\[` for the character itself",
             );
         }
-        PathBuf::decode(&item.joining_paths(true))
+        PathBuf::decode(&item.resolving_paths(true))
     });
     patterns.collect()
 }
@@ -196,7 +196,7 @@ fn check_tracing(fields: &mut Fields<'_>) {
     let checked = value.fields(|fields| {
         match fields.text("client_type").as_deref() {
             None | Some("http" | "grpc") => {}
-            Some(other) => fields.fault_at_key(
+            Some(other) => fields.error_at_value(
                 "client_type",
                 &format!("expected tracing client type to be http or grpc, but got {other}"),
             ),
@@ -209,7 +209,7 @@ fn check_tracing(fields: &mut Fields<'_>) {
         let _tls = TlsConfig::decode_at(fields, "tls_config");
         fields.ignore(&["headers"]);
         if fields.text("compression").is_some_and(|compression| compression != "gzip") {
-            fields.fault_at_key("compression", "invalid compression type, valid options: gzip");
+            fields.error_at_value("compression", "invalid compression type, valid options: gzip");
         }
         let _timeout: Option<std::time::Duration> = fields.get("timeout");
     });

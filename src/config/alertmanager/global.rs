@@ -21,7 +21,7 @@ settings! {
         /// The default HTTP client settings for integrations.
         http_config: HttpClientConfig => |key| {
             let value = key.fields.value_of(key.name).filter(|value| !value.is_null());
-            let written = value.and_then(|value| value.joining_paths(true).fields(HttpClientConfig::decode));
+            let written = value.and_then(|value| value.resolving_paths(true).fields(HttpClientConfig::decode));
             let position = key.fields.position();
             Some(written.unwrap_or_else(|| HttpClientConfig { position, ..Default::default() }))
         },
@@ -45,7 +45,7 @@ settings! {
         /// Whether to use implicit TLS. If unset, port 465 uses it.
         smtp_force_implicit_tls: Option<bool> => |key| Some(key.pointer(None)),
         slack_api_url: Option<Source<SecretUrl>> => |mut key| Some(key.source()),
-        slack_app_token: Option<Source<Secret>> => |mut key| Some(key.joined_source()),
+        slack_app_token: Option<Source<Secret>> => |mut key| Some(key.resolved_source()),
         slack_app_url: Option<ServiceUrl> => |key| key.url("https://slack.com/api/chat.postMessage"),
         pagerduty_url: Option<ServiceUrl> => |key| key.url("https://events.pagerduty.com/v2/enqueue"),
         opsgenie_api_url: Option<ServiceUrl> => |key| key.url("https://api.opsgenie.com/"),
@@ -93,7 +93,7 @@ impl GlobalConfig {
             _ => false,
         };
         if self.slack_app_token.is_some() && self.slack_api_url.is_some() && !is_app_url {
-            fields.fault_at(
+            fields.error_at_keys(
                 &["slack_api_url", "slack_api_url_file"],
                 "at most one of slack_app_token/slack_app_token_file & slack_api_url/slack_api_url_file must be \
                  configured",
@@ -148,8 +148,8 @@ impl Decode for HostPort {
         let text = String::decode(value)?;
         let address = Self::parse(&text);
         address
-            .map_err(|problem| {
-                value.fault_with_help(format!("address {text:?}: {problem}"), "write host:port")
+            .map_err(|error| {
+                value.error_with_help(format!("address {text:?}: {error}"), "write host:port")
             })
             .ok()
     }
@@ -160,12 +160,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn addresses_are_read_as_in_go() {
-        let shown = |text: &str| HostPort::parse(text).map(|address| address.to_string());
+    fn host_port_parses_like_go() {
+        let round_trip = |text: &str| HostPort::parse(text).map(|address| address.to_string());
         for text in ["mail:25", "[::1]:465", ":25", "mail:smtp"] {
-            assert_eq!(shown(text).as_deref(), Ok(text));
+            assert_eq!(round_trip(text).as_deref(), Ok(text));
         }
-        for (text, problem) in [
+        for (text, error) in [
             ("mail", "missing port in address"),
             ("mail:", "port cannot be empty"),
             ("::1:25", "too many colons in address"),
@@ -173,7 +173,7 @@ mod tests {
             ("[::1", "missing ']' in address"),
             ("[::1]:2:3", "too many colons in address"),
         ] {
-            assert_eq!(shown(text), Err(problem), "{text}");
+            assert_eq!(round_trip(text), Err(error), "{text}");
         }
     }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-use super::matchers::WrittenMatchers;
+use super::matchers::ConfiguredMatchers;
 use crate::config::position::Position;
 use crate::config::yaml::{Decode, Fields, Value};
 use crate::model::{MatcherMode, Matchers};
@@ -43,12 +43,12 @@ impl InhibitRuleConfig {
     }
 
     fn decode_fields(fields: &mut Fields<'_>, mode: MatcherMode) -> Self {
-        let source = WrittenMatchers::decode(
+        let source = ConfiguredMatchers::decode(
             fields,
             ["source_match", "source_match_re", "source_matchers"],
             mode,
         );
-        let target = WrittenMatchers::decode(
+        let target = ConfiguredMatchers::decode(
             fields,
             ["target_match", "target_match_re", "target_matchers"],
             mode,

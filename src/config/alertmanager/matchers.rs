@@ -9,7 +9,7 @@ use crate::model::{
 
 /// The matchers from all three keys. Each key's own value is kept for printing the config.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(super) struct WrittenMatchers {
+pub(super) struct ConfiguredMatchers {
     /// From `match`, `source_match` or `target_match`.
     pub(super) equal: BTreeMap<String, String>,
     /// From `match_re` or its source and target variants, without anchors.
@@ -20,7 +20,7 @@ pub(super) struct WrittenMatchers {
     pub(super) all: Matchers,
 }
 
-impl WrittenMatchers {
+impl ConfiguredMatchers {
     /// Decodes the three keys named by `equal`, `regex` and `list`.
     pub(super) fn decode(
         fields: &mut Fields<'_>,

@@ -6,7 +6,7 @@ use serde::ser::SerializeStruct as _;
 use serde::{Serialize, Serializer};
 
 use super::global::GlobalConfig;
-use super::integration::{Context, Integration, KINDS, Kind};
+use super::integration::{Integration, IntegrationContext, IntegrationKind, KINDS};
 use crate::config::http::HttpClientConfig;
 use crate::config::position::Position;
 use crate::config::yaml::{Always, Fields, Value};
@@ -77,7 +77,7 @@ impl ReceiverConfig {
         if let Some(label) = label.filter(|label| *label != name) {
             let message =
                 format!("receiver label \"name\" must match receiver name {name:?}, got {label:?}");
-            fields.fault_at(&["labels"], &message);
+            fields.error_at_keys(&["labels"], &message);
         }
         let integrations = KINDS.iter().flat_map(|kind| {
             let items = fields.items(kind.key).into_iter().enumerate();
@@ -90,7 +90,12 @@ impl ReceiverConfig {
 }
 
 impl IntegrationConfig {
-    fn decode(item: &Value<'_>, kind: &Kind, index: usize, global: &GlobalConfig) -> Option<Self> {
+    fn decode(
+        item: &Value<'_>,
+        kind: &IntegrationKind,
+        index: usize,
+        global: &GlobalConfig,
+    ) -> Option<Self> {
         if item.is_null() {
             item.fault(format!("missing {} config", kind.name));
             return None;
@@ -100,10 +105,10 @@ impl IntegrationConfig {
             let local = local.filter(|value| !value.is_null());
             let http = local
                 .as_ref()
-                .and_then(|value| value.joining_paths(true).fields(HttpClientConfig::decode));
+                .and_then(|value| value.resolving_paths(true).fields(HttpClientConfig::decode));
             let send_resolved = fields.get_or("send_resolved", kind.send_resolved);
             let http = http.unwrap_or_else(|| global.http_config.clone());
-            let mut context = Context { global, has_local_http: local.is_some(), http };
+            let mut context = IntegrationContext { global, has_local_http: local.is_some(), http };
             let settings = (kind.decode)(fields, &mut context)?;
             Some(Self {
                 kind: kind.name,

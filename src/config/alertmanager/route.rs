@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde::{Serialize, Serializer};
 use smol_str::SmolStr;
 
-use super::matchers::WrittenMatchers;
+use super::matchers::ConfiguredMatchers;
 use crate::config::position::Position;
 use crate::config::yaml::{Decode, Fields, Value};
 use crate::model::{GroupBy, MatcherMode, Matchers, format_duration};
@@ -85,7 +85,7 @@ pub(super) fn serialize_duration<S: Serializer>(
 }
 
 /// Lookups for the receiver and interval names that routes may refer to.
-pub(super) struct Names<'n> {
+pub(super) struct DefinedNames<'n> {
     pub(super) receivers: &'n dyn Fn(&str) -> bool,
     pub(super) time_intervals: &'n dyn Fn(&str) -> bool,
 }
@@ -94,7 +94,7 @@ impl RouteConfig {
     /// Decodes the root route and rejects the keys that only child routes may have.
     pub(super) fn decode_root(
         value: &Value<'_>,
-        names: &Names<'_>,
+        names: &DefinedNames<'_>,
         mode: MatcherMode,
     ) -> Option<Self> {
         value.fields(|fields| {
@@ -104,24 +104,24 @@ impl RouteConfig {
             }
             if !root.matchers.is_empty() {
                 let message = "root route must not have any matchers";
-                fields.fault_at(&["match", "match_re", "matchers"], message);
+                fields.error_at_keys(&["match", "match_re", "matchers"], message);
             }
             if !root.mute_time_intervals.is_empty() {
                 let message = "root route must not have any mute time intervals";
-                fields.fault_at(&["mute_time_intervals"], message);
+                fields.error_at_keys(&["mute_time_intervals"], message);
             }
             if !root.active_time_intervals.is_empty() {
                 let message = "root route must not have any active time intervals";
-                fields.fault_at(&["active_time_intervals"], message);
+                fields.error_at_keys(&["active_time_intervals"], message);
             }
             if root.continues {
-                fields.fault_at(&["continue"], "cannot have continue in root route");
+                fields.error_at_keys(&["continue"], "cannot have continue in root route");
             }
             root
         })
     }
 
-    fn decode(fields: &mut Fields<'_>, names: &Names<'_>, mode: MatcherMode) -> Self {
+    fn decode(fields: &mut Fields<'_>, names: &DefinedNames<'_>, mode: MatcherMode) -> Self {
         let receiver = fields.value_of("receiver").and_then(|value| {
             let name = if value.is_null() { None } else { String::decode(&value) }
                 .filter(|name| !name.is_empty())?;
@@ -130,7 +130,7 @@ impl RouteConfig {
             }
             Some(Located { value: name, position: value.position() })
         });
-        let matchers = WrittenMatchers::decode(fields, ["match", "match_re", "matchers"], mode);
+        let matchers = ConfiguredMatchers::decode(fields, ["match", "match_re", "matchers"], mode);
         Self {
             receiver,
             group_by: group_by(fields, mode),
@@ -152,10 +152,10 @@ impl RouteConfig {
 
     /// Iterates over this route and its descendants in pre-order.
     pub fn walk(&self) -> impl Iterator<Item = &Self> {
-        let mut waiting = vec![self];
+        let mut stack = vec![self];
         std::iter::from_fn(move || {
-            let route = waiting.pop()?;
-            waiting.extend(route.routes.iter().rev());
+            let route = stack.pop()?;
+            stack.extend(route.routes.iter().rev());
             Some(route)
         })
     }
@@ -164,7 +164,7 @@ impl RouteConfig {
 fn interval_names(
     fields: &mut Fields<'_>,
     key: &'static str,
-    names: &Names<'_>,
+    names: &DefinedNames<'_>,
 ) -> Vec<Located<String>> {
     let used = fields.items(key).into_iter().filter_map(|item| {
         let name = String::decode(&item)?;
@@ -179,7 +179,7 @@ fn interval_names(
 fn not_zero(fields: &mut Fields<'_>, key: &'static str) -> Option<Duration> {
     let interval = fields.pointer(key, None);
     if interval.is_some_and(|interval: Duration| interval.is_zero()) {
-        fields.fault_at_key(key, &format!("{key} cannot be zero"));
+        fields.error_at_value(key, &format!("{key} cannot be zero"));
     }
     interval
 }

@@ -96,14 +96,14 @@ impl<'k, 'f> Key<'k, 'f> {
     /// Returns a required string.
     pub(super) fn text(self, missing: &str) -> Option<String> {
         let text = self.fields.text(self.name);
-        self.needed(text, missing)
+        self.require(text, missing)
     }
 
     /// Returns a string that must be one of `known`.
     pub(super) fn one_of(self, default: &str, known: &[&str], unknown: &str) -> Option<String> {
         let text = self.fields.get_or(self.name, default.to_owned());
         if !known.contains(&text.as_str()) {
-            self.fields.fault_at_key(self.name, unknown);
+            self.fields.error_at_value(self.name, unknown);
         }
         Some(text)
     }
@@ -133,20 +133,20 @@ impl<'k, 'f> Key<'k, 'f> {
 
     /// Like [`Self::source`], but resolves the file against the config's directory. The token
     /// becomes part of the HTTP client settings, where Alertmanager resolves all paths.
-    pub(super) fn joined_source<T: Decode>(&mut self) -> Option<Source<T>> {
+    pub(super) fn resolved_source<T: Decode>(&mut self) -> Option<Source<T>> {
         let unjoined = self.source()?;
         let path = self.fields.value_of(self.file).filter(|_| matches!(unjoined, Source::File(_)));
         match path {
-            Some(path) => Decode::decode(&path.joining_paths(true)).map(Source::File),
+            Some(path) => Decode::decode(&path.resolving_paths(true)).map(Source::File),
             None => Some(unjoined),
         }
     }
 
     /// Like [`Self::source`], but one of the two keys is required.
-    pub(super) fn own_source<T: Decode>(mut self) -> Option<Source<T>> {
+    pub(super) fn required_source<T: Decode>(mut self) -> Option<Source<T>> {
         let value = self.source();
         let missing = format!("one of {} or {} must be configured", self.name, self.file);
-        self.needed(value, &missing)
+        self.require(value, &missing)
     }
 
     /// Like [`Self::source`], but falls back to the global value.
@@ -156,7 +156,7 @@ impl<'k, 'f> Key<'k, 'f> {
         missing: &str,
     ) -> Option<Source<T>> {
         let value = self.source().or_else(|| global.clone());
-        self.needed(value, missing)
+        self.require(value, missing)
     }
 
     /// Returns the configured URL, `known` if the key is missing, or `None` if it is null.
@@ -167,12 +167,12 @@ impl<'k, 'f> Key<'k, 'f> {
     /// Returns the configured URL, or else the global one.
     pub(super) fn url_or(self, global: &Option<ServiceUrl>, missing: &str) -> Option<ServiceUrl> {
         let url = self.fields.pointer(self.name, None).or_else(|| global.clone());
-        self.needed(url, missing)
+        self.require(url, missing)
     }
 
     /// Reports `missing` if there is no value. A key that is present but invalid has already been
     /// reported.
-    pub(super) fn needed<T>(&self, value: Option<T>, missing: &str) -> Option<T> {
+    pub(super) fn require<T>(&self, value: Option<T>, missing: &str) -> Option<T> {
         if value.is_none() && self.fields.present(&[self.name, self.file]).is_empty() {
             self.fields.value().fault(missing);
         }

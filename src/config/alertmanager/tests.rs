@@ -2,7 +2,7 @@ use std::path::Path;
 
 use super::*;
 use crate::config::ConfigError;
-use crate::config::tests::{cases, faults};
+use crate::config::tests::{cases, error_report};
 use crate::model::MatcherMode;
 
 fn parse_as(text: &str, mode: MatcherMode) -> Result<AlertmanagerFile, ConfigError> {
@@ -39,7 +39,7 @@ fn files_that_people_have_are_read_and_printed() {
 }
 
 #[test]
-fn every_key_is_read_and_printed_as_alertmanager_does() {
+fn every_key_is_parsed_and_printed() {
     let file = read(include_str!("testdata/whole.yml"));
     let printed = file.to_yaml();
     insta::assert_snapshot!("whole", printed);
@@ -47,10 +47,10 @@ fn every_key_is_read_and_printed_as_alertmanager_does() {
 }
 
 #[test]
-fn errors_of_bad_files() {
+fn invalid_files_report_errors() {
     let cases = cases(include_str!("testdata/bad.txt"));
-    let faults = faults(&cases, |text| parse(text).expect_err(text));
-    insta::assert_snapshot!("bad", faults);
+    let errors = error_report(&cases, |text| parse(text).expect_err(text));
+    insta::assert_snapshot!("bad", errors);
 }
 
 const ONE_RECEIVER: &str = "receivers: [{name: a}]\n";
@@ -75,7 +75,7 @@ fn kafka_outputs_load_with_a_warning() {
 }
 
 #[test]
-fn matchers_are_read_as_the_mode_says() {
+fn matcher_mode_selects_the_grammar() {
     let text = |matchers: &str| {
         format!("route: {{receiver: a, routes: [{{matchers: [{matchers}]}}]}}\n{ONE_RECEIVER}")
     };
@@ -104,14 +104,14 @@ fn matchers_are_read_as_the_mode_says() {
 }
 
 #[test]
-fn old_matchers_and_new_ones_are_sorted_together() {
+fn deprecated_and_current_matchers_are_sorted_together() {
     let route = "{match: {b: x}, match_re: {a: y|z}, matchers: [c!=w]}";
     let file = read(&format!("route: {{receiver: a, routes: [{route}]}}\n{ONE_RECEIVER}"));
     assert_eq!(file.route.routes[0].matchers.to_string(), r#"{a=~"^(?:y|z)$",b="x",c!="w"}"#);
 }
 
 #[test]
-fn some_paths_stand_beside_the_file_and_others_do_not() {
+fn only_some_relative_paths_are_resolved() {
     let http = "http_config: {tls_config: {ca_file: ca}}";
     let mail = "smtp_tls_config: {ca_file: ca}, smtp_smarthost: 'h:1', smtp_from: a";
     let receiver = "webhook_configs: [{url_file: u, http_config: {basic_auth: {password_file: p}}}], \
@@ -128,7 +128,7 @@ fn some_paths_stand_beside_the_file_and_others_do_not() {
 }
 
 #[test]
-fn what_is_more_local_counts() {
+fn integration_settings_override_global_ones() {
     let inherited = |global: &str, receiver: &str| {
         let integrations = integrations(global, receiver);
         crate::config::yaml::to_yaml(&integrations[0].settings)
@@ -153,7 +153,7 @@ fn what_is_more_local_counts() {
 }
 
 #[test]
-fn integrations_are_numbered_by_kind_in_the_order_of_their_building() {
+fn integrations_are_indexed_per_kind_in_build_order() {
     let receiver = "exec_configs: [{command: [x]}], discord_configs: [{webhook_url: 'http://x'}], \
                     webhook_configs: [{url: 'http://x/'}, {url: 'http://x/'}], slack_configs: [{api_url: 'http://x'}]";
     let built = integrations("", receiver);
@@ -169,7 +169,7 @@ fn integrations_are_numbered_by_kind_in_the_order_of_their_building() {
 }
 
 #[test]
-fn keys_of_ours_are_known_from_alertmanagers() {
+fn extensions_are_parsed_and_printed_as_comments() {
     let webhook = "{url: 'http://x/', preset: feishu, secret: hunter2, method: put, query: {token: hunter2}, \
                    headers: {X-Key: hunter2}, form: {Body: '{{ .Status }}'}, content_type: text/x}";
     let receiver = format!(
@@ -179,10 +179,12 @@ fn keys_of_ours_are_known_from_alertmanagers() {
         "global: {{hipchat_auth_token: hunter2}}\nroute: {{receiver: a}}\nreceivers: [{receiver}]"
     );
     let file = read(&text);
-    let [plain, ours, hipchat] = &file.receivers[0].integrations[..] else { panic!("{file:?}") };
+    let [plain, extended, hipchat] = &file.receivers[0].integrations[..] else {
+        panic!("{file:?}")
+    };
     let Integration::Webhook(webhook) = &plain.settings else { panic!("{plain:?}") };
     assert_eq!(webhook.request, WebhookRequest::default());
-    let Integration::Webhook(webhook) = &ours.settings else { panic!("{ours:?}") };
+    let Integration::Webhook(webhook) = &extended.settings else { panic!("{extended:?}") };
     let request = &webhook.request;
     assert_eq!(request.method.as_deref(), Some("PUT"));
     assert_eq!(request.preset, Some(WebhookPreset::Feishu));
@@ -214,7 +216,7 @@ fn a_location_may_be_empty_or_local() {
 }
 
 #[test]
-fn the_expressions_of_a_text_from_outside_are_bounded() {
+fn untrusted_config_has_a_regex_budget() {
     let file = |matchers: &str| {
         let routes = vec![format!("{{{matchers}}}"); 100].join(", ");
         format!("route: {{receiver: a, routes: [{routes}]}}\nreceivers: [{{name: a}}]\n")

@@ -46,10 +46,10 @@ pub(super) fn decode_all(
 fn decode(item: &Value<'_>) -> Option<TimeInterval> {
     item.fields(|fields| TimeInterval {
         times: ranges(fields, "times", |item| item.fields(time_of_day)?),
-        weekdays: ranges(fields, "weekdays", |item| parsed(item, weekdays)),
-        days_of_month: ranges(fields, "days_of_month", |item| parsed(item, days_of_month)),
-        months: ranges(fields, "months", |item| parsed(item, months)),
-        years: ranges(fields, "years", |item| parsed(item, years)),
+        weekdays: ranges(fields, "weekdays", |item| decode_range(item, weekdays)),
+        days_of_month: ranges(fields, "days_of_month", |item| decode_range(item, days_of_month)),
+        months: ranges(fields, "months", |item| decode_range(item, months)),
+        years: ranges(fields, "years", |item| decode_range(item, years)),
         location: fields.value_of("location").and_then(|value| decode_location(&value)),
     })
 }
@@ -64,32 +64,34 @@ fn ranges<T>(
     Some(value.items().iter().filter_map(decode).collect())
 }
 
-fn parsed(item: &Value<'_>, parse: impl Fn(&str) -> Result<Range, String>) -> Option<Range> {
+fn decode_range(item: &Value<'_>, parse: impl Fn(&str) -> Result<Range, String>) -> Option<Range> {
     let text = String::decode(item)?;
-    parse(&text.to_lowercase()).map_err(|problem| item.fault(problem)).ok()
+    parse(&text.to_lowercase()).map_err(|error| item.fault(error)).ok()
 }
 
 /// Parses `a:b`, or `a` as short for `a:a`.
-fn range(text: &str, member: impl Fn(&str) -> Result<i32, String>) -> Result<Range, String> {
+fn range(text: &str, endpoint: impl Fn(&str) -> Result<i32, String>) -> Result<Range, String> {
     let mut ends = text.split(':');
     match (ends.next(), ends.next(), ends.next()) {
-        (Some(begin), Some(end), None) => Ok(Range { begin: member(begin)?, end: member(end)? }),
-        (Some(both), None, _) => member(both).map(|both| Range { begin: both, end: both }),
+        (Some(begin), Some(end), None) => {
+            Ok(Range { begin: endpoint(begin)?, end: endpoint(end)? })
+        }
+        (Some(both), None, _) => endpoint(both).map(|both| Range { begin: both, end: both }),
         _ => Err(format!("couldn't parse range {text}, invalid format")),
     }
 }
 
-fn whole_number(text: &str) -> Result<i32, String> {
+fn parse_integer(text: &str) -> Result<i32, String> {
     text.parse().map_err(|_error| format!("{text} is not a whole number"))
 }
 
-fn place(names: &[&str], text: &str) -> Option<i32> {
-    names.iter().position(|name| *name == text).and_then(|place| i32::try_from(place).ok())
+fn index_of(names: &[&str], text: &str) -> Option<i32> {
+    names.iter().position(|name| *name == text).and_then(|index| i32::try_from(index).ok())
 }
 
 fn weekdays(text: &str) -> Result<Range, String> {
     let range = range(text, |day| {
-        place(&WEEKDAYS, day).ok_or_else(|| format!("{day} is not a valid weekday"))
+        index_of(&WEEKDAYS, day).ok_or_else(|| format!("{day} is not a valid weekday"))
     })?;
     if range.begin > range.end {
         return Err("start day cannot be before end day".to_owned());
@@ -98,7 +100,7 @@ fn weekdays(text: &str) -> Result<Range, String> {
 }
 
 fn days_of_month(text: &str) -> Result<Range, String> {
-    let range = range(text, whole_number)?;
+    let range = range(text, parse_integer)?;
     for day in [range.begin, range.end] {
         if day == 0 || !(-31..=31).contains(&day) {
             return Err(format!("{day} is not a valid day of the month: out of range"));
@@ -116,15 +118,15 @@ fn days_of_month(text: &str) -> Result<Range, String> {
 }
 
 fn months(text: &str) -> Result<Range, String> {
-    let range = range(text, |month| match place(&MONTHS, month) {
-        Some(place) => Ok(place + 1),
+    let range = range(text, |month| match index_of(&MONTHS, month) {
+        Some(index) => Ok(index + 1),
         None => month.parse().map_err(|_error| format!("{month} is not a valid month")),
     })?;
     if range.begin > range.end {
         let name = |month: i32| {
-            let place = usize::try_from(month - 1).ok();
-            place
-                .and_then(|place| MONTHS.get(place))
+            let index = usize::try_from(month - 1).ok();
+            index
+                .and_then(|index| MONTHS.get(index))
                 .map_or_else(|| month.to_string(), ToString::to_string)
         };
         return Err(format!(
@@ -137,7 +139,7 @@ fn months(text: &str) -> Result<Range, String> {
 }
 
 fn years(text: &str) -> Result<Range, String> {
-    let range = range(text, whole_number)?;
+    let range = range(text, parse_integer)?;
     if range.begin > range.end {
         return Err(format!("end year {} is before start year {}", range.end, range.begin));
     }
@@ -153,7 +155,7 @@ fn time_of_day(fields: &mut Fields<'_>) -> Option<TimeRange> {
     let minute = |key, text: &str| {
         let minute = minute_of_day(text);
         if minute.is_none() {
-            fields.fault_at_key(key, &format!("couldn't parse timestamp {text}, invalid format"));
+            fields.error_at_value(key, &format!("couldn't parse timestamp {text}, invalid format"));
         }
         minute
     };
@@ -231,18 +233,21 @@ impl<'i> Interval<'i> {
         let number = |number: i32| number.to_string();
         Self {
             times: interval.times.as_ref().map(|list| list.iter().map(times).collect()),
-            weekdays: written(&interval.weekdays, weekday),
-            days_of_month: written(&interval.days_of_month, number),
-            months: written(&interval.months, number),
-            years: written(&interval.years, number),
+            weekdays: format_ranges(&interval.weekdays, weekday),
+            days_of_month: format_ranges(&interval.days_of_month, number),
+            months: format_ranges(&interval.months, number),
+            years: format_ranges(&interval.years, number),
             location: interval.location.as_deref(),
         }
     }
 }
 
 /// Formats each range as `a:b`, or as `a` if both ends are equal.
-fn written(ranges: &Option<Vec<Range>>, member: impl Fn(i32) -> String) -> Option<Vec<String>> {
-    let text = |range: &Range| match (member(range.begin), member(range.end)) {
+fn format_ranges(
+    ranges: &Option<Vec<Range>>,
+    endpoint: impl Fn(i32) -> String,
+) -> Option<Vec<String>> {
+    let text = |range: &Range| match (endpoint(range.begin), endpoint(range.end)) {
         (begin, end) if begin == end => begin,
         (begin, end) => format!("{begin}:{end}"),
     };

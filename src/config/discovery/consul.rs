@@ -56,7 +56,7 @@ impl ConsulSdConfig {
         if !username.is_empty() || !password.is_empty() {
             if http_client.authentication.is_some() {
                 let message = "at most one of consul SD configuration username and password and basic auth can be configured";
-                fields.fault_at(&["username", "password"], message);
+                fields.error_at_keys(&["username", "password"], message);
             }
             http_client.authentication = Some(Authentication::BasicAuth(BasicAuth {
                 username: Source::Inline(username),
@@ -69,7 +69,7 @@ impl ConsulSdConfig {
         if !token.is_empty() && !is_basic {
             let message =
                 "at most one of consul SD token, authorization, or oauth2 can be configured";
-            fields.fault_at(&["token"], message);
+            fields.error_at_keys(&["token"], message);
         }
         Some(Self {
             token,
@@ -97,7 +97,7 @@ fn url(fields: &mut Fields<'_>) -> Option<Url> {
     let scheme: String = fields.get_or("scheme", "http".to_owned());
     let prefix: String = fields.get_or_default("path_prefix");
     if server.trim().is_empty() {
-        fields.fault_at_key("server", "consul SD configuration requires a server address");
+        fields.error_at_value("server", "consul SD configuration requires a server address");
         return None;
     }
     let server = if server.contains("://") { server } else { format!("{scheme}://{server}") };
@@ -107,7 +107,7 @@ fn url(fields: &mut Fields<'_>) -> Option<Url> {
         .ok()
         .filter(|url| matches!(url.parsed().scheme(), "http" | "https") && url.parsed().has_host());
     if url.is_none() {
-        fields.fault_at_key("server", "must be host:port of an HTTP server");
+        fields.error_at_value("server", "must be host:port of an HTTP server");
     }
     url
 }

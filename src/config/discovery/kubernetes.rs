@@ -93,7 +93,7 @@ impl KubernetesSdConfig {
         namespaces.dedup();
         if own_namespace {
             let message = "cannot be used together with 'namespaces.own_namespace'";
-            fields.fault_at(&["api_server", "kubeconfig_file"], message);
+            fields.error_at_keys(&["api_server", "kubeconfig_file"], message);
         }
         let selectors = role.map(|role| KubernetesSelector::decode_all(fields, role));
         let attach_metadata =
@@ -125,13 +125,13 @@ impl KubernetesAccess {
         match (api_server, kubeconfig) {
             (Some(_), Some(_)) => {
                 let message = "cannot use 'kubeconfig_file' and 'api_server' simultaneously";
-                fields.fault_at(&["kubeconfig_file"], message);
+                fields.error_at_keys(&["kubeconfig_file"], message);
                 None
             }
             (None, Some(_)) if is_custom => {
                 let message =
                     "cannot use a custom HTTP client configuration together with 'kubeconfig_file'";
-                fields.fault_at(&["kubeconfig_file"], message);
+                fields.error_at_keys(&["kubeconfig_file"], message);
                 None
             }
             (None, Some(path)) => Some(Self::Kubeconfig(path)),
@@ -148,7 +148,7 @@ impl KubernetesAccess {
                     matches!(url.parsed().scheme(), "http" | "https") && url.parsed().has_host()
                 });
                 if url.is_none() {
-                    fields.fault_at(&["api_server"], "must be the URL of an HTTP server");
+                    fields.error_at_keys(&["api_server"], "must be the URL of an HTTP server");
                 }
                 Some(Self::Server { api_server: url?, http_client: Box::new(http_client) })
             }
@@ -192,13 +192,13 @@ impl KubernetesSelector {
             let allowed: Vec<_> = allowed.iter().map(|role| role.name()).collect();
             let message =
                 format!("{} role supports only {} selectors", of.name(), allowed.join(", "));
-            fields.fault_at_key("role", &message);
+            fields.error_at_value("role", &message);
         }
         if let Err(message) = selector::check_labels(&label) {
-            fields.fault_at_key("label", &message);
+            fields.error_at_value("label", &message);
         }
         if let Err(message) = selector::check_fields(&field) {
-            fields.fault_at_key("field", &message);
+            fields.error_at_value("field", &message);
         }
         Some(Self { role: role?, label, field })
     }
@@ -244,7 +244,7 @@ impl Decode for KubernetesRole {
         ];
         let role = all.into_iter().find(|role| role.name() == text);
         if role.is_none() {
-            value.fault_with_help(
+            value.error_with_help(
                 format!("unknown Kubernetes SD role {text:?}"),
                 "known are pod, service, endpoints, endpointslice, node and ingress",
             );

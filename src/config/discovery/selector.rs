@@ -9,9 +9,9 @@ pub(super) fn check_labels(selector: &str) -> Result<(), String> {
     while !rest.is_empty() {
         // A comma between parentheses separates values.
         let mut depth = 0_i32;
-        let end = rest.find(|letter| {
-            depth += i32::from(letter == '(') - i32::from(letter == ')');
-            letter == ',' && depth == 0
+        let end = rest.find(|character| {
+            depth += i32::from(character == '(') - i32::from(character == ')');
+            character == ',' && depth == 0
         });
         let (part, after) =
             end.map_or((rest, None), |end| (&rest[..end], Some(rest[end + 1..].trim_start())));
@@ -27,7 +27,7 @@ fn is_requirement(text: &str) -> bool {
     if let Some(key) = text.strip_prefix('!') {
         return is_key(key.trim());
     }
-    let key_end = text.find(|letter: char| !is_key_letter(letter)).unwrap_or(text.len());
+    let key_end = text.find(|character: char| !is_key_char(character)).unwrap_or(text.len());
     let (key, rest) = text.split_at(key_end);
     let rest = rest.trim();
     if !is_key(key) {
@@ -60,15 +60,17 @@ fn is_key(key: &str) -> bool {
         && domain.is_none_or(|domain| !domain.is_empty() && domain.len() <= 253)
 }
 
-fn is_key_letter(letter: char) -> bool {
-    letter.is_ascii_alphanumeric() || "-_./".contains(letter)
+fn is_key_char(character: char) -> bool {
+    character.is_ascii_alphanumeric() || "-_./".contains(character)
 }
 
 /// Returns true for a valid label value: empty, or alphanumeric with `-_.` allowed inside.
 fn is_value(value: &str) -> bool {
     let ends = [value.chars().next(), value.chars().next_back()];
     value.len() <= 63
-        && value.chars().all(|letter| letter.is_ascii_alphanumeric() || "-_.".contains(letter))
+        && value
+            .chars()
+            .all(|character| character.is_ascii_alphanumeric() || "-_.".contains(character))
         && ends.iter().flatten().all(char::is_ascii_alphanumeric)
 }
 
@@ -88,7 +90,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn selectors_that_the_api_server_takes() {
+    fn validates_label_and_field_selectors() {
         for good in [
             "",
             "app=alertmanager",

@@ -58,9 +58,9 @@ impl Authentication {
         let bearer_keys = ["bearer_token", "bearer_token_file"];
         if bearer.is_some() && (basic_auth.is_some() || oauth2.is_some()) {
             let message = "at most one of basic_auth, oauth2, bearer_token & bearer_token_file must be configured";
-            fields.fault_at(&bearer_keys, message);
+            fields.error_at_keys(&bearer_keys, message);
         } else if bearer.is_some() && authorization.is_some() {
-            fields.fault_at(
+            fields.error_at_keys(
                 &bearer_keys,
                 "authorization is not compatible with bearer_token & bearer_token_file",
             );
@@ -120,7 +120,7 @@ impl Authorization {
         let scheme = match scheme.trim() {
             "" => BEARER,
             trimmed if trimmed.eq_ignore_ascii_case("basic") => {
-                fields.fault_at(
+                fields.error_at_keys(
                     &["type"],
                     "authorization type cannot be set to \"basic\", use \"basic_auth\" instead",
                 );

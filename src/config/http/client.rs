@@ -59,7 +59,7 @@ impl HttpClientConfig {
     /// Reads a file that contains only HTTP client settings (amtool's `--http.config.file`).
     pub fn load(path: &Path) -> Result<Self, ConfigError> {
         read(path, &read_file(path)?, |root| {
-            root.joining_paths(true).fields(|fields| Some(Self::decode(fields)))?
+            root.resolving_paths(true).fields(|fields| Some(Self::decode(fields)))?
         })
     }
 

@@ -131,8 +131,8 @@ impl OAuth2 {
 impl Grant {
     fn decode(fields: &mut Fields<'_>) -> Self {
         let jwt = JwtBearer::decode(fields);
-        let refused = "cannot use secret ref without manager";
-        fields.refuse(&["client_secret_ref"], refused, "use client_secret or client_secret_file");
+        let message = "cannot use secret ref without manager";
+        fields.refuse(&["client_secret_ref"], message, "use client_secret or client_secret_file");
         let secret: Secret = fields.get_or_default("client_secret");
         let secret_file: PathBuf = fields.get_or_default("client_secret_file");
         match fields.text("grant_type").as_deref() {
@@ -148,7 +148,7 @@ impl Grant {
             // Prometheus treats any other grant type as client credentials. tocsin reports the
             // typo.
             None | Some("client_credentials") => {}
-            Some(_) => fields.fault_at(
+            Some(_) => fields.error_at_keys(
                 &["grant_type"],
                 &format!("unknown grant type: use client_credentials or {JWT_BEARER}"),
             ),
@@ -181,7 +181,7 @@ impl JwtBearer {
             Some("RS512") => SignatureAlgorithm::RS512,
             Some(_) => {
                 let message = "valid signature algorithms are RS256, RS384 and RS512";
-                fields.fault_at(&["signature_algorithm"], message);
+                fields.error_at_keys(&["signature_algorithm"], message);
                 SignatureAlgorithm::RS256
             }
         };

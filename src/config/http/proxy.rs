@@ -56,22 +56,22 @@ impl Proxy {
         let connect_header: BTreeMap<String, Vec<Secret>> =
             fields.get_or_default("proxy_connect_header");
         if !connect_header.is_empty() && !from_environment && !is_set {
-            fields.fault_at(
+            fields.error_at_keys(
                 &["proxy_connect_header"],
                 "if proxy_connect_header is configured, proxy_url or proxy_from_environment must also be configured",
             );
         }
         if from_environment {
-            fields.fault_at(
+            fields.error_at_keys(
                 &["proxy_url"],
                 "if proxy_from_environment is configured, proxy_url must not be configured",
             );
-            fields.fault_at(
+            fields.error_at_keys(
                 &["no_proxy"],
                 "if proxy_from_environment is configured, no_proxy must not be configured",
             );
         } else if !written {
-            fields.fault_at(
+            fields.error_at_keys(
                 &["no_proxy"],
                 "if no_proxy is configured, proxy_url must also be configured",
             );

@@ -45,13 +45,13 @@ impl SigV4Config {
         let role_arn = fields.text("role_arn");
         let external_id = fields.text("external_id");
         if access_key.is_some() != secret_key.is_some() {
-            fields.fault_at(
+            fields.error_at_keys(
                 &["access_key", "secret_key"],
                 "must provide a AWS SigV4 Access key and Secret Key if credentials are specified in the SigV4 config",
             );
         }
         if external_id.is_some() && role_arn.is_none() {
-            fields.fault_at(&["external_id"], "external_id can only be used with role_arn");
+            fields.error_at_keys(&["external_id"], "external_id can only be used with role_arn");
         }
         Self {
             region: fields.text("region"),

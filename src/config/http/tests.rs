@@ -11,14 +11,14 @@ fn decode(text: &str) -> Result<HttpClientConfig, ConfigError> {
 }
 
 #[test]
-fn errors_of_bad_blocks() {
+fn invalid_blocks_report_errors() {
     let cases = crate::config::tests::cases(include_str!("../testdata/http-bad.txt"));
-    let faults = crate::config::tests::faults(&cases, |text| decode(text).unwrap_err());
-    insta::assert_snapshot!("http_bad", faults);
+    let errors = crate::config::tests::error_report(&cases, |text| decode(text).unwrap_err());
+    insta::assert_snapshot!("http_bad", errors);
 }
 
 #[test]
-fn an_empty_block_is_a_client_without_secrets() {
+fn empty_block_has_the_defaults() {
     assert_eq!(decode("").unwrap(), HttpClientConfig::default());
     assert_eq!(
         decode("basic_auth:\ntls_config:\nhttp_headers:\n").unwrap(),
@@ -27,7 +27,7 @@ fn an_empty_block_is_a_client_without_secrets() {
 }
 
 #[test]
-fn every_key_arrives() {
+fn every_key_is_parsed() {
     let text = "
         follow_redirects: off
         enable_http2: false
@@ -53,7 +53,7 @@ fn every_key_arrives() {
 }
 
 #[test]
-fn tokens_of_all_kinds_become_authorization() {
+fn bearer_tokens_become_authorization() {
     let authorization = |text: &str| match decode(text).unwrap().authentication {
         Some(Authentication::Authorization(authorization)) => authorization,
         other => panic!("{other:?}"),
@@ -74,7 +74,7 @@ fn basic_auth_may_be_empty() {
 }
 
 #[test]
-fn oauth2_of_both_grants() {
+fn parses_both_oauth2_grants() {
     let text = "
         oauth2:
           client_id: id

@@ -92,14 +92,14 @@ impl TlsConfig {
             (Some(cert), Some(key)) => Some(ClientCertificate { cert, key }),
             (None, None) => None,
             (Some(_), None) => {
-                fields.fault_at(
+                fields.error_at_keys(
                     &["cert", "cert_file"],
                     "exactly one of key or key_file must be configured when a client certificate is configured",
                 );
                 None
             }
             (None, Some(_)) => {
-                fields.fault_at(
+                fields.error_at_keys(
                     &["key", "key_file"],
                     "exactly one of cert or cert_file must be configured when a client key is configured",
                 );
@@ -120,13 +120,13 @@ impl TlsConfig {
     }
 
     fn check_versions(&self, fields: &Fields<'_>) {
-        let Some(most) = self.max_version else { return };
-        if self.min_version.is_some_and(|least| most < least) {
+        let Some(max) = self.max_version else { return };
+        if self.min_version.is_some_and(|min| max < min) {
             let message = "tls_config.max_version must be greater than or equal to tls_config.min_version if both \
                            are specified";
-            fields.fault_at(&["max_version"], message);
-        } else if most < TlsVersion::Tls12 {
-            fields.fault_at(
+            fields.error_at_keys(&["max_version"], message);
+        } else if max < TlsVersion::Tls12 {
+            fields.error_at_keys(
                 &["max_version"],
                 "TLS 1.0 and 1.1 are not supported: use TLS12 or TLS13",
             );
@@ -144,7 +144,7 @@ impl Decode for TlsVersion {
             "TLS13" => Self::Tls13,
             _ => {
                 let message = format!("unknown TLS version: {text}");
-                value.fault_with_help(message, "known are TLS10, TLS11, TLS12 and TLS13");
+                value.error_with_help(message, "known are TLS10, TLS11, TLS12 and TLS13");
                 return None;
             }
         };

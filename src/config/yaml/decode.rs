@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use super::value::Value;
-use crate::config::paths::join_directory;
+use crate::config::paths::resolve_path;
 use crate::config::secret::Secret;
 use crate::config::url::Url;
 use crate::model::parse_duration;
@@ -68,11 +68,11 @@ impl Decode for bool {
 }
 
 /// Decodes an integer. `min` and `max` appear in the error message.
-fn integer<T: TryFrom<i128>>(value: &Value<'_>, least: i128, most: i128) -> Option<T> {
+fn integer<T: TryFrom<i128>>(value: &Value<'_>, min: i128, max: i128) -> Option<T> {
     let integer = value.scalar().and_then(super::Scalar::as_integer);
     let decoded = integer.and_then(|integer| T::try_from(integer).ok());
     if decoded.is_none() {
-        value.expected(&format!("a whole number from {least} to {most}"));
+        value.expected(&format!("a whole number from {min} to {max}"));
     }
     decoded
 }
@@ -113,7 +113,7 @@ impl Decode for Duration {
         match parse_duration(&text) {
             Ok(duration) => Some(duration),
             Err(error) => {
-                value.fault_with_help(
+                value.error_with_help(
                     error.to_string(),
                     "write a number with its unit, such as 30s, 5m or 1h30m",
                 );
@@ -135,7 +135,7 @@ impl Decode for PathBuf {
         Some(
             value
                 .directory()
-                .map_or_else(|| Self::from(&text), |directory| join_directory(directory, &text)),
+                .map_or_else(|| Self::from(&text), |directory| resolve_path(directory, &text)),
         )
     }
 

@@ -3,12 +3,12 @@
 use serde::Serialize;
 
 use super::scalar::Scalar;
-use super::shown::{Shown, shown};
+use super::shown::{OutputNode, to_tree};
 use crate::model::{quote, unicode::is_print};
 
 /// Prints a value as YAML. If serialization fails, returns a YAML comment with the error.
 pub fn to_yaml<T: Serialize + ?Sized>(value: &T) -> String {
-    match shown(value) {
+    match to_tree(value) {
         Ok(tree) => {
             let mut text = String::new();
             push_value(&mut text, &tree, 0, true);
@@ -20,35 +20,35 @@ pub fn to_yaml<T: Serialize + ?Sized>(value: &T) -> String {
 }
 
 /// Appends a value after a key's colon, or after a list dash if `after_dash` is set.
-fn push_value(text: &mut String, value: &Shown, indent: usize, beside: bool) {
-    let start = |text: &mut String, place: usize| {
-        text.push(if beside && place == 0 { ' ' } else { '\n' });
-        push_indent(text, if beside && place == 0 { 0 } else { indent });
+fn push_value(text: &mut String, value: &OutputNode, indent: usize, after_dash: bool) {
+    let start = |text: &mut String, index: usize| {
+        text.push(if after_dash && index == 0 { ' ' } else { '\n' });
+        push_indent(text, if after_dash && index == 0 { 0 } else { indent });
     };
     match value {
-        Shown::Map(pairs) if !pairs.is_empty() => {
-            for (place, (key, value)) in pairs.iter().enumerate() {
-                start(text, place);
+        OutputNode::Map(pairs) if !pairs.is_empty() => {
+            for (index, (key, value)) in pairs.iter().enumerate() {
+                start(text, index);
                 text.push_str(&inline(key));
                 text.push(':');
                 push_value(text, value, indent + 2, false);
             }
         }
-        Shown::List(items) if !items.is_empty() => {
-            for (place, item) in items.iter().enumerate() {
-                start(text, place);
+        OutputNode::List(items) if !items.is_empty() => {
+            for (index, item) in items.iter().enumerate() {
+                start(text, index);
                 text.push('-');
                 push_value(text, item, indent + 2, true);
             }
         }
-        Shown::Map(_) => text.push_str(" {}"),
-        Shown::List(_) => text.push_str(" []"),
-        Shown::Null => text.push_str(" null"),
-        Shown::Plain(plain, _) => text.extend([" ", plain]),
-        Shown::Text(value) if is_block(value) => push_block(text, value, indent),
-        Shown::Text(value) => text.extend([" ", &inline(value)]),
-        Shown::Always(value) | Shown::Source { value, .. } => {
-            push_value(text, value, indent, beside)
+        OutputNode::Map(_) => text.push_str(" {}"),
+        OutputNode::List(_) => text.push_str(" []"),
+        OutputNode::Null => text.push_str(" null"),
+        OutputNode::Plain(plain, _) => text.extend([" ", plain]),
+        OutputNode::Text(value) if is_block(value) => push_block(text, value, indent),
+        OutputNode::Text(value) => text.extend([" ", &inline(value)]),
+        OutputNode::Always(value) | OutputNode::Source { value, .. } => {
+            push_value(text, value, indent, after_dash)
         }
     }
 }
@@ -112,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn texts_are_quoted_where_they_would_mean_something_else() {
+    fn ambiguous_strings_are_quoted() {
         let cases = [
             ("plain text", "plain text"),
             ("https://x/?a=b", "\"https://x/?a=b\""),
@@ -168,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn several_lines_are_blocks() {
+    fn multiline_strings_are_block_scalars() {
         assert_eq!(printed("a\nb"), "|-\n  a\n  b");
         assert_eq!(printed("a\n\n b\n"), "|\n  a\n\n   b");
         printed("a\nb\n\n");

@@ -13,7 +13,7 @@ pub fn known_keys<T>(decode: impl FnOnce(&mut Fields<'_>) -> T) -> Vec<&'static 
     let ask = |root: &Value<'_>| {
         root.fields(|fields| {
             decode(fields);
-            known.clone_from(&fields.asked);
+            known.clone_from(&fields.requested);
         })
     };
     // Errors about missing keys are expected for empty input.
@@ -26,14 +26,14 @@ pub fn known_keys<T>(decode: impl FnOnce(&mut Fields<'_>) -> T) -> Vec<&'static 
 pub struct Fields<'a> {
     value: Value<'a>,
     entries: Vec<(&'a str, Value<'a>)>,
-    asked: Vec<&'static str>,
+    requested: Vec<&'static str>,
     /// Unsupported keys. They have their own error and are never suggested.
-    refused: Vec<&'static str>,
+    unsupported: Vec<&'static str>,
 }
 
 impl<'a> Fields<'a> {
     pub(super) fn new(value: Value<'a>, entries: Vec<(&'a str, Value<'a>)>) -> Self {
-        Self { value, entries, asked: Vec::new(), refused: Vec::new() }
+        Self { value, entries, requested: Vec::new(), unsupported: Vec::new() }
     }
 
     /// Where the mapping begins.
@@ -145,14 +145,14 @@ impl<'a> Fields<'a> {
     }
 
     /// Reports an error at each of `keys` that is present.
-    pub fn fault_at(&self, keys: &[&'static str], message: &str) {
+    pub fn error_at_keys(&self, keys: &[&'static str], message: &str) {
         for value in self.present(keys) {
             value.key_fault(message);
         }
     }
 
     /// Reports an error at the key's value, or at the mapping if the key is missing.
-    pub fn fault_at_key(&self, key: &'static str, message: &str) {
+    pub fn error_at_value(&self, key: &'static str, message: &str) {
         match self.entries.iter().find(|(name, _)| *name == key) {
             Some((_, value)) => value.fault(message),
             None => self.value.fault(message),
@@ -161,17 +161,17 @@ impl<'a> Fields<'a> {
 
     /// Reports an error with a hint at each of these unsupported keys that is present.
     pub fn refuse(&mut self, keys: &[&'static str], message: &str, help: &str) {
-        self.refused.extend(keys);
+        self.unsupported.extend(keys);
         for value in self.present(keys) {
-            value.key_fault_with_help(message, help);
+            value.key_error_with_help(message, help);
         }
     }
 
     /// Accepts keys without validating their values.
     pub fn ignore(&mut self, keys: &[&'static str]) {
         for key in keys {
-            if !self.asked.contains(key) {
-                self.asked.push(key);
+            if !self.requested.contains(key) {
+                self.requested.push(key);
             }
         }
     }
@@ -179,25 +179,25 @@ impl<'a> Fields<'a> {
     /// Removes and returns all entries that have not been requested, for mappings that allow any
     /// key.
     pub fn rest(&mut self) -> Vec<(&'a str, Value<'a>)> {
-        let asked = std::mem::take(&mut self.asked);
-        let rest = self.entries.extract_if(.., |(name, _)| !asked.contains(name)).collect();
-        self.asked = asked;
+        let requested = std::mem::take(&mut self.requested);
+        let rest = self.entries.extract_if(.., |(name, _)| !requested.contains(name)).collect();
+        self.requested = requested;
         rest
     }
 
     pub(super) fn finish(self) {
         for (name, value) in &self.entries {
-            let is_known = self.asked.contains(name) || self.refused.contains(name);
-            if !is_known && !value.is_full_of_faults() {
+            let is_known = self.requested.contains(name) || self.unsupported.contains(name);
+            if !is_known && !value.error_limit_reached() {
                 let message = format!("field {name} not found");
-                match nearest(name, self.asked.iter().copied()) {
+                match nearest(name, self.requested.iter().copied()) {
                     Some(near) => {
-                        value.key_fault_with_help(message, format!("did you mean {near}?"))
+                        value.key_error_with_help(message, format!("did you mean {near}?"))
                     }
-                    None if self.asked.len() <= 12 => {
-                        value.key_fault_with_help(
+                    None if self.requested.len() <= 12 => {
+                        value.key_error_with_help(
                             message,
-                            format!("known are {}", self.asked.join(", ")),
+                            format!("known are {}", self.requested.join(", ")),
                         );
                     }
                     None => value.key_fault(message),

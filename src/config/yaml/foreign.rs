@@ -5,7 +5,7 @@ use std::sync::Arc;
 use granit_parser::Event;
 use serde_json::{Map, Number, Value};
 
-use super::node::{Builder, Node, NodeKind, Place, SyntaxError, events, scan_error};
+use super::node::{Builder, Location, Node, NodeKind, SyntaxError, events, scan_error};
 use super::scalar::Scalar;
 
 /// Parses `text` as YAML 1.1, or returns it as a string if that fails. The whole text must be
@@ -22,25 +22,25 @@ fn value(node: &Node) -> Value {
     match &node.kind {
         NodeKind::Scalar(scalar) => scalar_value(scalar),
         NodeKind::Sequence(items) => items.iter().map(|item| value(item)).collect(),
-        NodeKind::Mapping(_) => Value::Object(members(node)),
+        NodeKind::Mapping(_) => Value::Object(object_of(node)),
     }
 }
 
 /// Converts a mapping to a JSON object. Entries with non-string keys are dropped.
-fn members(node: &Node) -> Map<String, Value> {
+fn object_of(node: &Node) -> Map<String, Value> {
     let NodeKind::Mapping(pairs) = &node.kind else { return Map::new() };
     let mut object = Map::new();
-    for (key, member) in pairs {
+    for (key, entry) in pairs {
         let NodeKind::Scalar(key) = &key.kind else { continue };
         if key.plain && key.text == "<<" {
-            match &member.kind {
+            match &entry.kind {
                 NodeKind::Sequence(sources) => {
-                    object.extend(sources.iter().rev().flat_map(|source| members(source)));
+                    object.extend(sources.iter().rev().flat_map(|source| object_of(source)));
                 }
-                _ => object.extend(members(member)),
+                _ => object.extend(object_of(entry)),
             }
         } else if let Value::String(key) = scalar_value(key) {
-            object.insert(key, value(member));
+            object.insert(key, value(entry));
         }
     }
     object
@@ -66,15 +66,15 @@ fn parse_whole(text: &str) -> Result<Arc<Node>, SyntaxError> {
     let mut root = None;
     for event in events(text) {
         let (event, span) = event.map_err(|error| scan_error(&error))?;
-        let refused = match &event {
+        let error = match &event {
             Event::DocumentStart(..) if root.is_some() => Some("another document follows"),
             Event::Scalar(_, _, 1.., _)
             | Event::SequenceStart(_, 1.., _)
             | Event::MappingStart(_, 1.., _) => Some("an anchor"),
             _ => None,
         };
-        if let Some(refused) = refused {
-            return Err(Place::of(span).error(refused.to_owned()));
+        if let Some(error) = error {
+            return Err(Location::of(span).error(error.to_owned()));
         }
         root = builder.event(event, span)?.or(root);
     }

@@ -30,7 +30,7 @@ pub use fields::{Fields, known_keys};
 pub use foreign::reinterpret;
 #[cfg(feature = "internals")]
 pub use node::parse;
-pub use node::{MOST_BYTES, NodeKind};
+pub use node::{MAX_FILE_BYTES, NodeKind};
 pub use scalar::Scalar;
 pub use shown::{Always, always};
-pub use value::{Value, read, read_with_notices};
+pub use value::{Value, read, read_with_warnings};

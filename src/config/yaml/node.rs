@@ -11,16 +11,16 @@ use granit_parser::{Event, Parser, ScalarStyle, ScanError, Span, Tag};
 
 use super::scalar::Scalar;
 
-pub const MOST_BYTES: usize = 16 << 20;
+pub const MAX_FILE_BYTES: usize = 16 << 20;
 
 /// The nesting limit, with aliases expanded.
-const MOST_DEPTH: u32 = 200;
+const MAX_DEPTH: u32 = 200;
 
 /// About 100 MB of memory.
-const MOST_NODES: u32 = 1_000_000;
+const MAX_NODES: u32 = 1_000_000;
 
 /// The limit for the total expanded size of a document's aliases.
-const MOST_EXPANDED: u64 = 32 << 20;
+const MAX_ALIAS_BYTES: u64 = 32 << 20;
 
 /// The memory overhead of a node, excluding its text.
 const NODE_BYTES: u64 = 64;
@@ -50,16 +50,23 @@ pub enum NodeKind {
 }
 
 impl Node {
-    fn new(place: Place, kind: NodeKind) -> Result<Self, SyntaxError> {
+    fn new(location: Location, kind: NodeKind) -> Result<Self, SyntaxError> {
         let (size, depth) = match &kind {
             NodeKind::Scalar(scalar) => (NODE_BYTES + scalar.text.len() as u64, 1),
             NodeKind::Sequence(items) => measure(items.iter()),
             NodeKind::Mapping(pairs) => measure(pairs.iter().flat_map(|(key, value)| [key, value])),
         };
-        if depth > MOST_DEPTH {
-            return Err(place.error(format!("nested more than {MOST_DEPTH} levels deep")));
+        if depth > MAX_DEPTH {
+            return Err(location.error(format!("nested more than {MAX_DEPTH} levels deep")));
         }
-        Ok(Self { line: place.line, column: place.column, width: place.width, kind, size, depth })
+        Ok(Self {
+            line: location.line,
+            column: location.column,
+            width: location.width,
+            kind,
+            size,
+            depth,
+        })
     }
 
     /// The node of an empty document.
@@ -88,8 +95,8 @@ pub struct SyntaxError {
 
 /// Parses the first document. Returns a null node if there is none.
 pub fn parse(text: &str) -> Result<Arc<Node>, SyntaxError> {
-    if text.len() > MOST_BYTES {
-        let message = format!("the file is larger than {} MiB", MOST_BYTES >> 20);
+    if text.len() > MAX_FILE_BYTES {
+        let message = format!("the file is larger than {} MiB", MAX_FILE_BYTES >> 20);
         return Err(SyntaxError { line: 1, column: 1, message });
     }
     let mut builder = Builder::default();
@@ -109,18 +116,18 @@ pub(super) fn events(text: &str) -> impl Iterator<Item = Result<(Event<'_>, Span
 
 pub(super) fn scan_error(error: &ScanError) -> SyntaxError {
     let mark = error.marker();
-    Place { line: number(mark.line()), column: number(mark.col() + 1), width: 1 }
+    Location { line: number(mark.line()), column: number(mark.col() + 1), width: 1 }
         .error(error.info())
 }
 
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Place {
+pub(super) struct Location {
     line: u32,
     column: u32,
     width: u32,
 }
 
-impl Place {
+impl Location {
     pub(super) fn of(span: Span) -> Self {
         let one_line = span.start.line() == span.end.line();
         let width = if one_line { span.end.col().saturating_sub(span.start.col()) } else { 1 };
@@ -148,7 +155,7 @@ pub(super) struct Builder {
 }
 
 struct Open {
-    place: Place,
+    location: Location,
     anchor: usize,
     kind: OpenKind,
 }
@@ -165,43 +172,44 @@ impl Builder {
         event: Event<'_>,
         span: Span,
     ) -> Result<Option<Arc<Node>>, SyntaxError> {
-        let place = Place::of(span);
+        let location = Location::of(span);
         self.nodes += 1;
-        if self.nodes > MOST_NODES {
-            return Err(place.error(format!("more than {MOST_NODES} values")));
+        if self.nodes > MAX_NODES {
+            return Err(location.error(format!("more than {MAX_NODES} values")));
         }
         match event {
             Event::DocumentEnd => return Ok(self.root.take()),
             Event::Scalar(text, style, anchor, tag) => {
-                let scalar = scalar(&text, style, tag.as_deref(), place)?;
-                let node = Node::new(place, NodeKind::Scalar(scalar))?;
+                let scalar = scalar(&text, style, tag.as_deref(), location)?;
+                let node = Node::new(location, NodeKind::Scalar(scalar))?;
                 self.add(Arc::new(node), anchor);
             }
             Event::Alias(anchor) => {
                 let node = self.anchors.get(&anchor).cloned();
-                let node = node
-                    .ok_or_else(|| place.error("the anchor's value contains itself".to_owned()))?;
+                let node = node.ok_or_else(|| {
+                    location.error("the anchor's value contains itself".to_owned())
+                })?;
                 self.expanded = self.expanded.saturating_add(node.size);
-                if self.expanded > MOST_EXPANDED {
-                    let most = MOST_EXPANDED >> 20;
-                    return Err(place.error(format!("aliases stand for more than {most} MiB")));
+                if self.expanded > MAX_ALIAS_BYTES {
+                    let max = MAX_ALIAS_BYTES >> 20;
+                    return Err(location.error(format!("aliases stand for more than {max} MiB")));
                 }
                 self.add(node, 0);
             }
             Event::SequenceStart(_, anchor, _) => {
-                self.open.push(Open { place, anchor, kind: OpenKind::Sequence(Vec::new()) });
+                self.open.push(Open { location, anchor, kind: OpenKind::Sequence(Vec::new()) });
             }
             Event::MappingStart(_, anchor, _) => {
                 let kind = OpenKind::Mapping { pairs: Vec::new(), key: None };
-                self.open.push(Open { place, anchor, kind });
+                self.open.push(Open { location, anchor, kind });
             }
             Event::SequenceEnd | Event::MappingEnd => {
-                if let Some(Open { place, anchor, kind }) = self.open.pop() {
+                if let Some(Open { location, anchor, kind }) = self.open.pop() {
                     let kind = match kind {
                         OpenKind::Sequence(items) => NodeKind::Sequence(items),
                         OpenKind::Mapping { pairs, .. } => NodeKind::Mapping(pairs),
                     };
-                    self.add(Arc::new(Node::new(place, kind)?), anchor);
+                    self.add(Arc::new(Node::new(location, kind)?), anchor);
                 }
             }
             _ => {}
@@ -230,7 +238,7 @@ fn scalar(
     text: &str,
     style: ScalarStyle,
     tag: Option<&Tag>,
-    place: Place,
+    location: Location,
 ) -> Result<Scalar, SyntaxError> {
     let plain = match tag {
         None => style == ScalarStyle::Plain,
@@ -246,8 +254,9 @@ fn scalar(
     let packed: String = text.split_ascii_whitespace().collect();
     let bytes = base64::engine::general_purpose::STANDARD.decode(packed).ok();
     let text = bytes.and_then(|bytes| String::from_utf8(bytes).ok());
-    let text = text
-        .ok_or_else(|| place.error("!!binary value is not the base64 form of a text".to_owned()))?;
+    let text = text.ok_or_else(|| {
+        location.error("!!binary value is not the base64 form of a text".to_owned())
+    })?;
     Ok(Scalar { text, plain: false })
 }
 
@@ -279,7 +288,7 @@ mod tests {
     }
 
     #[test]
-    fn keeps_places_and_quoting() {
+    fn keeps_positions_and_quoting() {
         let root = parse("a: 1\nbé:\n  - 'x'\n  - {c: \"d\"}\n").unwrap();
         assert_eq!(show(&root), r#"{a@1:1: 1@1:4, bé@2:1: ["x"@3:5, {c@4:6: "d"@4:9}]}"#);
     }
@@ -300,7 +309,7 @@ mod tests {
     }
 
     #[test]
-    fn tags_decide_what_a_scalar_is() {
+    fn tags_set_the_scalar_type() {
         let root = parse("[!!str 1, !!int '2', !custom 3, ! 4, !!binary aGk=]").unwrap();
         let NodeKind::Sequence(items) = &root.kind else { panic!("a list") };
         let scalars: Vec<(&str, bool)> = items
@@ -315,7 +324,7 @@ mod tests {
     }
 
     #[test]
-    fn bounds_hold() {
+    fn enforces_resource_limits() {
         let mut bomb = String::from("a0: &a0 [1,1,1,1,1,1,1,1,1]\n");
         for level in 1..30 {
             let alias = format!("*a{},", level - 1).repeat(9);
@@ -329,7 +338,7 @@ mod tests {
             "*b,".repeat(1_000)
         );
         assert!(parse(&long).unwrap_err().message.contains("aliases stand for"));
-        let mut full = Builder { nodes: MOST_NODES, ..Builder::default() };
+        let mut full = Builder { nodes: MAX_NODES, ..Builder::default() };
         let (event, span) = events("a").next().unwrap().unwrap();
         assert!(full.event(event, span).unwrap_err().message.contains("more than"));
         assert!(parse(&"[".repeat(300)).is_err());

@@ -56,7 +56,7 @@ impl Scalar {
             [b'0', _, ..] if magnitude.bytes().all(|digit| digit.is_ascii_digit()) => {
                 radix(magnitude, 8)
             }
-            _ => radix(magnitude, 10).or_else(|| whole(magnitude)),
+            _ => radix(magnitude, 10).or_else(|| whole_float(magnitude)),
         }?;
         Some(if negative { -parsed } else { parsed })
     }
@@ -87,13 +87,13 @@ fn radix(digits: &str, base: u32) -> Option<i128> {
     unsigned
         .then(|| i128::from_str_radix(digits, base).ok())
         .flatten()
-        .filter(|number| *number <= MOST)
+        .filter(|number| *number <= MAX_INTEGER)
 }
 
 /// go-yaml parses integers as `i64` or `u64`.
-const MOST: i128 = u64::MAX as i128;
+const MAX_INTEGER: i128 = u64::MAX as i128;
 
-fn whole(text: &str) -> Option<i128> {
+fn whole_float(text: &str) -> Option<i128> {
     let number: f64 = text.parse().ok()?;
     (number.fract() == 0.0 && number.abs() < 9e15).then_some(number as i128)
 }

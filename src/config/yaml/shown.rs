@@ -12,7 +12,7 @@ use serde::ser::{self, Impossible, Serialize, Serializer};
 
 /// A value to print.
 #[derive(Debug, Clone, PartialEq)]
-pub(super) enum Shown {
+pub(super) enum OutputNode {
     Null,
     /// A number or a boolean, and whether it is the zero value.
     Plain(String, bool),
@@ -28,7 +28,7 @@ pub(super) enum Shown {
     },
 }
 
-impl Shown {
+impl OutputNode {
     fn is_zero(&self) -> bool {
         match self {
             Self::Null => true,
@@ -69,46 +69,46 @@ impl ser::Error for PrintError {
     }
 }
 
-pub(super) fn shown<T: Serialize + ?Sized>(value: &T) -> Result<Shown, PrintError> {
-    value.serialize(Printer)
+pub(super) fn to_tree<T: Serialize + ?Sized>(value: &T) -> Result<OutputNode, PrintError> {
+    value.serialize(TreeSerializer)
 }
 
-struct Printer;
+struct TreeSerializer;
 
 macro_rules! numbers {
     ($($method:ident: $number:ty),*) => {
-        $(fn $method(self, number: $number) -> Result<Shown, PrintError> {
-            Ok(Shown::Plain(number.to_string(), number == <$number>::default()))
+        $(fn $method(self, number: $number) -> Result<OutputNode, PrintError> {
+            Ok(OutputNode::Plain(number.to_string(), number == <$number>::default()))
         })*
     };
 }
 
 /// Appends a struct field, applying the rules for omitting and flattening.
-fn add_field(pairs: &mut Vec<(String, Shown)>, key: &str, value: Shown) {
+fn add_field(pairs: &mut Vec<(String, OutputNode)>, key: &str, value: OutputNode) {
     let with_suffix = |is_file: bool| if is_file { format!("{key}_file") } else { key.to_owned() };
     match value {
-        Shown::Map(inner) if key.is_empty() => pairs.extend(inner),
-        Shown::Always(inner) if key.is_empty() => add_field(pairs, key, *inner),
+        OutputNode::Map(inner) if key.is_empty() => pairs.extend(inner),
+        OutputNode::Always(inner) if key.is_empty() => add_field(pairs, key, *inner),
         value if value.is_zero() => {}
-        Shown::Source { is_file, value } => pairs.push((with_suffix(is_file), *value)),
-        Shown::Always(value) => match *value {
-            Shown::Source { is_file, value } => pairs.push((with_suffix(is_file), *value)),
+        OutputNode::Source { is_file, value } => pairs.push((with_suffix(is_file), *value)),
+        OutputNode::Always(value) => match *value {
+            OutputNode::Source { is_file, value } => pairs.push((with_suffix(is_file), *value)),
             value => pairs.push((key.to_owned(), value)),
         },
         value => pairs.push((key.to_owned(), value)),
     }
 }
 
-impl Serializer for Printer {
-    type Ok = Shown;
+impl Serializer for TreeSerializer {
+    type Ok = OutputNode;
     type Error = PrintError;
     type SerializeSeq = List;
     type SerializeTuple = List;
-    type SerializeTupleStruct = Impossible<Shown, PrintError>;
-    type SerializeTupleVariant = Impossible<Shown, PrintError>;
+    type SerializeTupleStruct = Impossible<OutputNode, PrintError>;
+    type SerializeTupleVariant = Impossible<OutputNode, PrintError>;
     type SerializeMap = Pairs;
     type SerializeStruct = Pairs;
-    type SerializeStructVariant = Impossible<Shown, PrintError>;
+    type SerializeStructVariant = Impossible<OutputNode, PrintError>;
 
     numbers! {
         serialize_bool: bool, serialize_i8: i8, serialize_i16: i16, serialize_i32: i32, serialize_i64: i64,
@@ -116,37 +116,39 @@ impl Serializer for Printer {
         serialize_f64: f64
     }
 
-    fn serialize_char(self, value: char) -> Result<Shown, PrintError> {
-        Ok(Shown::Text(value.to_string()))
+    fn serialize_char(self, value: char) -> Result<OutputNode, PrintError> {
+        Ok(OutputNode::Text(value.to_string()))
     }
 
-    fn serialize_str(self, value: &str) -> Result<Shown, PrintError> {
-        Ok(Shown::Text(value.to_owned()))
+    fn serialize_str(self, value: &str) -> Result<OutputNode, PrintError> {
+        Ok(OutputNode::Text(value.to_owned()))
     }
 
-    fn serialize_bytes(self, _value: &[u8]) -> Result<Shown, PrintError> {
-        Err(no_form("bytes"))
+    fn serialize_bytes(self, _value: &[u8]) -> Result<OutputNode, PrintError> {
+        Err(unsupported_type("bytes"))
     }
 
-    fn serialize_none(self) -> Result<Shown, PrintError> {
-        Ok(Shown::Null)
+    fn serialize_none(self) -> Result<OutputNode, PrintError> {
+        Ok(OutputNode::Null)
     }
 
-    fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> Result<Shown, PrintError> {
-        Ok(match shown(value)? {
+    fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> Result<OutputNode, PrintError> {
+        Ok(match to_tree(value)? {
             // As in Go, an empty list is omitted even in `Some`. A source is omitted if its value
             // is zero.
-            value @ (Shown::List(_) | Shown::Source { .. } | Shown::Always(_)) => value,
-            value => Shown::Always(Box::new(value)),
+            value @ (OutputNode::List(_) | OutputNode::Source { .. } | OutputNode::Always(_)) => {
+                value
+            }
+            value => OutputNode::Always(Box::new(value)),
         })
     }
 
-    fn serialize_unit(self) -> Result<Shown, PrintError> {
-        Ok(Shown::Null)
+    fn serialize_unit(self) -> Result<OutputNode, PrintError> {
+        Ok(OutputNode::Null)
     }
 
-    fn serialize_unit_struct(self, _name: &'static str) -> Result<Shown, PrintError> {
-        Ok(Shown::Null)
+    fn serialize_unit_struct(self, _name: &'static str) -> Result<OutputNode, PrintError> {
+        Ok(OutputNode::Null)
     }
 
     fn serialize_unit_variant(
@@ -154,17 +156,17 @@ impl Serializer for Printer {
         _name: &'static str,
         _index: u32,
         variant: &'static str,
-    ) -> Result<Shown, PrintError> {
-        Ok(Shown::Text(variant.to_owned()))
+    ) -> Result<OutputNode, PrintError> {
+        Ok(OutputNode::Text(variant.to_owned()))
     }
 
     fn serialize_newtype_struct<T: Serialize + ?Sized>(
         self,
         name: &'static str,
         value: &T,
-    ) -> Result<Shown, PrintError> {
-        Ok(match (name, shown(value)?) {
-            (ALWAYS, value) => Shown::Always(Box::new(value)),
+    ) -> Result<OutputNode, PrintError> {
+        Ok(match (name, to_tree(value)?) {
+            (ALWAYS, value) => OutputNode::Always(Box::new(value)),
             (_, value) => value,
         })
     }
@@ -175,14 +177,14 @@ impl Serializer for Printer {
         _index: u32,
         variant: &'static str,
         value: &T,
-    ) -> Result<Shown, PrintError> {
-        let value = shown(value)?;
+    ) -> Result<OutputNode, PrintError> {
+        let value = to_tree(value)?;
         if name == "Source" {
-            return Ok(Shown::Source { is_file: variant == "file", value: Box::new(value) });
+            return Ok(OutputNode::Source { is_file: variant == "file", value: Box::new(value) });
         }
         let mut pairs = Vec::new();
-        add_field(&mut pairs, variant, Shown::Always(Box::new(value)).without_source());
-        Ok(Shown::Map(pairs))
+        add_field(&mut pairs, variant, OutputNode::Always(Box::new(value)).without_source());
+        Ok(OutputNode::Map(pairs))
     }
 
     fn serialize_seq(self, length: Option<usize>) -> Result<List, PrintError> {
@@ -198,7 +200,7 @@ impl Serializer for Printer {
         name: &'static str,
         _length: usize,
     ) -> Result<Self::SerializeTupleStruct, PrintError> {
-        Err(no_form(name))
+        Err(unsupported_type(name))
     }
 
     fn serialize_tuple_variant(
@@ -208,7 +210,7 @@ impl Serializer for Printer {
         _variant: &'static str,
         _length: usize,
     ) -> Result<Self::SerializeTupleVariant, PrintError> {
-        Err(no_form(name))
+        Err(unsupported_type(name))
     }
 
     fn serialize_map(self, _length: Option<usize>) -> Result<Pairs, PrintError> {
@@ -226,15 +228,15 @@ impl Serializer for Printer {
         _variant: &'static str,
         _length: usize,
     ) -> Result<Self::SerializeStructVariant, PrintError> {
-        Err(no_form(name))
+        Err(unsupported_type(name))
     }
 }
 
-fn no_form(what: &str) -> PrintError {
+fn unsupported_type(what: &str) -> PrintError {
     PrintError(format!("{what} has no form here"))
 }
 
-impl Shown {
+impl OutputNode {
     /// Removes `Always` from a source, so that it prints in an enum variant as in a struct field.
     fn without_source(self) -> Self {
         match self {
@@ -244,45 +246,45 @@ impl Shown {
     }
 }
 
-struct List(Vec<Shown>);
+struct List(Vec<OutputNode>);
 
 impl List {
     fn push<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<(), PrintError> {
-        let value = match shown(value)? {
-            Shown::Always(value) => *value,
+        let value = match to_tree(value)? {
+            OutputNode::Always(value) => *value,
             value => value,
         };
         self.0.push(value);
         Ok(())
     }
 
-    fn list(self) -> Shown {
-        Shown::List(self.0)
+    fn list(self) -> OutputNode {
+        OutputNode::List(self.0)
     }
 }
 
 impl ser::SerializeSeq for List {
-    type Ok = Shown;
+    type Ok = OutputNode;
     type Error = PrintError;
 
     fn serialize_element<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<(), PrintError> {
         self.push(value)
     }
 
-    fn end(self) -> Result<Shown, PrintError> {
+    fn end(self) -> Result<OutputNode, PrintError> {
         Ok(self.list())
     }
 }
 
 impl ser::SerializeTuple for List {
-    type Ok = Shown;
+    type Ok = OutputNode;
     type Error = PrintError;
 
     fn serialize_element<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<(), PrintError> {
         self.push(value)
     }
 
-    fn end(self) -> Result<Shown, PrintError> {
+    fn end(self) -> Result<OutputNode, PrintError> {
         Ok(self.list())
     }
 }
@@ -290,38 +292,38 @@ impl ser::SerializeTuple for List {
 /// Collects map entries or struct fields. `key` waits for its value.
 #[derive(Default)]
 struct Pairs {
-    pairs: Vec<(String, Shown)>,
+    pairs: Vec<(String, OutputNode)>,
     key: Option<String>,
 }
 
 impl ser::SerializeMap for Pairs {
-    type Ok = Shown;
+    type Ok = OutputNode;
     type Error = PrintError;
 
     fn serialize_key<T: Serialize + ?Sized>(&mut self, key: &T) -> Result<(), PrintError> {
-        match shown(key)? {
-            Shown::Text(key) | Shown::Plain(key, _) => self.key = Some(key),
+        match to_tree(key)? {
+            OutputNode::Text(key) | OutputNode::Plain(key, _) => self.key = Some(key),
             _ => return Err(PrintError("a key must be a text".to_owned())),
         }
         Ok(())
     }
 
     fn serialize_value<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<(), PrintError> {
-        let value = match shown(value)? {
-            Shown::Always(value) => *value,
+        let value = match to_tree(value)? {
+            OutputNode::Always(value) => *value,
             value => value,
         };
         self.pairs.push((self.key.take().unwrap_or_default(), value));
         Ok(())
     }
 
-    fn end(self) -> Result<Shown, PrintError> {
-        Ok(Shown::Map(self.pairs))
+    fn end(self) -> Result<OutputNode, PrintError> {
+        Ok(OutputNode::Map(self.pairs))
     }
 }
 
 impl ser::SerializeStruct for Pairs {
-    type Ok = Shown;
+    type Ok = OutputNode;
     type Error = PrintError;
 
     fn serialize_field<T: Serialize + ?Sized>(
@@ -329,11 +331,11 @@ impl ser::SerializeStruct for Pairs {
         key: &'static str,
         value: &T,
     ) -> Result<(), PrintError> {
-        add_field(&mut self.pairs, key, shown(value)?);
+        add_field(&mut self.pairs, key, to_tree(value)?);
         Ok(())
     }
 
-    fn end(self) -> Result<Shown, PrintError> {
-        Ok(Shown::Map(self.pairs))
+    fn end(self) -> Result<OutputNode, PrintError> {
+        Ok(OutputNode::Map(self.pairs))
     }
 }

@@ -43,13 +43,13 @@ fn decode(text: &str) -> Result<Sample, ConfigError> {
     read(Path::new("/etc/x/f.yml"), text, sample)
 }
 
-fn faults(text: &str) -> Vec<String> {
+fn errors(text: &str) -> Vec<String> {
     let error = decode(text).unwrap_err().to_string();
     error.lines().map(|line| line.replace("/etc/x/", "")).collect()
 }
 
 #[test]
-fn defaults_hold_for_an_empty_file_and_null_replaces_them() {
+fn missing_keys_get_defaults_and_null_gets_zero_values() {
     let unset = decode("").unwrap();
     assert_eq!((unset.text.as_str(), unset.flag, unset.count), ("unset", true, 7));
     assert_eq!(unset.wait, Duration::from_secs(10));
@@ -59,7 +59,7 @@ fn defaults_hold_for_an_empty_file_and_null_replaces_them() {
 }
 
 #[test]
-fn any_scalar_is_a_text_as_written() {
+fn any_scalar_decodes_as_its_source_text() {
     let read = |text: &str| decode(&format!("text: {text}")).unwrap().text;
     for text in ["0123", "true", "1.50", "2020-01-01", "0x10", "yes"] {
         assert_eq!(read(text), text);
@@ -98,11 +98,11 @@ fn merges_in_the_order_of_the_file() {
 }
 
 #[test]
-fn every_fault_has_its_place() {
+fn every_error_has_a_position() {
     let text = "txt: a\nflag: maybe\ncount: 70000\nwait: 5 minutes\nlist: x\nmap: [1]\ninner:\n  nam: x\n  other: 1\n\
                 flag: on\n? [a]\n: b\ntext: [1]\n";
     assert_eq!(
-        faults(text),
+        errors(text),
         [
             "f.yml:1:1: txt: field txt not found (did you mean text?)",
             "f.yml:3:8: count: must be a whole number from 0 to 65535, not the text \"70000\"",
@@ -120,16 +120,16 @@ fn every_fault_has_its_place() {
 }
 
 #[test]
-fn quoted_scalars_are_no_booleans_or_numbers() {
+fn quoted_scalars_are_strings() {
     assert_eq!(
-        faults("flag: 'true'"),
+        errors("flag: 'true'"),
         ["f.yml:1:7: flag: must be true or false, not the text \"true\""]
     );
-    assert_eq!(faults("count: '5'").len(), 1);
+    assert_eq!(errors("count: '5'").len(), 1);
 }
 
 #[test]
-fn a_secret_at_fault_does_not_show() {
+fn errors_do_not_leak_secrets() {
     for text in
         ["secret: [hunter2]", "secret: {a: hunter2}", "{secret: hunter2, txt: 1}", "secrt: hunter2"]
     {
@@ -144,7 +144,7 @@ fn a_secret_at_fault_does_not_show() {
 }
 
 #[test]
-fn what_is_not_yaml_is_an_error_with_its_place() {
-    assert!(faults("a: [1\nb: 2")[0].starts_with("f.yml:"));
-    assert_eq!(faults("- a")[0], "f.yml:1:1: must be a mapping of keys to values, not a list");
+fn syntax_errors_have_a_position() {
+    assert!(errors("a: [1\nb: 2")[0].starts_with("f.yml:"));
+    assert_eq!(errors("- a")[0], "f.yml:1:1: must be a mapping of keys to values, not a list");
 }

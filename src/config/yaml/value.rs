@@ -11,7 +11,7 @@ use std::sync::Arc;
 use super::fields::Fields;
 use super::node::{Node, NodeKind, parse};
 use super::scalar::Scalar;
-use crate::config::error::{ConfigError, Fault, ShownLine};
+use crate::config::error::{ConfigError, Diagnostic, SourceLine};
 use crate::config::position::Position;
 use crate::model::Allowance;
 
@@ -23,65 +23,65 @@ pub fn read<T>(
     text: &str,
     decode: impl FnOnce(&Value<'_>) -> Option<T>,
 ) -> Result<T, ConfigError> {
-    read_with_notices(file, text, None, decode).map(|(value, _)| value)
+    read_with_warnings(file, text, None, decode).map(|(value, _)| value)
 }
 
 /// Like [`read`], but also returns the warnings in file order. For untrusted input, `allowance`
 /// limits the cost of regular expressions.
-pub fn read_with_notices<T>(
+pub fn read_with_warnings<T>(
     file: &Path,
     text: &str,
     allowance: Option<Allowance>,
     decode: impl FnOnce(&Value<'_>) -> Option<T>,
-) -> Result<(T, Vec<Fault>), ConfigError> {
-    let context = Context {
+) -> Result<(T, Vec<Diagnostic>), ConfigError> {
+    let context = FileContext {
         file: Arc::from(file),
         directory: file.parent().map(Path::to_owned).unwrap_or_default(),
         text,
-        faults: RefCell::default(),
+        errors: RefCell::default(),
         notices: RefCell::default(),
         allowance: allowance.map(RefCell::new),
     };
     let decoded = match parse(text) {
         Ok(root) => {
-            let path = Rc::new(Keys::Root);
-            decode(&Value { node: &root, key: None, path, context: &context, joins_paths: true })
+            let path = Rc::new(KeyPath::Root);
+            decode(&Value { node: &root, key: None, path, context: &context, resolves_paths: true })
         }
         Err(error) => {
             let position = Position::new(Arc::clone(&context.file), error.line, error.column);
-            context.fault(position, 1, String::new(), error.message, None, false);
+            context.push_error(position, 1, String::new(), error.message, None, false);
             None
         }
     };
-    let faults = context.faults.into_inner();
+    let errors = context.errors.into_inner();
     match decoded {
-        Some(value) if faults.is_empty() => Ok((value, in_order(context.notices.into_inner()))),
-        _ => Err(ConfigError::Faults(in_order(faults))),
+        Some(value) if errors.is_empty() => Ok((value, sorted(context.notices.into_inner()))),
+        _ => Err(ConfigError::Invalid(sorted(errors))),
     }
 }
 
 /// Sorts diagnostics by position and removes duplicates.
-fn in_order(mut faults: Vec<Fault>) -> Vec<Fault> {
-    faults.sort_by_key(|fault| (fault.position.line(), fault.position.column()));
-    faults.dedup();
-    faults
+fn sorted(mut errors: Vec<Diagnostic>) -> Vec<Diagnostic> {
+    errors.sort_by_key(|entry| (entry.position.line(), entry.position.column()));
+    errors.dedup();
+    errors
 }
 
 /// State shared by all values of one file.
-pub(super) struct Context<'a> {
+pub(super) struct FileContext<'a> {
     file: Arc<Path>,
     directory: PathBuf,
     text: &'a str,
-    faults: RefCell<Vec<Fault>>,
-    notices: RefCell<Vec<Fault>>,
+    errors: RefCell<Vec<Diagnostic>>,
+    notices: RefCell<Vec<Diagnostic>>,
     allowance: Option<RefCell<Allowance>>,
 }
 
 /// Further diagnostics are dropped.
-const MOST_FAULTS: usize = 100;
+const MAX_DIAGNOSTICS: usize = 100;
 
-impl Context<'_> {
-    fn fault(
+impl FileContext<'_> {
+    fn push_error(
         &self,
         position: Position,
         width: u32,
@@ -90,28 +90,28 @@ impl Context<'_> {
         help: Option<String>,
         secret: bool,
     ) {
-        let mut faults = self.faults.borrow_mut();
-        if faults.len() < MOST_FAULTS {
-            let line = ShownLine::new(self.text, &position, width, secret);
-            faults.push(Fault { position, path, message, help, line });
+        let mut errors = self.errors.borrow_mut();
+        if errors.len() < MAX_DIAGNOSTICS {
+            let line = SourceLine::new(self.text, &position, width, secret);
+            errors.push(Diagnostic { position, path, message, help, line });
         }
     }
 }
 
 /// The key path from the root to a value.
-enum Keys {
+enum KeyPath {
     Root,
     Key(Rc<Self>, String),
     Index(Rc<Self>, usize),
 }
 
-impl fmt::Display for Keys {
+impl fmt::Display for KeyPath {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Root => Ok(()),
-            Self::Key(above, key) if matches!(**above, Self::Root) => f.write_str(key),
-            Self::Key(above, key) => write!(f, "{above}.{key}"),
-            Self::Index(above, index) => write!(f, "{above}[{index}]"),
+            Self::Key(parent, key) if matches!(**parent, Self::Root) => f.write_str(key),
+            Self::Key(parent, key) => write!(f, "{parent}.{key}"),
+            Self::Index(parent, index) => write!(f, "{parent}[{index}]"),
         }
     }
 }
@@ -122,15 +122,15 @@ pub struct Value<'a> {
     pub(super) node: &'a Node,
     /// The node's key, if its parent is a mapping.
     key: Option<&'a Node>,
-    path: Rc<Keys>,
-    context: &'a Context<'a>,
-    joins_paths: bool,
+    path: Rc<KeyPath>,
+    context: &'a FileContext<'a>,
+    resolves_paths: bool,
 }
 
 impl<'a> Value<'a> {
     #[must_use]
     pub fn position(&self) -> Position {
-        self.place(self.node)
+        self.position_of(self.node)
     }
 
     /// Returns true for an explicit null or an empty value.
@@ -158,7 +158,7 @@ impl<'a> Value<'a> {
     }
 
     /// Reports an error at the value, with a hint on how to fix it.
-    pub fn fault_with_help(&self, message: impl Into<String>, help: impl Into<String>) {
+    pub fn error_with_help(&self, message: impl Into<String>, help: impl Into<String>) {
         self.record(self.node, message.into(), Some(help.into()), false);
     }
 
@@ -173,16 +173,22 @@ impl<'a> Value<'a> {
     }
 
     /// Reports an error at the value's key, with a hint on how to fix it.
-    pub fn key_fault_with_help(&self, message: impl Into<String>, help: impl Into<String>) {
+    pub fn key_error_with_help(&self, message: impl Into<String>, help: impl Into<String>) {
         self.record(self.key.unwrap_or(self.node), message.into(), Some(help.into()), false);
     }
 
     /// Reports a warning at the value.
     pub fn notice(&self, message: impl Into<String>) {
         let mut notices = self.context.notices.borrow_mut();
-        if notices.len() < MOST_FAULTS {
+        if notices.len() < MAX_DIAGNOSTICS {
             let (position, path) = (self.position(), self.path.to_string());
-            notices.push(Fault { position, path, message: message.into(), help: None, line: None });
+            notices.push(Diagnostic {
+                position,
+                path,
+                message: message.into(),
+                help: None,
+                line: None,
+            });
         }
     }
 
@@ -197,13 +203,13 @@ impl<'a> Value<'a> {
                 .map(|(index, item)| Self {
                     node: item,
                     key: None,
-                    path: Rc::new(Keys::Index(Rc::clone(&self.path), index)),
+                    path: Rc::new(KeyPath::Index(Rc::clone(&self.path), index)),
                     context: self.context,
-                    joins_paths: self.joins_paths,
+                    resolves_paths: self.resolves_paths,
                 })
                 .collect(),
             _ => {
-                self.unless_null("a list");
+                self.expected_collection("a list");
                 Vec::new()
             }
         }
@@ -214,12 +220,12 @@ impl<'a> Value<'a> {
     #[must_use]
     pub fn entries(&self) -> Vec<(&'a str, Self)> {
         let mut entries: Vec<(&'a str, Self)> = Vec::new();
-        let mut places: HashMap<&'a str, usize> = HashMap::new();
+        let mut indexes: HashMap<&'a str, usize> = HashMap::new();
         for (key, value) in self.merged(true) {
-            match places.entry(key) {
-                Entry::Occupied(place) => entries[*place.get()].1 = value,
-                Entry::Vacant(place) => {
-                    place.insert(entries.len());
+            match indexes.entry(key) {
+                Entry::Occupied(slot) => entries[*slot.get()].1 = value,
+                Entry::Vacant(slot) => {
+                    slot.insert(entries.len());
                     entries.push((key, value));
                 }
             }
@@ -231,7 +237,7 @@ impl<'a> Value<'a> {
     /// mapping.
     pub fn fields<T>(&self, decode: impl FnOnce(&mut Fields<'a>) -> T) -> Option<T> {
         if !matches!(self.node.kind, NodeKind::Mapping(_)) && !self.is_null() {
-            self.unless_null("a mapping of keys to values");
+            self.expected_collection("a mapping of keys to values");
             return None;
         }
         let mut fields = Fields::new(self.clone(), self.entries());
@@ -249,7 +255,7 @@ impl<'a> Value<'a> {
     fn describe(&self) -> String {
         match &self.node.kind {
             NodeKind::Scalar(scalar) if scalar.is_null() => "null".to_owned(),
-            NodeKind::Scalar(scalar) => format!("the text {:?}", shortened(&scalar.text)),
+            NodeKind::Scalar(scalar) => format!("the text {:?}", truncated(&scalar.text)),
             NodeKind::Sequence(_) => "a list".to_owned(),
             NodeKind::Mapping(_) => "a mapping".to_owned(),
         }
@@ -258,8 +264,8 @@ impl<'a> Value<'a> {
     /// Sets whether relative paths below this value are resolved against the file's directory.
     /// Alertmanager resolves only some.
     #[must_use]
-    pub fn joining_paths(&self, joins_paths: bool) -> Self {
-        Self { joins_paths, ..self.clone() }
+    pub fn resolving_paths(&self, resolves_paths: bool) -> Self {
+        Self { resolves_paths, ..self.clone() }
     }
 
     /// The remaining regex budget of an untrusted file, or `None` for a trusted one.
@@ -269,32 +275,32 @@ impl<'a> Value<'a> {
 
     /// The directory for relative paths, if they are resolved here.
     pub(super) fn directory(&self) -> Option<&'a Path> {
-        self.joins_paths.then_some(&self.context.directory)
+        self.resolves_paths.then_some(&self.context.directory)
     }
 
     /// Returns true if further errors would be dropped.
-    pub(super) fn is_full_of_faults(&self) -> bool {
-        self.context.faults.borrow().len() >= MOST_FAULTS
+    pub(super) fn error_limit_reached(&self) -> bool {
+        self.context.errors.borrow().len() >= MAX_DIAGNOSTICS
     }
 
     /// Reports that a collection was expected, unless the value is null. The message never quotes a
     /// scalar. A scalar at the root is hidden in the snippet too, because the path may point to an
     /// unrelated, sensitive file.
-    fn unless_null(&self, what: &str) {
+    fn expected_collection(&self, what: &str) {
         let found = match &self.node.kind {
             NodeKind::Scalar(scalar) if scalar.is_null() => return,
             NodeKind::Scalar(_) => "a text",
             NodeKind::Sequence(_) => "a list",
             NodeKind::Mapping(_) => "a mapping",
         };
-        let whole_file = matches!(*self.path, Keys::Root);
+        let whole_file = matches!(*self.path, KeyPath::Root);
         self.record(self.node, format!("must be {what}, not {found}"), None, whole_file);
     }
 
     /// The pairs of a mapping in the order in which go-yaml v2 assigns them.
     fn merged(&self, strict: bool) -> Vec<(&'a str, Self)> {
         let NodeKind::Mapping(pairs) = &self.node.kind else {
-            self.unless_null("a mapping of keys to values");
+            self.expected_collection("a mapping of keys to values");
             return Vec::new();
         };
         let mut merged: Vec<(&'a str, Self)> = Vec::with_capacity(pairs.len());
@@ -312,7 +318,7 @@ impl<'a> Value<'a> {
                 let help = Some(format!("it stands on line {line} already"));
                 self.record(key, format!("field {} is set twice", name.text), help, false);
             }
-            let path = Rc::new(Keys::Key(Rc::clone(&self.path), name.text.clone()));
+            let path = Rc::new(KeyPath::Key(Rc::clone(&self.path), name.text.clone()));
             let value = Self { node: value, key: Some(key), path, ..self.clone() };
             merged.push((&name.text, value));
         }
@@ -341,13 +347,13 @@ impl<'a> Value<'a> {
         }
     }
 
-    fn place(&self, node: &Node) -> Position {
+    fn position_of(&self, node: &Node) -> Position {
         Position::new(Arc::clone(&self.context.file), node.line, node.column)
     }
 
     fn record(&self, node: &Node, message: String, help: Option<String>, secret: bool) {
-        self.context.fault(
-            self.place(node),
+        self.context.push_error(
+            self.position_of(node),
             node.width,
             self.path.to_string(),
             message,
@@ -358,7 +364,7 @@ impl<'a> Value<'a> {
 }
 
 /// Truncates a string to 60 characters.
-fn shortened(text: &str) -> String {
+fn truncated(text: &str) -> String {
     let mut characters = text.chars();
     let mut short: String = characters.by_ref().take(60).collect();
     if characters.next().is_some() {

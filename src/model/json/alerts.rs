@@ -17,10 +17,10 @@ use super::go::{push_json, push_labels, push_text};
 use crate::model::{Alert, LabelSet, MatcherMode, Timestamp, quote};
 
 /// The limit per request. Prometheus sends batches of 256.
-pub(super) const MOST_ALERTS: usize = 100_000;
+pub(super) const MAX_ALERTS: usize = 100_000;
 /// The limit for the fields of an object and the elements of a list, which take far more space in
 /// memory than in a request. This many labels would exceed the size limit anyway.
-const MOST_MEMBERS: usize = 100_000;
+const MAX_ELEMENTS: usize = 100_000;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PostedAlert {
@@ -80,7 +80,7 @@ pub(super) fn decode<T: DeserializeOwned>(
     let text =
         std::str::from_utf8(body).map_or_else(|_| String::from_utf8_lossy(body), Cow::Borrowed);
     let read = |text: &str| Option::deserialize(&mut serde_json::Deserializer::from_str(text));
-    let value = read(&text).or_else(|error| match without_half_pairs(&text) {
+    let value = read(&text).or_else(|error| match replace_lone_surrogates(&text) {
         Some(text) => read(&text),
         None => Err(error),
     });
@@ -92,20 +92,22 @@ pub(super) fn decode<T: DeserializeOwned>(
 }
 
 /// Replaces each escaped lone surrogate with U+FFFD. Returns `None` if there is none.
-fn without_half_pairs(json: &str) -> Option<String> {
+fn replace_lone_surrogates(json: &str) -> Option<String> {
     let unit = |text: &str| u16::from_str_radix(text.strip_prefix("\\u")?.get(..4)?, 16).ok();
-    let (mut text, mut rest, mut found) = (String::new(), json, false);
-    while let Some(place) = rest.find('\\') {
-        let (before, escape) = rest.split_at(place);
+    let mut text = String::new();
+    let mut rest = json;
+    let mut found = false;
+    while let Some(index) = rest.find('\\') {
+        let (before, escape) = rest.split_at(index);
         text.push_str(before);
         let length = match unit(escape) {
             Some(0xd800..=0xdbff) if matches!(unit(&escape[6..]), Some(0xdc00..=0xdfff)) => 12,
             Some(0xd800..=0xdfff) => 6,
             _ => escape.chars().take(2).map(char::len_utf8).sum(),
         };
-        let is_half = length == 6;
-        found |= is_half;
-        text.push_str(if is_half { "\\ufffd" } else { &escape[..length] });
+        let is_lone = length == 6;
+        found |= is_lone;
+        text.push_str(if is_lone { "\\ufffd" } else { &escape[..length] });
         rest = &escape[length..];
     }
     text.push_str(rest);
@@ -114,27 +116,27 @@ fn without_half_pairs(json: &str) -> Option<String> {
 
 /// Decodes a push. As in Alertmanager, one malformed alert rejects the whole request.
 pub fn decode_alerts(body: &[u8]) -> Result<Vec<PostedAlert>, RequestError> {
-    super::plain::decode(body).map_or_else(|| decode_any(body), Ok)
+    super::plain::decode(body).map_or_else(|| decode_general(body), Ok)
 }
 
 /// The general decoder, for any JSON that the fast path does not handle.
-pub(super) fn decode_any(body: &[u8]) -> Result<Vec<PostedAlert>, RequestError> {
+pub(super) fn decode_general(body: &[u8]) -> Result<Vec<PostedAlert>, RequestError> {
     let posted: PostedAlerts = decode("alerts", body)?.unwrap_or_default();
-    posted.refusal.map_or(Ok(posted.alerts), Err)
+    posted.error.map_or(Ok(posted.alerts), Err)
 }
 
 /// The alerts up to the first malformed one. The rest are skipped without allocating.
 #[derive(Default)]
 struct PostedAlerts {
     alerts: Vec<PostedAlert>,
-    refusal: Option<RequestError>,
+    error: Option<RequestError>,
 }
 
 impl PostedAlerts {
     fn push(&mut self, element: Option<Element>) -> Result<(), RequestError> {
         let number = self.alerts.len();
-        if number == MOST_ALERTS {
-            let message = format!("more than {MOST_ALERTS} alerts in one request");
+        if number == MAX_ALERTS {
+            let message = format!("more than {MAX_ALERTS} alerts in one request");
             return Err(RequestError { status: 413, code: 413, message });
         }
         let Element { mut alert, has_labels } =
@@ -161,8 +163,8 @@ impl PostedAlerts {
 
 impl<'de> Deserialize<'de> for PostedAlerts {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        struct Elements;
-        impl<'de> Visitor<'de> for Elements {
+        struct AlertsVisitor;
+        impl<'de> Visitor<'de> for AlertsVisitor {
             type Value = PostedAlerts;
 
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -174,17 +176,17 @@ impl<'de> Deserialize<'de> for PostedAlerts {
                 mut elements: A,
             ) -> Result<PostedAlerts, A::Error> {
                 let mut posted = PostedAlerts::default();
-                while posted.refusal.is_none()
+                while posted.error.is_none()
                     && let Some(element) = elements.next_element()?
                 {
-                    posted.refusal = posted.push(element).err();
+                    posted.error = posted.push(element).err();
                 }
                 // Consume the rest, so that a later syntax error takes precedence.
                 while elements.next_element::<IgnoredAny>()?.is_some() {}
                 Ok(posted)
             }
         }
-        deserializer.deserialize_seq(Elements)
+        deserializer.deserialize_seq(AlertsVisitor)
     }
 }
 
@@ -211,9 +213,9 @@ pub(super) fn list<'de, D: Deserializer<'de>, T: Deserialize<'de>>(
         fn visit_seq<A: SeqAccess<'de>>(self, mut elements: A) -> Result<Self::Value, A::Error> {
             let mut list = Vec::new();
             while let Some(element) = elements.next_element()? {
-                if list.len() == MOST_MEMBERS {
+                if list.len() == MAX_ELEMENTS {
                     return Err(A::Error::custom(format_args!(
-                        "a list has more than {MOST_MEMBERS} elements"
+                        "a list has more than {MAX_ELEMENTS} elements"
                     )));
                 }
                 list.push(element);
@@ -233,7 +235,7 @@ struct Element {
 /// The JSON fields of an alert. Go clients without JSON tags capitalize the names.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Members<'a> {
+struct AlertFields<'a> {
     #[serde(borrow, alias = "Labels")]
     labels: Option<Pairs<'a>>,
     #[serde(borrow, alias = "Annotations")]
@@ -248,18 +250,18 @@ struct Members<'a> {
 
 impl<'de> Deserialize<'de> for Element {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let members = Members::deserialize(deserializer)?;
-        let has_labels = members.labels.is_some();
-        let mut labels = members.labels.unwrap_or_default().0;
+        let fields = AlertFields::deserialize(deserializer)?;
+        let has_labels = fields.labels.is_some();
+        let mut labels = fields.labels.unwrap_or_default().0;
         labels.retain(|(_, value)| !value.is_empty());
-        let mut annotations = members.annotations.unwrap_or_default().0;
-        shorten(&mut annotations);
+        let mut annotations = fields.annotations.unwrap_or_default().0;
+        truncate_annotations(&mut annotations);
         let alert = PostedAlert {
             labels: LabelSet::from_pairs(&mut labels),
             annotations: LabelSet::from_pairs(&mut annotations),
-            starts_at: members.starts_at.map(|time| time.at).filter(|time| !time.is_zero()),
-            ends_at: members.ends_at.map(|time| time.at).filter(|time| !time.is_zero()),
-            generator_url: Arc::from(&*members.generator_url.unwrap_or_default().0),
+            starts_at: fields.starts_at.map(|time| time.at).filter(|time| !time.is_zero()),
+            ends_at: fields.ends_at.map(|time| time.at).filter(|time| !time.is_zero()),
+            generator_url: Arc::from(&*fields.generator_url.unwrap_or_default().0),
         };
         Ok(Self { alert, has_labels })
     }
@@ -271,8 +273,8 @@ pub(super) struct Text<'a>(pub(super) Cow<'a, str>);
 
 impl<'de: 'a, 'a> Deserialize<'de> for Text<'a> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        struct Characters;
-        impl<'de> Visitor<'de> for Characters {
+        struct TextVisitor;
+        impl<'de> Visitor<'de> for TextVisitor {
             type Value = Text<'de>;
 
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -287,7 +289,7 @@ impl<'de: 'a, 'a> Deserialize<'de> for Text<'a> {
                 Ok(Text(text.to_owned().into()))
             }
         }
-        deserializer.deserialize_str(Characters)
+        deserializer.deserialize_str(TextVisitor)
     }
 }
 
@@ -297,20 +299,20 @@ struct Pairs<'a>(Vec<(Cow<'a, str>, Cow<'a, str>)>);
 
 impl<'de: 'a, 'a> Deserialize<'de> for Pairs<'a> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        struct Members;
-        impl<'de> Visitor<'de> for Members {
+        struct PairsVisitor;
+        impl<'de> Visitor<'de> for PairsVisitor {
             type Value = Pairs<'de>;
 
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
                 f.write_str("an object of strings")
             }
 
-            fn visit_map<A: MapAccess<'de>>(self, mut members: A) -> Result<Pairs<'de>, A::Error> {
+            fn visit_map<A: MapAccess<'de>>(self, mut fields: A) -> Result<Pairs<'de>, A::Error> {
                 let mut pairs = Vec::with_capacity(16);
-                while let Some((Text(name), value)) = members.next_entry::<_, Option<Text<'_>>>()? {
-                    if pairs.len() == MOST_MEMBERS {
+                while let Some((Text(name), value)) = fields.next_entry::<_, Option<Text<'_>>>()? {
+                    if pairs.len() == MAX_ELEMENTS {
                         return Err(A::Error::custom(format_args!(
-                            "an object has more than {MOST_MEMBERS} members"
+                            "an object has more than {MAX_ELEMENTS} members"
                         )));
                     }
                     pairs.push((name, value.unwrap_or_default().0));
@@ -318,7 +320,7 @@ impl<'de: 'a, 'a> Deserialize<'de> for Pairs<'a> {
                 Ok(Pairs(pairs))
             }
         }
-        deserializer.deserialize_map(Members)
+        deserializer.deserialize_map(PairsVisitor)
     }
 }
 
@@ -356,34 +358,36 @@ pub fn push_alert_end(alert: &Alert, json: &mut Vec<u8>) {
 /// Appends alerts as the body of a push.
 pub fn push_alerts<'a>(alerts: impl IntoIterator<Item = &'a Alert>, json: &mut Vec<u8>) {
     json.push(b'[');
-    for (place, alert) in alerts.into_iter().enumerate() {
-        json.extend((place > 0).then_some(b','));
+    for (index, alert) in alerts.into_iter().enumerate() {
+        json.extend((index > 0).then_some(b','));
         push_alert(alert, json);
     }
     json.push(b']');
 }
 
 /// The size limit for each of an alert's labels, annotations and generator URL.
-pub(super) const TEXTS_MAX: usize = 64 << 10;
+pub(super) const MAX_FIELD_BYTES: usize = 64 << 10;
 
 /// Truncates oversized annotations and marks the cut, because rejecting the alert would lose a
 /// page. The shortest annotations are kept whole.
-fn shorten(annotations: &mut Vec<(Cow<'_, str>, Cow<'_, str>)>) {
+fn truncate_annotations(annotations: &mut Vec<(Cow<'_, str>, Cow<'_, str>)>) {
     // The packed form adds up to 8 bytes for the two lengths.
     let size = |(name, value): &(Cow<'_, str>, Cow<'_, str>)| name.len() + value.len() + 8;
-    if annotations.iter().map(size).sum::<usize>() <= TEXTS_MAX {
+    if annotations.iter().map(size).sum::<usize>() <= MAX_FIELD_BYTES {
         return;
     }
     annotations.sort_by_key(size);
-    let (mut room, mut kept) = (TEXTS_MAX, 0);
+    let mut budget = MAX_FIELD_BYTES;
+    let mut kept = 0;
     for annotation in &mut *annotations {
-        if let Some(left) = room.checked_sub(size(annotation)) {
-            (room, kept) = (left, kept + 1);
+        if let Some(left) = budget.checked_sub(size(annotation)) {
+            budget = left;
+            kept += 1;
             continue;
         }
         let (name, value) = annotation;
         let mark = format!("… (cut by tocsin: {} bytes)", value.len());
-        if let Some(left) = room.checked_sub(name.len() + mark.len() + 8) {
+        if let Some(left) = budget.checked_sub(name.len() + mark.len() + 8) {
             *value = (value[..value.floor_char_boundary(left)].to_owned() + &mark).into();
             kept += 1;
         }
@@ -408,7 +412,7 @@ pub enum AlertError {
     #[error("invalid annotations: invalid name {}", quote(.0))]
     AnnotationName(String),
     /// The labels exceed [`MAX_FIELD_BYTES`].
-    #[error("the labels of the alert {} have {bytes} bytes, more than the {TEXTS_MAX} that there may be", quote(.name))]
+    #[error("the labels of the alert {} have {bytes} bytes, more than the {MAX_FIELD_BYTES} that there may be", quote(.name))]
     LabelsTooLong {
         /// The `alertname` label, truncated.
         name: String,
@@ -457,7 +461,7 @@ impl PostedAlert {
             return Err(AlertError::AnnotationName(name));
         }
         let bytes = self.labels.as_packed().len();
-        if bytes > TEXTS_MAX {
+        if bytes > MAX_FIELD_BYTES {
             let name = self.labels.get("alertname").unwrap_or_default().chars().take(100).collect();
             return Err(AlertError::LabelsTooLong { name, bytes });
         }
@@ -467,7 +471,7 @@ impl PostedAlert {
             starts_at,
             ends_at,
             updated_at: now,
-            generator_url: if self.generator_url.len() > TEXTS_MAX {
+            generator_url: if self.generator_url.len() > MAX_FIELD_BYTES {
                 "".into()
             } else {
                 self.generator_url

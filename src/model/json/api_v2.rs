@@ -282,8 +282,8 @@ pub fn decode_silence(body: &[u8]) -> Result<Silence, RequestError> {
             "matchers in body should have at least 1 items".to_owned(),
         ));
     }
-    let matchers = matchers.into_iter().enumerate().map(|(place, matcher)| {
-        let missing = |member: &str| RequestError::required(&format!("matchers.{place}.{member}"));
+    let matchers = matchers.into_iter().enumerate().map(|(index, matcher)| {
+        let missing = |field: &str| RequestError::required(&format!("matchers.{index}.{field}"));
         Ok(SilenceMatcher::from(ApiMatcher {
             is_equal: matcher.is_equal,
             is_regex: matcher.is_regex.ok_or_else(|| missing("isRegex"))?,

@@ -25,7 +25,8 @@ pub fn push_json<T: Serialize + ?Sized>(value: &T, json: &mut Vec<u8>) {
 /// Appends labels as a JSON object. Few labels need escaping, so this writes them raw, scans the
 /// result once and starts over if necessary. That saves a third of the time to list alerts.
 pub fn push_labels(labels: &LabelSet, json: &mut Vec<u8>) {
-    let (begin, mut quotes) = (json.len(), 0);
+    let begin = json.len();
+    let mut quotes = 0;
     for (name, value) in labels {
         json.extend_from_slice(if quotes == 0 { br#"{""# } else { br#",""# });
         json.extend_from_slice(name.as_bytes());
@@ -55,7 +56,7 @@ fn count_escaped(bytes: &[u8]) -> usize {
         usize::from(
             bytes
                 .iter()
-                .map(|byte| u8::from(is_escaped_by_all(*byte) | is_escaped_by_go(*byte)))
+                .map(|byte| u8::from(needs_json_escape(*byte) | needs_html_escape(*byte)))
                 .sum::<u8>(),
         )
     };
@@ -65,7 +66,7 @@ fn count_escaped(bytes: &[u8]) -> usize {
 /// Appends a JSON string. Most strings need only Go's HTML escapes, such as the `&` in a generator
 /// URL. Skipping the general path for them saves 10% when listing alerts.
 pub fn push_text(text: &str, json: &mut Vec<u8>) {
-    if position(text.as_bytes(), is_escaped_by_all).is_some() {
+    if position(text.as_bytes(), needs_json_escape).is_some() {
         return push_json(text, json);
     }
     json.push(b'"');
@@ -76,20 +77,21 @@ pub fn push_text(text: &str, json: &mut Vec<u8>) {
 
 /// Finds the first matching byte, testing 16 bytes at a time.
 #[inline]
-fn position(bytes: &[u8], is_it: impl Fn(u8) -> bool) -> Option<usize> {
-    let has_none = |chunk: &&[u8; 16]| !chunk.iter().fold(false, |has, byte| has | is_it(*byte));
-    let passed = bytes.as_chunks().0.iter().take_while(has_none).count() * 16;
-    Some(passed + bytes[passed..].iter().position(|byte| is_it(*byte))?)
+fn position(bytes: &[u8], predicate: impl Fn(u8) -> bool) -> Option<usize> {
+    let has_none =
+        |chunk: &&[u8; 16]| !chunk.iter().fold(false, |has, byte| has | predicate(*byte));
+    let skipped = bytes.as_chunks().0.iter().take_while(has_none).count() * 16;
+    Some(skipped + bytes[skipped..].iter().position(|byte| predicate(*byte))?)
 }
 
 #[inline]
-fn is_escaped_by_all(byte: u8) -> bool {
+fn needs_json_escape(byte: u8) -> bool {
     (byte < b' ') | (byte == b'"') | (byte == b'\\')
 }
 
 /// 0xe2 is the first byte of U+2028 and U+2029. The test is branchless so that it vectorizes.
 #[inline]
-fn is_escaped_by_go(byte: u8) -> bool {
+fn needs_html_escape(byte: u8) -> bool {
     (byte == b'<') | (byte == b'>') | (byte == b'&') | (byte == 0xe2)
 }
 
@@ -102,7 +104,7 @@ impl Formatter for Go {
         fragment: &str,
     ) -> io::Result<()> {
         let mut rest = fragment.as_bytes();
-        while let Some(at) = position(rest, is_escaped_by_go) {
+        while let Some(at) = position(rest, needs_html_escape) {
             writer.write_all(&rest[..at])?;
             let (written, length): (&[u8], usize) = match rest[at..] {
                 [b'<', ..] => (br"\u003c", 1),
@@ -135,7 +137,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn writes_what_go_writes() {
+    fn output_matches_go() {
         let json = |value: serde_json::Value| {
             let mut json = Vec::new();
             push_json(&value, &mut json);

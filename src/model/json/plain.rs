@@ -11,26 +11,27 @@ use std::sync::Arc;
 
 use memchr::memchr2;
 
-use super::alerts::{MOST_ALERTS, PostedAlert, TEXTS_MAX, is_uri};
+use super::alerts::{MAX_ALERTS, MAX_FIELD_BYTES, PostedAlert, is_uri};
 use crate::model::labels::SortedLabels;
 use crate::model::{LabelSet, Timestamp};
 
 /// Alerts up to this size never need truncated annotations.
-const LONGEST: usize = TEXTS_MAX / 2;
+const MAX_ALERT_BYTES: usize = MAX_FIELD_BYTES / 2;
 /// Limits the wasted work when a body falls back and is parsed twice.
-const LARGEST: usize = 4 << 20;
+const MAX_BODY_BYTES: usize = 4 << 20;
 
 /// Decodes a body, or returns `None` if it needs the general decoder.
 pub(super) fn decode(body: &[u8]) -> Option<Vec<PostedAlert>> {
     let body = body.strip_suffix(b"\n").unwrap_or(body);
-    if body.len() > LARGEST || body.iter().copied().fold(u8::MAX, u8::min) < b' ' {
+    if body.len() > MAX_BODY_BYTES || body.iter().copied().fold(u8::MAX, u8::min) < b' ' {
         return None;
     }
     let mut reader = Reader { rest: std::str::from_utf8(body).ok()?.strip_prefix('[')? };
-    let (mut alerts, mut before) = (Vec::new(), Before::default());
-    while alerts.len() < MOST_ALERTS {
-        alerts.push(reader.alert(&mut before)?);
-        if !reader.takes(",") {
+    let mut alerts = Vec::new();
+    let mut previous = PreviousAlert::default();
+    while alerts.len() < MAX_ALERTS {
+        alerts.push(reader.alert(&mut previous)?);
+        if !reader.consume(",") {
             return (reader.rest == "]").then_some(alerts);
         }
     }
@@ -39,21 +40,21 @@ pub(super) fn decode(body: &[u8]) -> Option<Vec<PostedAlert>> {
 
 /// The parsed values of the previous alert.
 #[derive(Default)]
-struct Before<'a> {
-    labels: Set<'a>,
-    annotations: Set<'a>,
-    starts_at: Option<Written<'a, Timestamp>>,
-    ends_at: Option<Written<'a, Timestamp>>,
-    url: Option<Written<'a, Arc<str>>>,
+struct PreviousAlert<'a> {
+    labels: PreviousSet<'a>,
+    annotations: PreviousSet<'a>,
+    starts_at: Option<Cached<'a, Timestamp>>,
+    ends_at: Option<Cached<'a, Timestamp>>,
+    url: Option<Cached<'a, Arc<str>>>,
 }
 
 /// The previous alert's labels or annotations: each name with its byte range in the packed set.
-struct Set<'a> {
+struct PreviousSet<'a> {
     sorted: SortedLabels<'a>,
-    labels: Vec<Written<'a, (&'a str, Range<usize>)>>,
+    labels: Vec<Cached<'a, (&'a str, Range<usize>)>>,
 }
 
-impl Default for Set<'_> {
+impl Default for PreviousSet<'_> {
     fn default() -> Self {
         Self { sorted: SortedLabels::new(), labels: Vec::with_capacity(16) }
     }
@@ -61,7 +62,7 @@ impl Default for Set<'_> {
 
 /// A parsed value with its source text. The text ends with a quote, so a prefix match is an exact
 /// match.
-struct Written<'a, T> {
+struct Cached<'a, T> {
     text: &'a str,
     value: T,
 }
@@ -71,30 +72,35 @@ struct Reader<'a> {
 }
 
 impl<'a> Reader<'a> {
-    fn alert(&mut self, before: &mut Before<'a>) -> Option<PostedAlert> {
+    fn alert(&mut self, previous: &mut PreviousAlert<'a>) -> Option<PostedAlert> {
         let length = self.rest.len();
-        let (mut labels, mut annotations, mut starts_at, mut ends_at, mut url) =
-            (None, None, None, None, None);
+        let mut labels = None;
+        let mut annotations = None;
+        let mut starts_at = None;
+        let mut ends_at = None;
+        let mut url = None;
         self.object(|reader| {
             let is_first = match reader.name()? {
                 "labels" => labels
-                    .replace(reader.set(&mut before.labels, |value| !value.is_empty())?)
+                    .replace(reader.set(&mut previous.labels, |value| !value.is_empty())?)
                     .is_none(),
                 "annotations" => {
-                    annotations.replace(reader.set(&mut before.annotations, |_| true)?).is_none()
+                    annotations.replace(reader.set(&mut previous.annotations, |_| true)?).is_none()
                 }
-                "startsAt" => {
-                    starts_at.replace(reader.like(&mut before.starts_at, Self::time)?).is_none()
+                "startsAt" => starts_at
+                    .replace(reader.reuse_or_read(&mut previous.starts_at, Self::time)?)
+                    .is_none(),
+                "endsAt" => ends_at
+                    .replace(reader.reuse_or_read(&mut previous.ends_at, Self::time)?)
+                    .is_none(),
+                "generatorURL" => {
+                    url.replace(reader.reuse_or_read(&mut previous.url, Self::url)?).is_none()
                 }
-                "endsAt" => {
-                    ends_at.replace(reader.like(&mut before.ends_at, Self::time)?).is_none()
-                }
-                "generatorURL" => url.replace(reader.like(&mut before.url, Self::url)?).is_none(),
                 _ => false,
             };
             is_first.then_some(())
         })?;
-        (length - self.rest.len() <= LONGEST).then_some(PostedAlert {
+        (length - self.rest.len() <= MAX_ALERT_BYTES).then_some(PostedAlert {
             labels: labels?,
             annotations: annotations.unwrap_or_default(),
             starts_at: starts_at.filter(|time| !time.is_zero()),
@@ -105,17 +111,23 @@ impl<'a> Reader<'a> {
 
     /// Parses a label set. Copying unchanged labels from the previous set saves a ninth of the
     /// instructions for a resent alert.
-    fn set(&mut self, set: &mut Set<'a>, is_plain: impl Fn(&str) -> bool) -> Option<LabelSet> {
-        let (sorted, labels, mut count) = (&mut set.sorted, &mut set.labels, 0);
+    fn set(
+        &mut self,
+        set: &mut PreviousSet<'a>,
+        is_plain: impl Fn(&str) -> bool,
+    ) -> Option<LabelSet> {
+        let sorted = &mut set.sorted;
+        let labels = &mut set.labels;
+        let mut count = 0;
         self.object(|reader| {
-            if let Some(Written { text, value: (name, place) }) = labels.get_mut(count)
-                && reader.takes(text)
+            if let Some(Cached { text, value: (name, range) }) = labels.get_mut(count)
+                && reader.consume(text)
             {
-                *place = sorted.push_again(name, place.clone())?;
+                *range = sorted.push_unchanged(name, range.clone())?;
             } else {
-                let label = reader.written(|reader| {
-                    let (name, value) =
-                        (reader.name()?, reader.text().filter(|value| is_plain(value))?);
+                let label = reader.cached(|reader| {
+                    let name = reader.name()?;
+                    let value = reader.text().filter(|value| is_plain(value))?;
                     Some((name, sorted.push(name, &value)?))
                 })?;
                 match labels.get_mut(count) {
@@ -131,21 +143,21 @@ impl<'a> Reader<'a> {
     }
 
     /// Reuses the `previous` value if the input is identical, and otherwise calls `read`.
-    fn like<T: Clone>(
+    fn reuse_or_read<T: Clone>(
         &mut self,
-        before: &mut Option<Written<'a, T>>,
+        previous: &mut Option<Cached<'a, T>>,
         read: impl FnOnce(&mut Self) -> Option<T>,
     ) -> Option<T> {
-        match before {
-            Some(Written { text, value }) if self.takes(text) => Some(value.clone()),
-            _ => Some(before.insert(self.written(read)?).value.clone()),
+        match previous {
+            Some(Cached { text, value }) if self.consume(text) => Some(value.clone()),
+            _ => Some(previous.insert(self.cached(read)?).value.clone()),
         }
     }
 
-    fn written<T>(&mut self, read: impl FnOnce(&mut Self) -> Option<T>) -> Option<Written<'a, T>> {
+    fn cached<T>(&mut self, read: impl FnOnce(&mut Self) -> Option<T>) -> Option<Cached<'a, T>> {
         let text = self.rest;
         let value = read(self)?;
-        Some(Written { text: text.get(..text.len() - self.rest.len())?, value })
+        Some(Cached { text: text.get(..text.len() - self.rest.len())?, value })
     }
 
     fn time(&mut self) -> Option<Timestamp> {
@@ -157,19 +169,19 @@ impl<'a> Reader<'a> {
     }
 
     /// Parses an object. `field` consumes each name and value.
-    fn object(&mut self, mut member: impl FnMut(&mut Self) -> Option<()>) -> Option<()> {
+    fn object(&mut self, mut field: impl FnMut(&mut Self) -> Option<()>) -> Option<()> {
         self.rest = self.rest.strip_prefix('{')?;
         let mut has_more = !self.rest.starts_with('}');
         while has_more {
-            member(self)?;
-            has_more = self.takes(",");
+            field(self)?;
+            has_more = self.consume(",");
         }
-        self.takes("}").then_some(())
+        self.consume("}").then_some(())
     }
 
     #[inline]
     fn name(&mut self) -> Option<&'a str> {
-        self.unescaped().filter(|_| self.takes(":"))
+        self.unescaped().filter(|_| self.consume(":"))
     }
 
     #[inline]
@@ -181,7 +193,7 @@ impl<'a> Reader<'a> {
     #[inline]
     fn unescaped(&mut self) -> Option<&'a str> {
         let inside = self.rest.strip_prefix('"')?;
-        let (text, rest) = inside.split_at_checked(end_of_text(inside.as_bytes())?)?;
+        let (text, rest) = inside.split_at_checked(find_quote_or_backslash(inside.as_bytes())?)?;
         self.rest = rest.strip_prefix('"')?;
         Some(text)
     }
@@ -194,7 +206,7 @@ impl<'a> Reader<'a> {
     }
 
     #[inline]
-    fn takes(&mut self, text: &str) -> bool {
+    fn consume(&mut self, text: &str) -> bool {
         self.rest.strip_prefix(text).map(|rest| self.rest = rest).is_some()
     }
 }
@@ -203,7 +215,7 @@ impl<'a> Reader<'a> {
 /// as one integer beats calling `memchr`. Together with reusing timestamps, this saves about 7% of
 /// the instructions per alert.
 #[inline]
-fn end_of_text(bytes: &[u8]) -> Option<usize> {
+fn find_quote_or_backslash(bytes: &[u8]) -> Option<usize> {
     const ONES: u128 = u128::MAX / 0xff;
     let first = bytes.first_chunk().map_or(0, |first| u128::from_le_bytes(*first));
     // The lowest set bit is in the first matching byte.
@@ -219,7 +231,7 @@ fn end_of_text(bytes: &[u8]) -> Option<usize> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::alerts::decode_any;
+    use super::super::alerts::decode_general;
     use super::decode;
 
     const BODY: &str = concat!(
@@ -230,8 +242,8 @@ mod tests {
     );
 
     #[test]
-    fn whatever_is_read_here_means_the_same_as_with_care() {
-        assert_eq!(decode(BODY.as_bytes()), Some(decode_any(BODY.as_bytes()).unwrap()));
+    fn agrees_with_the_general_decoder() {
+        assert_eq!(decode(BODY.as_bytes()), Some(decode_general(BODY.as_bytes()).unwrap()));
         let long = "x".repeat(70_000);
         let pieces = [
             "",
@@ -252,13 +264,13 @@ mod tests {
             &long,
         ];
         let mut read = 0;
-        for (place, letter) in BODY.char_indices() {
+        for (offset, letter) in BODY.char_indices() {
             for (piece, removed) in
                 pieces.iter().flat_map(|piece| [(piece, 0), (piece, letter.len_utf8())])
             {
-                let body = [&BODY[..place], piece, &BODY[place + removed..]].concat();
+                let body = [&BODY[..offset], piece, &BODY[offset + removed..]].concat();
                 if let Some(alerts) = decode(body.as_bytes()) {
-                    assert_eq!(Ok(alerts), decode_any(body.as_bytes()), "{body}");
+                    assert_eq!(Ok(alerts), decode_general(body.as_bytes()), "{body}");
                     read += 1;
                 }
             }

@@ -5,7 +5,7 @@ use super::*;
 use crate::model::{Alert, LabelSet, MatcherMode, Silence, Timestamp};
 
 /// Returns the status, code and message for a rejected body, or the number of accepted alerts.
-fn refusal(body: &str) -> String {
+fn outcome(body: &str) -> String {
     match decode_alerts(body.as_bytes()) {
         Ok(alerts) => format!("accepted {}", alerts.len()),
         Err(error) => format!("{} {} {}", error.status, error.code, error.message),
@@ -39,7 +39,7 @@ fn pushed(alert: &Alert) -> String {
 }
 
 #[test]
-fn writes_what_prometheus_writes() {
+fn encoding_matches_prometheus() {
     assert_eq!(
         pushed(&alert()),
         r#"[{"annotations":{"summary":"a \u003cb\u003e"},"endsAt":"2026-08-21T10:15:12.345Z","startsAt":"2026-08-21T10:11:12.345Z","generatorURL":"http://h:9090/graph?g0.expr=up+%3D%3D+0\u0026g0.tab=1","labels":{"alertname":"x","severity":"page"}}]"#
@@ -58,7 +58,7 @@ fn writes_what_prometheus_writes() {
 }
 
 #[test]
-fn reads_what_it_writes() {
+fn alert_round_trips() {
     let posted = decode_one(&pushed(&alert()));
     let read = posted
         .validate(alert().updated_at, Duration::from_secs(300), MatcherMode::Fallback)
@@ -72,7 +72,7 @@ fn reads_what_it_writes() {
 }
 
 #[test]
-fn reads_as_leniently_as_go() {
+fn decodes_as_leniently_as_go() {
     let posted = decode_one(
         r#" [ {"Labels": {"a": "\u0032", "b": null, "c": "", "d": "\ud83d\ude42x\/"}, "x": [{"y": [1.5e3, -0, true, {}]}],
         "annotations": {"n": null, "e": ""}, "StartsAt": "2026-08-21T10:00:00+02:00",
@@ -88,15 +88,15 @@ fn reads_as_leniently_as_go() {
     let posted = decode_alerts(broken).unwrap().remove(0);
     let labels = [("a", "x\u{fffd}"), ("b", "\u{fffd}🙂\\ud800\u{fffd}"), ("c", "é")];
     assert_eq!(posted.labels, LabelSet::from_iter(labels));
-    assert!(refusal(r#"[{"labels":{"a":"\ud800"#).starts_with("400 400 "));
-    assert!(refusal(r#"[{"labels":{"a":"\ud800é\"#).starts_with("400 400 "));
-    assert_eq!(refusal("[]"), "accepted 0");
-    assert_eq!(refusal("null"), "accepted 0");
-    assert_eq!(refusal(r#"[{"labels":{}}]"#), "accepted 1");
+    assert!(outcome(r#"[{"labels":{"a":"\ud800"#).starts_with("400 400 "));
+    assert!(outcome(r#"[{"labels":{"a":"\ud800é\"#).starts_with("400 400 "));
+    assert_eq!(outcome("[]"), "accepted 0");
+    assert_eq!(outcome("null"), "accepted 0");
+    assert_eq!(outcome(r#"[{"labels":{}}]"#), "accepted 1");
 }
 
 #[test]
-fn refuses_what_the_framework_refuses() {
+fn malformed_bodies_get_alertmanager_error_codes() {
     let because =
         |why: &str| format!("400 400 parsing alerts body from \"\" failed, because {why}");
     let cases = [
@@ -125,10 +125,10 @@ fn refuses_what_the_framework_refuses() {
         ),
     ];
     for (body, expected) in cases {
-        assert_eq!(refusal(body), expected, "{body}");
+        assert_eq!(outcome(body), expected, "{body}");
     }
     let deep = format!("[{}", "{\"x\":".repeat(100_000));
-    assert!(refusal(&deep).starts_with("400 "), "{}", refusal(&deep));
+    assert!(outcome(&deep).starts_with("400 "), "{}", outcome(&deep));
     assert_eq!(
         String::from_utf8(decode_alerts(b"").unwrap_err().to_json()).unwrap(),
         r#"{"code":602,"message":"alerts in body is required"}"#
@@ -136,7 +136,7 @@ fn refuses_what_the_framework_refuses() {
 }
 
 #[test]
-fn a_silence_comes_back_as_it_was_posted() {
+fn silence_round_trips() {
     let body = r#"{"matchers":[{"name":"z","value":"<1>","isRegex":false},
         {"name":"a","value":"1","isRegex":true,"isEqual":false,"more":[{}]}],"annotations":{"k":"v"},
         "id":"","startsAt":"2026-01-01T00:00:00Z","endsAt":"2026-01-02T00:00:00Z","createdBy":"me","comment":""}{"#;
@@ -157,7 +157,7 @@ fn a_silence_comes_back_as_it_was_posted() {
 }
 
 #[test]
-fn accepts_and_refuses_alerts_as_alertmanager_does() {
+fn validation_matches_alertmanager() {
     let now = time("2026-08-21T10:00:00Z");
     let accept = |body: &str, mode| {
         let posted = decode_one(body);
@@ -205,24 +205,24 @@ fn accepts_and_refuses_alerts_as_alertmanager_does() {
 }
 
 #[test]
-fn what_is_short_in_a_body_and_large_in_memory_is_refused() {
+fn rejects_oversized_objects_and_lists() {
     let many = |element| vec![element; 100_001].join(",");
-    let members = refusal(&format!(r#"[{{"labels":{{{}}}}}]"#, many(r#""":"""#)));
-    assert!(members.contains("an object has more than 100000 members"), "{members}");
+    let fields = outcome(&format!(r#"[{{"labels":{{{}}}}}]"#, many(r#""":"""#)));
+    assert!(fields.contains("an object has more than 100000 members"), "{fields}");
     let silence = format!(r#"{{"comment":"","matchers":[{}]}}"#, many("{}"));
     let elements = decode_silence(silence.as_bytes()).unwrap_err().message;
     assert!(elements.contains("a list has more than 100000 elements"), "{elements}");
 }
 
 #[test]
-fn labels_are_written_as_any_other_object() {
+fn label_fast_path_matches_general_encoder() {
     let letters = ('\0'..='\u{80}').chain(['€', '\u{2028}', '\u{2029}']);
     let sets = letters
         .map(|letter| LabelSet::from_iter([("a", "x".repeat(200)), ("b", letter.to_string())]));
     for labels in sets.chain([LabelSet::default()]) {
-        let (mut quick, mut general) = (Vec::new(), Vec::new());
-        push_labels(&labels, &mut quick);
+        let (mut fast, mut general) = (Vec::new(), Vec::new());
+        push_labels(&labels, &mut fast);
         push_json(&labels, &mut general);
-        assert_eq!(quick, general, "{labels:?}");
+        assert_eq!(fast, general, "{labels:?}");
     }
 }

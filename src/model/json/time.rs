@@ -133,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn reads_only_rfc_3339_where_go_does() {
+    fn parse_rfc3339_is_as_strict_as_go() {
         for good in
             ["2026-11-21T10:00:00Z", "2026-11-21T10:00:00.5+02:00", "2026-11-21T10:00:00-00:30"]
         {

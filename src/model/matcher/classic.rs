@@ -1,22 +1,22 @@
 //! The classic grammar (Alertmanager's `pkg/labels`): lenient about values, strict about names.
 
-use super::parse::Written;
+use super::parse::RawMatcher;
 use super::{MatchType, MatcherError};
 
 /// Parses a list. A leading and a trailing brace are stripped independently. Commas inside double
 /// quotes do not separate matchers.
-pub(super) fn parse_list(input: &str) -> Result<Vec<Written>, MatcherError> {
+pub(super) fn parse_list(input: &str) -> Result<Vec<RawMatcher>, MatcherError> {
     let input = input.strip_prefix('{').unwrap_or(input);
     let input = input.strip_suffix('}').unwrap_or(input);
     let mut pieces = Vec::new();
     let mut start = 0;
     let mut quoted = false;
     let mut escaped = false;
-    for (place, character) in input.char_indices() {
+    for (offset, character) in input.char_indices() {
         match character {
             ',' if !quoted => {
-                pieces.push(&input[start..place]);
-                start = place + 1;
+                pieces.push(&input[start..offset]);
+                start = offset + 1;
             }
             // A quoted comma does not reset a pending escape.
             ',' => {}
@@ -35,13 +35,13 @@ pub(super) fn parse_list(input: &str) -> Result<Vec<Written>, MatcherError> {
 
 /// Parses one matcher: a legacy name (colons are allowed), an operator and an optionally quoted
 /// value.
-pub(super) fn parse_one(input: &str) -> Result<Written, MatcherError> {
+pub(super) fn parse_one(input: &str) -> Result<RawMatcher, MatcherError> {
     let (name, kind, raw) =
         split(input).ok_or_else(|| MatcherError(format!("bad matcher format: {input}")))?;
     let value = unescape(raw).ok_or_else(|| {
         MatcherError(format!("matcher value contains unescaped double quote: {raw}"))
     })?;
-    Ok(Written { kind, name: name.to_owned(), value })
+    Ok(RawMatcher { kind, name: name.to_owned(), value })
 }
 
 fn split(input: &str) -> Option<(&str, MatchType, &str)> {
@@ -75,8 +75,8 @@ fn unescape(raw: &str) -> Option<String> {
     let (inner, mut opened) = raw.strip_prefix('"').map_or((raw, false), |inner| (inner, true));
     let mut value = String::with_capacity(inner.len());
     let mut characters = inner.char_indices();
-    while let Some((place, character)) = characters.next() {
-        let last = place + 1 == inner.len();
+    while let Some((offset, character)) = characters.next() {
+        let last = offset + 1 == inner.len();
         match character {
             '\\' if !last => match characters.next() {
                 Some((_, 'n')) => value.push('\n'),

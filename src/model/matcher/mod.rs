@@ -183,8 +183,8 @@ pub(super) fn write_matcher(
     }
     write!(f, "{name}{kind}\"")?;
     let mut rest = value;
-    while let Some(place) = rest.find(['\\', '\n', '"']) {
-        let (plain, special) = rest.split_at(place);
+    while let Some(index) = rest.find(['\\', '\n', '"']) {
+        let (plain, special) = rest.split_at(index);
         f.write_str(plain)?;
         f.write_str(match special.as_bytes()[0] {
             b'\n' => "\\n",
@@ -293,8 +293,8 @@ impl<'a> IntoIterator for &'a Matchers {
 impl fmt::Display for Matchers {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("{")?;
-        for (place, matcher) in self.0.iter().enumerate() {
-            if place > 0 {
+        for (index, matcher) in self.0.iter().enumerate() {
+            if index > 0 {
                 f.write_str(",")?;
             }
             matcher.fmt(f)?;

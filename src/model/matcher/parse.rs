@@ -54,7 +54,7 @@ impl MatcherMode {
 
     /// Parses a list of matchers with optional braces, as in config files.
     pub fn parse_list(self, input: &str) -> Result<Parsed<Matchers>, MatcherError> {
-        self.parse_list_by(input, &mut compile_freely)
+        self.parse_list_by(input, &mut compile_trusted)
     }
 
     /// Like [`Self::parse_list`], for untrusted input. Compiling regexes is charged to `allowance`.
@@ -63,15 +63,14 @@ impl MatcherMode {
         input: &str,
         allowance: &mut Allowance,
     ) -> Result<Parsed<Matchers>, MatcherError> {
-        let mut compile = |written: &Written| {
-            Matcher::from_outside(written.kind, &written.name, &written.value, allowance)
-        };
+        let mut compile =
+            |raw: &RawMatcher| Matcher::from_outside(raw.kind, &raw.name, &raw.value, allowance);
         self.parse_list_by(input, &mut compile)
     }
 
     /// Parses one matcher, as given on the command line.
     pub fn parse_one(self, input: &str) -> Result<Parsed<Matcher>, MatcherError> {
-        self.parse_one_by(input, &mut compile_freely)
+        self.parse_one_by(input, &mut compile_trusted)
     }
 
     /// Parses one matcher from an API request. Compiling its regex is charged to `allowance`.
@@ -80,9 +79,8 @@ impl MatcherMode {
         input: &str,
         allowance: &mut Allowance,
     ) -> Result<Matcher, MatcherError> {
-        let mut compile = |written: &Written| {
-            Matcher::from_outside(written.kind, &written.name, &written.value, allowance)
-        };
+        let mut compile =
+            |raw: &RawMatcher| Matcher::from_outside(raw.kind, &raw.name, &raw.value, allowance);
         self.parse_one_by(input, &mut compile).map(|parsed| parsed.value)
     }
 
@@ -113,7 +111,7 @@ impl MatcherMode {
         if self != Self::Classic && (input.starts_with('{') || input.ends_with('}')) {
             return Err(MatcherError(format!("unexpected open or close brace: {input}")));
         }
-        let one = |written| vec![written];
+        let one = |raw| vec![raw];
         let read = (|| utf8::parse_one(input).map(one), || classic::parse_one(input).map(one));
         let mut parsed = self.choose(read.0, read.1, compile)?;
         let value = parsed.value.pop().ok_or_else(|| MatcherError("no matchers".to_owned()))?;
@@ -122,21 +120,22 @@ impl MatcherMode {
 
     fn choose(
         self,
-        utf8: impl FnOnce() -> Result<Vec<Written>, MatcherError>,
-        classic: impl FnOnce() -> Result<Vec<Written>, MatcherError>,
+        utf8: impl FnOnce() -> Result<Vec<RawMatcher>, MatcherError>,
+        classic: impl FnOnce() -> Result<Vec<RawMatcher>, MatcherError>,
         compile: Compile<'_>,
     ) -> Result<Parsed<Vec<Matcher>>, MatcherError> {
         let plain = |value| Parsed { value, notice: None };
         match self {
             Self::Classic => compiled(&classic()?, "", compile).map(plain),
-            Self::Utf8Strict => compiled(&utf8()?, OF_UTF8, compile).map(plain),
+            Self::Utf8Strict => compiled(&utf8()?, UTF8_ERROR_PREFIX, compile).map(plain),
             Self::Fallback => {
-                let (newer, written) = (utf8(), classic());
-                if newer == written {
-                    return compiled(&written?, "", compile).map(plain);
+                let (utf8_result, raw) = (utf8(), classic());
+                if utf8_result == raw {
+                    return compiled(&raw?, "", compile).map(plain);
                 }
-                let newer = newer.and_then(|newer| compiled(&newer, OF_UTF8, compile));
-                match (newer, written.and_then(|written| compiled(&written, "", compile))) {
+                let utf8_result = utf8_result
+                    .and_then(|utf8_result| compiled(&utf8_result, UTF8_ERROR_PREFIX, compile));
+                match (utf8_result, raw.and_then(|raw| compiled(&raw, "", compile))) {
                     (Err(_), Err(error)) => Err(error),
                     (Err(error), Ok(value)) => {
                         let texts: Vec<String> = value.iter().map(ToString::to_string).collect();
@@ -156,26 +155,26 @@ impl MatcherMode {
 
 /// A parsed matcher whose regex has not been compiled yet.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Written {
+pub(super) struct RawMatcher {
     pub(super) kind: MatchType,
     pub(super) name: String,
     pub(super) value: String,
 }
 
-type Compile<'a> = &'a mut dyn FnMut(&Written) -> Result<Matcher, RegexError>;
+type Compile<'a> = &'a mut dyn FnMut(&RawMatcher) -> Result<Matcher, RegexError>;
 
-fn compile_freely(written: &Written) -> Result<Matcher, RegexError> {
-    Matcher::new(written.kind, &written.name, &written.value)
+fn compile_trusted(raw: &RawMatcher) -> Result<Matcher, RegexError> {
+    Matcher::new(raw.kind, &raw.name, &raw.value)
 }
 
 /// The prefix that Alertmanager's UTF-8 parser adds to regex errors.
-const OF_UTF8: &str = "failed to create matcher: ";
+const UTF8_ERROR_PREFIX: &str = "failed to create matcher: ";
 
 fn compiled(
-    written: &[Written],
+    raw: &[RawMatcher],
     prefix: &str,
     compile: Compile<'_>,
 ) -> Result<Vec<Matcher>, MatcherError> {
-    let matchers: Result<_, _> = written.iter().map(compile).collect();
+    let matchers: Result<_, _> = raw.iter().map(compile).collect();
     matchers.map_err(|error| MatcherError(format!("{prefix}{error}")))
 }

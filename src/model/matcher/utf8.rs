@@ -5,7 +5,7 @@
 //! matcher = text ( "=" | "!=" | "=~" | "!~" ) text                text is Go-quoted or bare
 //! ```
 
-use super::parse::Written;
+use super::parse::RawMatcher;
 use super::{MatchType, MatcherError, is_reserved};
 use crate::model::unquote;
 
@@ -18,7 +18,7 @@ const NO_VALUE: &str = "expected label value";
 const NO_END: &str = "expected end of input";
 
 /// Parses exactly one matcher.
-pub(super) fn parse_one(input: &str) -> Result<Written, MatcherError> {
+pub(super) fn parse_one(input: &str) -> Result<RawMatcher, MatcherError> {
     let mut matchers = parse_list(input)?;
     match (matchers.len(), matchers.pop()) {
         (1, Some(matcher)) => Ok(matcher),
@@ -27,8 +27,8 @@ pub(super) fn parse_one(input: &str) -> Result<Written, MatcherError> {
     }
 }
 
-pub(super) fn parse_list(input: &str) -> Result<Vec<Written>, MatcherError> {
-    let mut parser = Parser { lexer: Lexer { input, place: 0, column: 0 } };
+pub(super) fn parse_list(input: &str) -> Result<Vec<RawMatcher>, MatcherError> {
+    let mut parser = Parser { lexer: Lexer { input, offset: 0, column: 0 } };
     parser.list().map_err(MatcherError)
 }
 
@@ -68,21 +68,21 @@ fn located((start, end): (usize, usize), text: &str, what: &str) -> String {
 #[derive(Clone, Copy)]
 struct Lexer<'a> {
     input: &'a str,
-    place: usize,
+    offset: usize,
     /// The number of characters before `offset`.
     column: usize,
 }
 
 impl<'a> Lexer<'a> {
     fn rest(&self) -> &'a str {
-        self.input.get(self.place..).unwrap_or_default()
+        self.input.get(self.offset..).unwrap_or_default()
     }
 
     /// Consumes `length` bytes and returns them with their column range.
     fn take(&mut self, length: usize) -> (&'a str, (usize, usize)) {
         let text = self.rest().get(..length).unwrap_or_default();
         let start = self.column;
-        self.place += text.len();
+        self.offset += text.len();
         self.column += text.chars().count();
         (text, (start, self.column))
     }
@@ -134,11 +134,11 @@ impl<'a> Lexer<'a> {
 /// Returns the length of the quoted string at the start of `text`, including the quotes.
 fn quoted_length(text: &str) -> Option<usize> {
     let mut escaped = false;
-    for (place, byte) in text.bytes().enumerate().skip(1) {
+    for (offset, byte) in text.bytes().enumerate().skip(1) {
         match byte {
             _ if escaped => escaped = false,
             b'\\' => escaped = true,
-            b'"' => return Some(place + 1),
+            b'"' => return Some(offset + 1),
             _ => {}
         }
     }
@@ -150,7 +150,7 @@ struct Parser<'a> {
 }
 
 impl<'a> Parser<'a> {
-    fn list(&mut self) -> Result<Vec<Written>, String> {
+    fn list(&mut self) -> Result<Vec<RawMatcher>, String> {
         let mut matchers = Vec::new();
         let braced = match self.peek()? {
             None => return Ok(matchers),
@@ -185,13 +185,13 @@ impl<'a> Parser<'a> {
         Err(format!("{error}: {what}"))
     }
 
-    fn matcher(&mut self) -> Result<Written, String> {
+    fn matcher(&mut self) -> Result<RawMatcher, String> {
         let is_text = |kind| matches!(kind, Kind::Quoted | Kind::Bare);
         let name = unquoted(&self.expect(NO_NAME, is_text)?)?;
         let operator = self.expect(NO_OPERATOR, |kind| matches!(kind, Kind::Operator(_)))?;
         let value = unquoted(&self.expect(NO_VALUE, is_text)?)?;
         let kind = if let Kind::Operator(kind) = operator.kind { kind } else { MatchType::Equal };
-        Ok(Written { kind, name, value })
+        Ok(RawMatcher { kind, name, value })
     }
 
     /// Consumes an optional comma and returns true if another matcher follows.

@@ -163,7 +163,7 @@ pub enum RelabelError {
     BadReplacement { replacement: String, action: RelabelAction },
     /// `replacement` is set for an action that does not use it.
     #[error("'replacement' can not be set for {0} action")]
-    NeedlessReplacement(RelabelAction),
+    UnusedReplacement(RelabelAction),
     /// `keepequal` or `dropequal` has a key other than `source_labels` and `target_label`.
     #[error("{0} action requires only 'source_labels' and `target_label`, and no other fields")]
     OnlyLabels(RelabelAction),
@@ -185,7 +185,7 @@ impl RelabelConfig {
     pub fn compile(&self, names: NameValidation) -> Result<RelabelRule, RelabelError> {
         let action = self.action.ok_or(RelabelError::NoAction)?;
         self.check_target(action, names)?;
-        self.check_needless(action)?;
+        self.check_unused_fields(action)?;
         let regex = match &self.regex {
             Some(regex) => regex.clone(),
             None => Regex::relabel(DEFAULT_REGEX)?,
@@ -221,7 +221,7 @@ impl RelabelConfig {
         if matches!(action, Lowercase | Uppercase | KeepEqual | DropEqual)
             && replacement != DEFAULT_REPLACEMENT
         {
-            return Err(RelabelError::NeedlessReplacement(action));
+            return Err(RelabelError::UnusedReplacement(action));
         }
         if action == LabelMap && !is_name_template(replacement, names) {
             return Err(RelabelError::BadReplacement {
@@ -232,7 +232,7 @@ impl RelabelConfig {
         Ok(())
     }
 
-    fn check_needless(&self, action: RelabelAction) -> Result<(), RelabelError> {
+    fn check_unused_fields(&self, action: RelabelAction) -> Result<(), RelabelError> {
         let has_settings = self.modulus != 0
             || self.separator != DEFAULT_SEPARATOR
             || self.replacement != DEFAULT_REPLACEMENT;

@@ -135,20 +135,20 @@ impl RelabelRule {
     fn with_value<R>(
         &self,
         labels: &LabelSetBuilder,
-        look: impl FnOnce(&str, &LabelSetBuilder) -> R,
+        visit: impl FnOnce(&str, &LabelSetBuilder) -> R,
     ) -> R {
         match self.source_labels.as_slice() {
-            [] => look("", labels),
-            [single] => look(labels.get(single).unwrap_or_default(), labels),
+            [] => visit("", labels),
+            [single] => visit(labels.get(single).unwrap_or_default(), labels),
             several => {
                 let mut joined = String::with_capacity(128);
-                for (place, name) in several.iter().enumerate() {
-                    if place > 0 {
+                for (index, name) in several.iter().enumerate() {
+                    if index > 0 {
                         joined.push_str(&self.separator);
                     }
                     joined.push_str(labels.get(name).unwrap_or_default());
                 }
-                look(&joined, labels)
+                visit(&joined, labels)
             }
         }
     }

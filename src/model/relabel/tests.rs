@@ -37,22 +37,22 @@ fn rules_do_what_prometheus_does() {
     let mut labels = LabelSet::default();
     let mut rules = Vec::new();
     for (number, line) in include_str!("vectors.txt").lines().enumerate() {
-        let place = format!("vectors.txt:{}", number + 1);
+        let index = format!("vectors.txt:{}", number + 1);
         let (word, rest) = line.split_once(' ').unwrap_or((line, ""));
         match word {
             "labels" => {
                 labels = label_set(rest);
                 rules.clear();
             }
-            "rule" => rules.push(config(rest).compile(NameValidation::Utf8).expect(&place)),
+            "rule" => rules.push(config(rest).compile(NameValidation::Utf8).expect(&index)),
             "is" => {
-                assert_eq!(relabel(&rules, &labels), Relabelled::Kept(label_set(rest)), "{place}")
+                assert_eq!(relabel(&rules, &labels), Relabelled::Kept(label_set(rest)), "{index}")
             }
             "drop" => {
                 let rule = rest.parse().unwrap();
-                assert_eq!(relabel(&rules, &labels), Relabelled::Dropped { rule }, "{place}");
+                assert_eq!(relabel(&rules, &labels), Relabelled::Dropped { rule }, "{index}");
             }
-            _ => assert!(word.is_empty() || word == "#", "{place}"),
+            _ => assert!(word.is_empty() || word == "#", "{index}"),
         }
         cases += usize::from(matches!(word, "is" | "drop"));
     }

@@ -37,7 +37,7 @@ pub enum StateError {
 
 /// Alertmanager would treat an acknowledgement as a silence. On the wire it therefore gets an extra
 /// matcher for this label, which no alert has.
-const ONLY_FOR_TOCSIN: &str = "__tocsin_acknowledgement__";
+const ACKNOWLEDGEMENT_LABEL: &str = "__tocsin_acknowledgement__";
 
 /// Decodes a `MeshSilence` into the silence and its retention deadline. The original bytes are kept
 /// if they have unknown fields.
@@ -50,7 +50,8 @@ pub fn decode_silence(bytes: &Bytes) -> Result<(Silence, Timestamp), StateError>
     let carried = !pb.receiver_matcher_sets.is_empty();
     let mut matcher_sets = Vec::with_capacity(pb.matcher_sets.len());
     for set in &mut pb.matcher_sets {
-        if set.matchers.extract_if(.., |matcher| matcher.name == ONLY_FOR_TOCSIN).count() > 0 {
+        if set.matchers.extract_if(.., |matcher| matcher.name == ACKNOWLEDGEMENT_LABEL).count() > 0
+        {
             pb.annotations.insert(ACKNOWLEDGEMENT.to_owned(), "true".to_owned());
         }
         let matchers = set.matchers.iter().map(|matcher| matcher_of(&pb.id, matcher));
@@ -92,7 +93,7 @@ pub fn silence_len(silence: &Silence, expires_at: Timestamp) -> usize {
 fn mesh_of(silence: &Silence, expires_at: Timestamp) -> MeshSilence {
     let mark = silence.is_acknowledgement().then(|| SilenceMatcher {
         kind: MatchType::Equal,
-        name: ONLY_FOR_TOCSIN.into(),
+        name: ACKNOWLEDGEMENT_LABEL.into(),
         value: "true".into(),
     });
     let matcher_sets = silence.matcher_sets.iter().map(|set| MatcherSet {
@@ -122,9 +123,9 @@ fn mesh_of(silence: &Silence, expires_at: Timestamp) -> MeshSilence {
 
 /// The prefix of the integration's kind by which tocsin 0.1 marks an estimate
 /// ([`NotifiedBy::Alertmanager`]).
-const SUPPOSED: &str = "~";
+const ESTIMATE_PREFIX: &str = "~";
 /// Enough for a peer's name and address.
-const LONGEST_PEER: usize = 320;
+const MAX_PEER_BYTES: usize = 320;
 
 /// Decodes a notification log `MeshEntry` and attributes it to `by`.
 pub fn decode_log_entry(bytes: &Bytes, by: NotifiedBy) -> Result<(LogKey, LogEntry), StateError> {
@@ -133,7 +134,7 @@ pub fn decode_log_entry(bytes: &Bytes, by: NotifiedBy) -> Result<(LogKey, LogEnt
     let pb = mesh.entry.ok_or(StateError::Missing("entry"))?;
     let receiver = pb.receiver.ok_or(StateError::Missing("receiver"))?;
     let group_key = String::from_utf8(pb.group_key).map_err(|_bytes| StateError::GroupKey)?;
-    let (kind, by) = match receiver.integration.strip_prefix(SUPPOSED) {
+    let (kind, by) = match receiver.integration.strip_prefix(ESTIMATE_PREFIX) {
         Some(kind) => (kind.into(), NotifiedBy::Alertmanager),
         None => (receiver.integration.into(), by),
     };
@@ -152,7 +153,7 @@ pub fn decode_log_entry(bytes: &Bytes, by: NotifiedBy) -> Result<(LogKey, LogEnt
         resolved: pb.resolved_alerts.into(),
         receiver_data: (!data.is_empty()).then(|| Arc::new(data)),
         by,
-        peer: (1..=LONGEST_PEER).contains(&pb.peer.len()).then(|| pb.peer.into()),
+        peer: (1..=MAX_PEER_BYTES).contains(&pb.peer.len()).then(|| pb.peer.into()),
     };
     Ok((key, entry))
 }
@@ -171,7 +172,7 @@ pub fn encode_log_entry(key: &LogKey, entry: &LogEntry) -> Bytes {
             (name.clone(), ReceiverDataValue { value: Some(value) })
         })
         .collect();
-    let mark = if entry.by == NotifiedBy::Alertmanager { SUPPOSED } else { "" };
+    let mark = if entry.by == NotifiedBy::Alertmanager { ESTIMATE_PREFIX } else { "" };
     let pb = Entry {
         group_key: key.group_key.as_bytes().to_vec(),
         receiver: Some(Receiver {
@@ -232,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn a_silence_survives_with_what_later_versions_add() {
+    fn silence_round_trips_with_unknown_fields() {
         let matcher = |kind, name: &str, value: &str| SilenceMatcher {
             kind,
             name: SmolStr::new(name),
@@ -271,7 +272,7 @@ mod tests {
     }
 
     #[test]
-    fn a_log_entry_survives() {
+    fn log_entry_round_trips() {
         let key = LogKey {
             group_key: "{}:{alertname=\"X\"}".into(),
             integration: IntegrationId { receiver: "team".into(), kind: "slack".into(), index: 2 },
@@ -300,11 +301,11 @@ mod tests {
         );
         // An estimate has a different key, so that no Alertmanager mistakes it for a real
         // notification.
-        let supposed = LogEntry { by: NotifiedBy::Alertmanager, ..entry };
-        let bytes = encode_log_entry(&key, &supposed);
+        let estimate = LogEntry { by: NotifiedBy::Alertmanager, ..entry };
+        let bytes = encode_log_entry(&key, &estimate);
         let receiver = MeshEntry::decode(bytes.clone()).unwrap().entry.unwrap().receiver.unwrap();
         assert_eq!(receiver.integration, "~slack");
-        assert_eq!(decode_log_entry(&bytes, NotifiedBy::Peer).unwrap(), (key, supposed));
+        assert_eq!(decode_log_entry(&bytes, NotifiedBy::Peer).unwrap(), (key, estimate));
     }
 
     #[test]
@@ -312,17 +313,18 @@ mod tests {
         let matcher =
             SilenceMatcher { kind: MatchType::Equal, name: "job".into(), value: "db".into() };
         let annotations = [(ACKNOWLEDGEMENT.to_owned(), "true".to_owned())].into();
-        let ours =
+        let original =
             Silence { matcher_sets: vec![vec![matcher]].into(), annotations, ..Silence::default() };
-        let mut mesh = MeshSilence::decode(encode_silence(&ours, Timestamp::UNIX_EPOCH)).unwrap();
-        let theirs = mesh.silence.as_mut().unwrap();
+        let mut mesh =
+            MeshSilence::decode(encode_silence(&original, Timestamp::UNIX_EPOCH)).unwrap();
+        let on_wire = mesh.silence.as_mut().unwrap();
         assert_eq!(
-            [&theirs.matchers[1].name, &theirs.matcher_sets[0].matchers[1].name],
-            [ONLY_FOR_TOCSIN; 2]
+            [&on_wire.matchers[1].name, &on_wire.matcher_sets[0].matchers[1].name],
+            [ACKNOWLEDGEMENT_LABEL; 2]
         );
         // An old Alertmanager relays only the fields that it knows.
-        theirs.annotations.clear();
-        theirs.matcher_sets.clear();
-        assert_eq!(decode_silence(&mesh.encode_to_vec().into()).unwrap().0, ours);
+        on_wire.annotations.clear();
+        on_wire.matcher_sets.clear();
+        assert_eq!(decode_silence(&mesh.encode_to_vec().into()).unwrap().0, original);
     }
 }

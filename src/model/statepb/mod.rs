@@ -111,7 +111,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_run_of_entries_is_cut_into_its_entries() {
+    fn splits_length_delimited_entries() {
         let mut data = BytesMut::new();
         let long = vec![7; 300];
         for entry in [b"one".as_slice(), b"", &long] {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use super::Context;
+use super::IntegrationContext;
 use crate::config::alertmanager::settings::{Key, template};
 use crate::config::http::{Proxy, ProxyAddress, Source};
 use crate::config::secret::Secret;
@@ -12,7 +12,7 @@ use crate::config::yaml::{Scalar, always};
 
 settings! {
     /// Settings for a Telegram bot.
-    TelegramConfig(context: &Context<'_>) {
+    TelegramConfig(context: &IntegrationContext<'_>) {
         api_url: ServiceUrl => |key| key.url_or(&context.global.telegram_api_url, "no global Telegram URL set"),
         bot_token: Source<Secret> => |key| key.source_or(
             &context.global.telegram_bot_token,
@@ -42,7 +42,8 @@ fn chat_id(key: Key<'_, '_>) -> Option<Source<i64>> {
     let is_written =
         fields.present(&["chat_id"]).iter().any(|value| !value.scalar().is_some_and(is_zero));
     if number != 0 && file.is_some() {
-        fields.fault_at_key("chat_id", "at most one of chat_id & chat_id_file must be configured");
+        fields
+            .error_at_value("chat_id", "at most one of chat_id & chat_id_file must be configured");
     } else if !is_written && file.is_none() {
         fields.value().fault("missing chat_id or chat_id_file on telegram_config");
     }
@@ -50,8 +51,8 @@ fn chat_id(key: Key<'_, '_>) -> Option<Source<i64>> {
 }
 
 settings! {
-    DiscordConfig(_context: &Context<'_>) {
-        webhook_url: Source<SecretUrl> => |key| key.own_source(),
+    DiscordConfig(_context: &IntegrationContext<'_>) {
+        webhook_url: Source<SecretUrl> => |key| key.required_source(),
         content: String,
         title: String = template("discord.default.title"),
         message: String = template("discord.default.message"),
@@ -65,7 +66,7 @@ settings! {
 settings! {
     /// Settings for Webex. The token comes from `authorization` in the integration's own
     /// `http_config`.
-    WebexConfig(context: &Context<'_>) {
+    WebexConfig(context: &IntegrationContext<'_>) {
         api_url: ServiceUrl => |key| key.url_or(&context.global.webex_api_url, "no global Webex URL set"),
         message: String = template("webex.default.message"),
         #[serde(serialize_with = "always")]
@@ -80,8 +81,8 @@ settings! {
 
 settings! {
     /// Settings for the retired Microsoft Teams connectors.
-    MsTeamsConfig(_context: &Context<'_>) {
-        webhook_url: Source<SecretUrl> => |key| key.own_source(),
+    MsTeamsConfig(_context: &IntegrationContext<'_>) {
+        webhook_url: Source<SecretUrl> => |key| key.required_source(),
         title: String = template("msteams.default.title"),
         summary: String = template("msteams.default.summary"),
         text: String = template("msteams.default.text"),
@@ -90,10 +91,10 @@ settings! {
 
 settings! {
     /// Settings for Microsoft Teams workflows.
-    MsTeamsV2Config(context: &mut Context<'_>) {
+    MsTeamsV2Config(context: &mut IntegrationContext<'_>) {
         webhook_url: Source<SecretUrl> => |key| {
             inherit_proxy(context);
-            key.own_source()
+            key.required_source()
         },
         title: String = template("msteamsv2.default.title"),
         text: String = template("msteamsv2.default.text"),
@@ -101,7 +102,7 @@ settings! {
 }
 
 /// Only this integration inherits the global `proxy_url` when it has its own `http_config`.
-fn inherit_proxy(context: &mut Context<'_>) {
+fn inherit_proxy(context: &mut IntegrationContext<'_>) {
     if let (None, Some(proxy)) = (&context.http.proxy, &context.global.http_config.proxy)
         && let ProxyAddress::Url { proxy_url, .. } = &proxy.address
     {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-use super::Context;
+use super::IntegrationContext;
 use crate::config::alertmanager::HostPort;
 use crate::config::alertmanager::settings::template;
 use crate::config::http::{Source, TlsConfig};
@@ -13,20 +13,20 @@ use crate::config::yaml::Fields;
 
 settings! {
     /// Settings for email.
-    EmailConfig(context: &Context<'_>) {
+    EmailConfig(context: &IntegrationContext<'_>) {
         /// Comma-separated addresses.
         to: String => |key| key.text("missing to address in email config"),
         /// One address.
         from: String => |key| {
             let from = key.fields.text(key.name).or_else(|| context.global.smtp_from.clone());
-            key.needed(from, "no global SMTP from set")
+            key.require(from, "no global SMTP from set")
         },
         /// The name for EHLO. Not a template.
         hello: String => |key| key.text_or(&context.global.smtp_hello),
         /// The mail server.
         smarthost: HostPort => |key| {
             let smarthost = key.fields.get_if_set(key.name).or_else(|| context.global.smtp_smarthost.clone());
-            key.needed(smarthost, "no global SMTP smarthost set")
+            key.require(smarthost, "no global SMTP smarthost set")
         },
         /// Empty disables authentication. Not a template.
         auth_username: String => |key| key.text_or(&context.global.smtp_auth_username),
@@ -104,7 +104,7 @@ fn decode_headers(fields: &mut Fields<'_>) -> BTreeMap<String, String> {
     let entries = fields.value_of("headers").map(|value| value.entries()).unwrap_or_default();
     let mut headers = BTreeMap::new();
     for (name, value) in entries {
-        let name = canonical(name);
+        let name = canonical_header_name(name);
         let text = if value.is_null() {
             Some(String::new())
         } else {
@@ -119,16 +119,16 @@ fn decode_headers(fields: &mut Fields<'_>) -> BTreeMap<String, String> {
 
 /// Turns `x-foo` into `X-Foo`, like Go's `textproto.CanonicalMIMEHeaderKey`. An invalid header name
 /// is returned unchanged.
-fn canonical(name: &str) -> String {
+fn canonical_header_name(name: &str) -> String {
     let is_token = |byte: u8| byte.is_ascii_alphanumeric() || b"!#$%&'*+-.^_`|~".contains(&byte);
     if !name.bytes().all(is_token) {
         return name.to_owned();
     }
     let mut upper = true;
     let letters = name.chars().map(|letter| {
-        let shown = if upper { letter.to_ascii_uppercase() } else { letter.to_ascii_lowercase() };
+        let cased = if upper { letter.to_ascii_uppercase() } else { letter.to_ascii_lowercase() };
         upper = letter == '-';
-        shown
+        cased
     });
     letters.collect()
 }
@@ -145,7 +145,7 @@ impl ThreadByDate {
                 let message = format!(
                     "conflicting configuration: threading.enabled conflicts with custom {name} header"
                 );
-                fields.fault_at_key("enabled", &message);
+                fields.error_at_value("enabled", &message);
             }
         }
         match by_date.as_deref() {
@@ -153,7 +153,7 @@ impl ThreadByDate {
             Some("none") => Some(Self::None),
             Some(_) => {
                 let message = "threading.thread_by_date must be either 'none' or 'daily'";
-                fields.fault_at_key("thread_by_date", message);
+                fields.error_at_value("thread_by_date", message);
                 None
             }
         }
@@ -165,7 +165,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_of_headers_are_canonical() {
+    fn header_names_are_canonicalized() {
         for (name, expected) in [
             ("x-foo", "X-Foo"),
             ("REFERENCES", "References"),
@@ -173,7 +173,7 @@ mod tests {
             ("a b", "a b"),
             ("x--y", "X--Y"),
         ] {
-            assert_eq!(canonical(name), expected);
+            assert_eq!(canonical_header_name(name), expected);
         }
     }
 }

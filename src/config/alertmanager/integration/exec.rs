@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::Context;
+use super::IntegrationContext;
 use crate::config::alertmanager::settings::Key;
 use crate::config::go_duration::serialize_go_duration;
 use crate::config::secret::Secret;
@@ -12,7 +12,7 @@ use crate::config::yaml::{Decode as _, Value};
 settings! {
     /// Runs a program for each notification, with the webhook JSON on its standard input. Requires
     /// `--notify.allow-exec`.
-    ExecConfig(_context: &Context<'_>) {
+    ExecConfig(_context: &IntegrationContext<'_>) {
         /// The program and its arguments, used without templating or a shell. A relative path with
         /// a slash is resolved against the file's directory. A bare name is looked up in `PATH`.
         command: Vec<String> => command,
@@ -26,7 +26,7 @@ settings! {
             let (name, fields) = (key.name, key.fields);
             let timeout = Key::new(fields, name, "").go_duration(Duration::from_secs(30));
             if timeout == Some(Duration::ZERO) {
-                fields.fault_at_key(name, "a program needs a timeout above zero");
+                fields.error_at_value(name, "a program needs a timeout above zero");
             }
             timeout
         },
@@ -37,17 +37,17 @@ fn command(key: Key<'_, '_>) -> Option<Vec<String>> {
     let items = key.fields.items(key.name);
     let mut command: Vec<String> = key.fields.get_or_default(key.name);
     match (items.first(), command.first_mut()) {
-        (Some(item), Some(program)) if program.contains('/') => *program = joined(item)?,
+        (Some(item), Some(program)) if program.contains('/') => *program = resolve_program(item)?,
         (Some(item), Some(program)) if program.is_empty() => item.fault("the program has no name"),
         (Some(_), Some(_)) => {}
-        _ => key.fields.value().fault_with_help(
+        _ => key.fields.value().error_with_help(
             "missing command in exec config",
             "write the program and its arguments as a list, such as `command: [/usr/local/bin/page, --loud]`",
         ),
     }
     for (item, argument) in items.iter().zip(&command) {
         if argument.contains("{{") {
-            item.fault_with_help(
+            item.error_with_help(
                 "a command is not a template",
                 "the program reads the alerts as JSON from its standard input",
             );
@@ -56,7 +56,7 @@ fn command(key: Key<'_, '_>) -> Option<Vec<String>> {
     Some(command)
 }
 
-fn joined(item: &Value<'_>) -> Option<String> {
-    let path = std::path::PathBuf::decode(&item.joining_paths(true))?;
+fn resolve_program(item: &Value<'_>) -> Option<String> {
+    let path = std::path::PathBuf::decode(&item.resolving_paths(true))?;
     path.into_os_string().into_string().ok()
 }

@@ -1,12 +1,12 @@
 //! `hipchat_configs`, which Alertmanager supported up to 0.20.
 
-use super::Context;
+use super::IntegrationContext;
 use crate::config::alertmanager::settings::template;
 use crate::config::secret::Secret;
 use crate::config::url::ServiceUrl;
 
 settings! {
-    HipChatConfig(context: &Context<'_>) {
+    HipChatConfig(context: &IntegrationContext<'_>) {
         /// Always ends with a slash.
         api_url: ServiceUrl => |key| {
             let url = key.url_or(&context.global.hipchat_api_url, "no global Hipchat API URL set");
@@ -14,7 +14,7 @@ settings! {
         },
         auth_token: Secret => |key| {
             let token = key.fields.get_if_set(key.name).or_else(|| context.global.hipchat_auth_token.clone());
-            key.needed(token, "no global Hipchat Auth Token set")
+            key.require(token, "no global Hipchat Auth Token set")
         },
         room_id: String => |key| key.text("missing room id in Hipchat config"),
         from: String = template("hipchat.default.from"),

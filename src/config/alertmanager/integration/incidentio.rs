@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde::Serializer;
 use serde::ser::SerializeStruct as _;
 
-use super::Context;
+use super::IntegrationContext;
 use crate::config::go_duration::serialize_go_duration;
 use crate::config::http::Source;
 use crate::config::secret::Secret;
@@ -14,21 +14,21 @@ use crate::config::url::ServiceUrl;
 use crate::config::yaml::{Always, always};
 
 settings! {
-    IncidentioConfig(context: &Context<'_>) {
+    IncidentioConfig(context: &IntegrationContext<'_>) {
         /// Not a template.
         #[serde(rename = "", serialize_with = "serialize_url")]
-        url: Source<ServiceUrl> => |key| key.own_source(),
+        url: Source<ServiceUrl> => |key| key.required_source(),
         /// If unset, the HTTP client's `authorization` is used.
         alert_source_token: Option<Source<Secret>> => |mut key| {
             let token = key.source();
             if context.has_local_http && context.is_authorized() && token.is_some() {
-                key.fields.fault_at(
+                key.fields.error_at_keys(
                     &["alert_source_token", "alert_source_token_file"],
                     "cannot specify alert_source_token or alert_source_token_file when using \
                      http_config.authorization",
                 );
             } else if !context.is_authorized() {
-                key.needed(
+                key.require(
                     token.as_ref(),
                     "at least one of alert_source_token, alert_source_token_file or http_config.authorization \
                      must be configured",

@@ -5,14 +5,14 @@ use std::time::Duration;
 
 use serde::Serialize;
 
-use super::Context;
+use super::IntegrationContext;
 use crate::config::alertmanager::settings::{Key, template};
 use crate::config::url::ServiceUrl;
 use crate::config::yaml::NodeKind;
 
 settings! {
     /// Settings for Jira issues.
-    JiraConfig(context: &Context<'_>) {
+    JiraConfig(context: &IntegrationContext<'_>) {
         /// Includes the API path.
         api_url: ServiceUrl => |key| key.url_or(&context.global.jira_api_url, "no global Jira Cloud URL set"),
         /// Not a template.

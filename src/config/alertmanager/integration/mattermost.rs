@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-use super::Context;
+use super::IntegrationContext;
 use super::slack::SlackField;
 use crate::config::alertmanager::settings::template;
 use crate::config::http::Source;
 use crate::config::url::SecretUrl;
 
 settings! {
-    MattermostConfig(context: &Context<'_>) {
+    MattermostConfig(context: &IntegrationContext<'_>) {
         webhook_url: Source<SecretUrl> => |key| key.source_or(
             &context.global.mattermost_webhook_url,
             "missing webhook_url or webhook_url_file on mattermost_config",

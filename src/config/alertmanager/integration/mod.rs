@@ -44,7 +44,7 @@ use crate::config::http::{Authentication, HttpClientConfig};
 use crate::config::yaml::Fields;
 
 /// The settings that an integration inherits.
-pub(in crate::config) struct Context<'g> {
+pub(in crate::config) struct IntegrationContext<'g> {
     pub(super) global: &'g GlobalConfig,
     /// Whether the integration has an `http_config` of its own.
     pub(super) has_local_http: bool,
@@ -52,7 +52,7 @@ pub(in crate::config) struct Context<'g> {
     pub(super) http: HttpClientConfig,
 }
 
-impl Context<'_> {
+impl IntegrationContext<'_> {
     /// Returns true if the HTTP client sends a static `Authorization` header.
     fn is_authorized(&self) -> bool {
         matches!(self.http.authentication, Some(Authentication::Authorization(_)))
@@ -60,7 +60,7 @@ impl Context<'_> {
 }
 
 /// A kind of integration.
-pub(super) struct Kind {
+pub(super) struct IntegrationKind {
     /// The name in metrics and in the notification log.
     pub(super) name: &'static str,
     /// The key of a receiver that lists integrations of this kind.
@@ -69,7 +69,7 @@ pub(super) struct Kind {
     pub(super) send_resolved: bool,
     /// Whether this kind accepts `http_config`.
     pub(super) has_http: bool,
-    pub(super) decode: fn(&mut Fields<'_>, &mut Context<'_>) -> Option<Integration>,
+    pub(super) decode: fn(&mut Fields<'_>, &mut IntegrationContext<'_>) -> Option<Integration>,
 }
 
 /// Declares the kinds, in the order in which Alertmanager builds them.
@@ -87,7 +87,7 @@ macro_rules! kinds {
             )*
         }
 
-        pub(super) const KINDS: &[Kind] = &[$(Kind {
+        pub(super) const KINDS: &[IntegrationKind] = &[$(IntegrationKind {
             name: $name,
             key: concat!($name, "_configs"),
             send_resolved: $send_resolved,

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use super::Context;
+use super::IntegrationContext;
 use crate::config::alertmanager::settings::template;
 use crate::config::http::Source;
 use crate::config::secret::Secret;
 use crate::config::url::ServiceUrl;
 
 settings! {
-    OpsGenieConfig(context: &Context<'_>) {
+    OpsGenieConfig(context: &IntegrationContext<'_>) {
         /// Overrides the global key, whether inline or from a file.
         api_key: Source<Secret> => |key| key.source_or(
             &context.global.opsgenie_api_key,
@@ -55,7 +55,7 @@ settings! {
             let known = ["team", "teams", "user", "escalation", "schedule"];
             if !kind.contains("{{") && !known.contains(&kind.to_lowercase().as_str()) {
                 let message = "type does not match valid options ^(team|teams|user|escalation|schedule)$";
-                key.fields.fault_at_key(key.name, message);
+                key.fields.error_at_value(key.name, message);
             }
             Some(kind)
         },

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde::Serialize;
 
-use super::Context;
+use super::IntegrationContext;
 use crate::config::alertmanager::settings::{Key, template};
 use crate::config::go_duration::serialize_go_duration;
 use crate::config::http::Source;
@@ -14,7 +14,7 @@ use crate::config::url::ServiceUrl;
 
 settings! {
     /// Settings for the PagerDuty Events API.
-    PagerdutyConfig(context: &Context<'_>) {
+    PagerdutyConfig(context: &IntegrationContext<'_>) {
         /// Also selects the API version.
         #[serde(rename = "")]
         key: PagerdutyKey => PagerdutyKey::decode,

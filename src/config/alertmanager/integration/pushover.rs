@@ -2,16 +2,16 @@
 
 use std::time::Duration;
 
-use super::Context;
+use super::IntegrationContext;
 use crate::config::alertmanager::settings::template;
 use crate::config::go_duration::serialize_go_duration_if_set;
 use crate::config::http::Source;
 use crate::config::secret::Secret;
 
 settings! {
-    PushoverConfig(_context: &Context<'_>) {
-        user_key: Source<Secret> => |key| key.own_source(),
-        token: Source<Secret> => |key| key.own_source(),
+    PushoverConfig(_context: &IntegrationContext<'_>) {
+        user_key: Source<Secret> => |key| key.required_source(),
+        token: Source<Secret> => |key| key.required_source(),
         title: String = template("pushover.default.title"),
         /// HTML-escaped if `html` is set.
         message: String = template("pushover.default.message"),
@@ -33,7 +33,7 @@ settings! {
         monospace: bool => |key| {
             let monospace = key.fields.get_or_default(key.name);
             if monospace && html == Some(true) {
-                key.fields.fault_at_key(key.name, "at most one of monospace & html must be configured");
+                key.fields.error_at_value(key.name, "at most one of monospace & html must be configured");
             }
             Some(monospace)
         },

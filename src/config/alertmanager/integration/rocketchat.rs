@@ -1,6 +1,6 @@
 //! `rocketchat_configs`.
 
-use super::Context;
+use super::IntegrationContext;
 use crate::config::alertmanager::settings::template;
 use crate::config::http::Source;
 use crate::config::secret::Secret;
@@ -8,7 +8,7 @@ use crate::config::url::ServiceUrl;
 use crate::config::yaml::always;
 
 settings! {
-    RocketchatConfig(context: &Context<'_>) {
+    RocketchatConfig(context: &IntegrationContext<'_>) {
         api_url: ServiceUrl => |key| key.url_or(&context.global.rocketchat_api_url, "no global Rocketchat URL set"),
         /// Overrides the global token ID, whether inline or from a file.
         token_id: Source<Secret> => |key| key.source_or(

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde::Serialize;
 
-use super::Context;
+use super::IntegrationContext;
 use crate::config::alertmanager::settings::{Key, template};
 use crate::config::go_duration::serialize_go_duration;
 use crate::config::http::{Authentication, Authorization, Source};
@@ -16,7 +16,7 @@ use crate::config::yaml::always;
 const POST_MESSAGE: &str = "https://slack.com/api/chat.postMessage";
 
 settings! {
-    SlackConfig(context: &mut Context<'_>) {
+    SlackConfig(context: &mut IntegrationContext<'_>) {
         #[serde(rename = "")]
         target: SlackTarget => |key| SlackTarget::decode(key, context),
         channel: String,
@@ -53,7 +53,7 @@ settings! {
             if updates && !can_update {
                 let message = "update_message can only be used with bot tokens. api_url must be set to \
                                https://slack.com/api/chat.postMessage";
-                key.fields.fault_at_key(key.name, message);
+                key.fields.error_at_value(key.name, message);
             }
             Some(updates)
         },
@@ -76,24 +76,24 @@ pub struct SlackTarget {
 }
 
 impl SlackTarget {
-    fn decode(key: Key<'_, '_>, context: &mut Context<'_>) -> Option<Self> {
+    fn decode(key: Key<'_, '_>, context: &mut IntegrationContext<'_>) -> Option<Self> {
         let (fields, global) = (key.fields, context.global);
         let own_url: Option<Source<SecretUrl>> =
             Key::new(fields, "api_url", "api_url_file").source();
         let own_token: Option<Source<Secret>> =
-            Key::new(fields, "app_token", "app_token_file").joined_source();
+            Key::new(fields, "app_token", "app_token_file").resolved_source();
         if own_url.is_some() && own_token.is_some() {
-            fields.fault_at(
+            fields.error_at_keys(
                 &["app_token", "app_token_file"],
                 "at most one of api_url/api_url_file & app_token/app_token_file must be configured",
             );
         }
         let app_url = Key::new(fields, "app_url", "")
             .url_or(&global.slack_app_url, "no global Slack App URL set");
-        let takes_global_token =
+        let inherits_token =
             own_url.is_none() && !(context.has_local_http && context.is_authorized());
         let app_token =
-            own_token.or_else(|| global.slack_app_token.clone().filter(|_| takes_global_token));
+            own_token.or_else(|| global.slack_app_token.clone().filter(|_| inherits_token));
         let api_url = own_url.or_else(|| global.slack_api_url.clone());
         let Some(token) = app_token else {
             // A key that is present but invalid has already been reported.

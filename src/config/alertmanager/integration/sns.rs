@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 
 use serde::Serializer;
 
-use super::Context;
+use super::IntegrationContext;
 use crate::config::alertmanager::settings::template;
 use crate::config::http::SigV4Config;
 use crate::config::yaml::always;
 
 settings! {
     /// Settings for Amazon SNS.
-    SnsConfig(_context: &Context<'_>) {
+    SnsConfig(_context: &IntegrationContext<'_>) {
         /// Empty means the region's endpoint.
         api_url: String,
         #[serde(serialize_with = "serialize_sigv4")]

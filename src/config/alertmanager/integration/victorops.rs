@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::Context;
+use super::IntegrationContext;
 use crate::config::alertmanager::settings::template;
 use crate::config::http::Source;
 use crate::config::secret::Secret;
@@ -10,7 +10,7 @@ use crate::config::url::ServiceUrl;
 use crate::config::yaml::always;
 
 settings! {
-    VictorOpsConfig(context: &Context<'_>) {
+    VictorOpsConfig(context: &IntegrationContext<'_>) {
         /// Overrides the global key, whether inline or from a file. Not a template.
         api_key: Source<Secret> => |key| {
             key.source_or(&context.global.victorops_api_key, "no global VictorOps API Key set")

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::Context;
+use super::IntegrationContext;
 use crate::config::alertmanager::settings::Key;
 use crate::config::go_duration::serialize_go_duration;
 use crate::config::http::Source;
@@ -13,10 +13,10 @@ use crate::config::yaml::{Decode, Fields, Value, always};
 
 settings! {
     /// Settings for a generic webhook.
-    WebhookConfig(_context: &Context<'_>) {
+    WebhookConfig(_context: &IntegrationContext<'_>) {
         /// Validated at load time unless it contains `{{`.
         #[serde(serialize_with = "always")]
-        url: Source<Secret> => |key| match key.own_source()? {
+        url: Source<Secret> => |key| match key.required_source()? {
             Source::Inline(TemplateUrl(url)) => Some(Source::Inline(url)),
             Source::File(file) => Some(Source::File(file)),
         },
@@ -129,7 +129,7 @@ impl Decode for WebhookPreset {
         let preset = Self::ALL.into_iter().find(|preset| preset.name() == name);
         if preset.is_none() {
             let known = Self::ALL.map(Self::name).join(", ");
-            value.fault_with_help(format!("unknown preset {name:?}"), format!("known are {known}"));
+            value.error_with_help(format!("unknown preset {name:?}"), format!("known are {known}"));
         }
         preset
     }
@@ -189,7 +189,7 @@ impl WebhookRequest {
             let signed = WebhookPreset::ALL.into_iter().filter(|preset| preset.is_signed());
             let signed = signed.map(WebhookPreset::name).collect::<Vec<_>>().join(" or ");
             let message = format!("a secret signs nothing without preset {signed}");
-            fields.fault_at(&["secret", "secret_file"], &message);
+            fields.error_at_keys(&["secret", "secret_file"], &message);
         }
         let text: Option<String> = fields.pointer("body", None);
         let form: Option<BTreeMap<String, Secret>> = fields.pointer("form", None);
@@ -199,7 +199,7 @@ impl WebhookRequest {
         );
         let method = fields.text("method");
         if method.as_deref().is_some_and(|method| !is_token(method)) {
-            fields.fault_at_key("method", "a method is one word, such as PUT");
+            fields.error_at_value("method", "a method is one word, such as PUT");
         }
         Self {
             preset,
@@ -220,7 +220,7 @@ fn decode_headers(fields: &mut Fields<'_>) -> BTreeMap<String, Secret> {
             RESERVED_HEADERS.iter().find(|(reserved, _)| name.eq_ignore_ascii_case(reserved));
         match reserved {
             Some((_, help)) => {
-                value.key_fault_with_help(format!("header {name:?} cannot be set here"), *help);
+                value.key_error_with_help(format!("header {name:?} cannot be set here"), *help);
             }
             None if !is_token(name) => value.key_fault(format!("{name:?} is no name of a header")),
             None => {}

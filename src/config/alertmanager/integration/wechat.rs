@@ -1,20 +1,20 @@
 //! `wechat_configs`.
 
-use super::Context;
+use super::IntegrationContext;
 use crate::config::alertmanager::settings::template;
 use crate::config::http::Source;
 use crate::config::secret::Secret;
 use crate::config::url::ServiceUrl;
 
 settings! {
-    WechatConfig(context: &Context<'_>) {
+    WechatConfig(context: &IntegrationContext<'_>) {
         api_secret: Source<Secret> => |key| key.source_or(
             &context.global.wechat_api_secret,
             "no global Wechat Api Secret set either inline or in a file",
         ),
         corp_id: String => |key| {
             let id = key.fields.text(key.name).or_else(|| Some(context.global.wechat_api_corp_id.clone()));
-            key.needed(id.filter(|id| !id.is_empty()), "no global Wechat CorpID set")
+            key.require(id.filter(|id| !id.is_empty()), "no global Wechat CorpID set")
         },
         message: String = template("wechat.default.message"),
         /// Always ends with a slash.
@@ -32,7 +32,7 @@ settings! {
             if !matches!(kind.as_str(), "text" | "markdown") {
                 let message =
                     format!("weChat message type {kind:?} does not match valid options ^(text|markdown)$");
-                key.fields.fault_at_key(key.name, &message);
+                key.fields.error_at_value(key.name, &message);
             }
             Some(kind)
         },
