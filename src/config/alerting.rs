@@ -29,7 +29,7 @@ pub struct AlertmanagerConfig {
     /// `path_prefix` as written, empty by default; goes into `__alerts_path__` of each target.
     pub path_prefix: String,
     /// `timeout` for one request, including the response. Defaults to 10s.
-    #[serde(serialize_with = "super::discovery::serialize_duration")]
+    #[serde(serialize_with = "super::duration::serialize_duration")]
     pub timeout: Duration,
     /// `relabel_configs`: run over each discovered target.
     pub relabel_configs: RelabelConfigs,

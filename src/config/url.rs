@@ -177,6 +177,20 @@ impl Serialize for SecretUrl {
     }
 }
 
+impl Decode for Url {
+    fn decode(value: &Value<'_>) -> Option<Self> {
+        let text = String::decode(value)?;
+        match Self::parse(&text) {
+            Ok(url) => Some(url),
+            Err(error) => {
+                // Do not quote the value: a URL may contain a password.
+                value.secret_fault(format!("not a URL: {error}"));
+                None
+            }
+        }
+    }
+}
+
 impl Decode for SecretUrl {
     fn decode(value: &Value<'_>) -> Option<Self> {
         let url = Self::new(&String::decode(value)?);

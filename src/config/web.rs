@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use super::duration::GoDuration;
 use super::error::{ConfigError, read_file};
-use super::go_duration::GoDuration;
 use super::http::{Source, TlsVersion};
 use super::position::Position;
 use super::secret::Secret;

@@ -140,6 +140,34 @@ pub fn parse_go_duration(text: &str) -> Option<Duration> {
     (total <= i64::MAX as u64).then(|| Duration::from_nanos(total))
 }
 
+/// Formats nanoseconds like Go's `Duration.String`: `1h2m3.5s`, `1.5µs`, `0s`.
+#[must_use]
+pub fn format_go_duration(nanos: i64) -> String {
+    const MINUTE: u64 = 60_000_000_000;
+    let sign = if nanos < 0 { "-" } else { "" };
+    match nanos.unsigned_abs() {
+        0 => "0s".to_owned(),
+        nanos @ 1..1_000 => format!("{sign}{nanos}ns"),
+        nanos @ 1_000..1_000_000 => format!("{sign}{}µs", decimal(nanos, 3)),
+        nanos @ 1_000_000..1_000_000_000 => format!("{sign}{}ms", decimal(nanos, 6)),
+        nanos => {
+            let seconds = decimal(nanos % MINUTE, 9);
+            match (nanos / MINUTE / 60, nanos / MINUTE % 60) {
+                (0, 0) => format!("{sign}{seconds}s"),
+                (0, minutes) => format!("{sign}{minutes}m{seconds}s"),
+                (hours, minutes) => format!("{sign}{hours}h{minutes}m{seconds}s"),
+            }
+        }
+    }
+}
+
+/// Formats `value` / 10^`digits` without trailing zeros.
+fn decimal(value: u64, digits: usize) -> String {
+    let unit = 10_u64.pow(digits as u32);
+    let text = format!("{}.{:0digits$}", value / unit, value % unit);
+    text.trim_end_matches('0').trim_end_matches('.').to_owned()
+}
+
 /// Converts a decimal number of `unit`s to nanoseconds, rounding down.
 fn scaled(number: &str, unit: u64) -> Option<u64> {
     let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));

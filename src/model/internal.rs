@@ -6,7 +6,8 @@ pub use super::change::{
     RejectedAlert, Sequence, Suppression,
 };
 pub use super::duration::{
-    DurationError, format_duration, parse_flag_duration, parse_go_duration, parse_positive_duration,
+    DurationError, format_duration, format_go_duration, parse_flag_duration, parse_go_duration,
+    parse_positive_duration,
 };
 pub use super::endpoint::{Endpoint, EndpointError};
 pub use super::fingerprint::Fingerprint;

@@ -3,8 +3,8 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use super::route::serialize_duration;
 use super::settings::Key;
+use crate::config::duration::serialize_optional_duration;
 use crate::config::http::HttpClientConfig;
 use crate::config::url::SecretUrl;
 use crate::config::yaml::{Decode, Fields};
@@ -36,14 +36,14 @@ settings! {
             Some(key.fields.block(key.name, HttpClientConfig::decode))
         },
         /// The timeout for one request. Defaults to 10s.
-        #[serde(serialize_with = "serialize_duration")]
+        #[serde(serialize_with = "serialize_optional_duration")]
         timeout: Option<Duration> => not_zero,
         /// The maximum number of concurrent requests. Defaults to 4.
         workers: Option<u64> => not_zero,
         /// The maximum number of attempts per event. Defaults to 3.
         max_retries: Option<u64> => not_zero,
         /// The delay before the first retry, doubled for each later one. Defaults to 500ms.
-        #[serde(serialize_with = "serialize_duration")]
+        #[serde(serialize_with = "serialize_optional_duration")]
         retry_backoff: Option<Duration> => not_zero,
         /// Whether events are sent in batches, as a JSON array.
         batch: bool,
@@ -52,7 +52,7 @@ settings! {
         /// The size limit for a batch's JSON. Defaults to 1 MiB.
         batch_max_bytes: Option<u64> => not_zero,
         /// How long a batch waits for more events. Defaults to 100ms.
-        #[serde(serialize_with = "serialize_duration")]
+        #[serde(serialize_with = "serialize_optional_duration")]
         batch_flush_interval: Option<Duration> => not_zero,
     }
 }

@@ -16,7 +16,7 @@ settings! {
     /// is an error for any integration that needs it.
     GlobalConfig {
         /// How long an alert without `endsAt` keeps firing after it was last received.
-        #[serde(serialize_with = "crate::config::discovery::serialize_duration")]
+        #[serde(serialize_with = "crate::config::duration::serialize_duration")]
         resolve_timeout: Duration = Duration::from_secs(300),
         /// The default HTTP client settings for integrations.
         http_config: HttpClientConfig => |key| {

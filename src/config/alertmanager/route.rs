@@ -7,9 +7,10 @@ use serde::{Serialize, Serializer};
 use smol_str::SmolStr;
 
 use super::matchers::ConfiguredMatchers;
+use crate::config::duration::serialize_optional_duration;
 use crate::config::position::Position;
 use crate::config::yaml::{Decode, Fields, Value};
-use crate::model::{GroupBy, MatcherMode, Matchers, format_duration};
+use crate::model::{GroupBy, MatcherMode, Matchers};
 
 /// A node of the routing tree. Fields that are `None` are inherited from the parent, or take
 /// Alertmanager's defaults at the root.
@@ -36,13 +37,13 @@ pub struct RouteConfig {
     /// `routes`, in matching order.
     pub routes: Vec<Self>,
     /// `group_wait`. Defaults to 30s.
-    #[serde(serialize_with = "serialize_duration")]
+    #[serde(serialize_with = "serialize_optional_duration")]
     pub group_wait: Option<Duration>,
     /// `group_interval`, never zero. Defaults to 5m.
-    #[serde(serialize_with = "serialize_duration")]
+    #[serde(serialize_with = "serialize_optional_duration")]
     pub group_interval: Option<Duration>,
     /// `repeat_interval`, never zero. Defaults to 4h.
-    #[serde(serialize_with = "serialize_duration")]
+    #[serde(serialize_with = "serialize_optional_duration")]
     pub repeat_interval: Option<Duration>,
     /// `labels`, merged with those of the parents; the values are templates.
     pub labels: BTreeMap<String, String>,
@@ -75,13 +76,6 @@ fn serialize_group_by<S: Serializer>(
         GroupBy::Labels(labels) => labels.iter().map(SmolStr::as_str).collect(),
     });
     labels.serialize(serializer)
-}
-
-pub(super) fn serialize_duration<S: Serializer>(
-    duration: &Option<Duration>,
-    serializer: S,
-) -> Result<S::Ok, S::Error> {
-    duration.map(format_duration).serialize(serializer)
 }
 
 /// Lookups for the receiver and interval names that routes may refer to.

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::config::go_duration::GoDuration;
+use crate::config::duration::GoDuration;
 use crate::config::http::Source;
 use crate::config::url::ServiceUrl;
 use crate::config::yaml::{Decode, Fields};

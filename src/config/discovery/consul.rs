@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde::Serialize;
 
-use super::{refresh_interval, serialize_duration};
+use crate::config::duration::{refresh_interval, serialize_duration};
 use crate::config::http::{Authentication, BasicAuth, HttpClientConfig, Source};
 use crate::config::position::Position;
 use crate::config::secret::Secret;

@@ -7,7 +7,6 @@ use std::time::Duration;
 use super::value::Value;
 use crate::config::paths::resolve_path;
 use crate::config::secret::Secret;
-use crate::config::url::Url;
 use crate::model::parse_duration;
 
 /// A type that can be decoded from a YAML value.
@@ -155,20 +154,6 @@ impl Decode for f64 {
 
     fn null() -> Option<Self> {
         Some(0.0)
-    }
-}
-
-impl Decode for Url {
-    fn decode(value: &Value<'_>) -> Option<Self> {
-        let text = String::decode(value)?;
-        match Self::parse(&text) {
-            Ok(url) => Some(url),
-            Err(error) => {
-                // Do not quote the value: a URL may contain a password.
-                value.secret_fault(format!("not a URL: {error}"));
-                None
-            }
-        }
     }
 }
 

@@ -3,7 +3,7 @@
 use serde::Serialize;
 
 use super::scalar::Scalar;
-use super::shown::{OutputNode, to_tree};
+use super::serialize::{OutputNode, to_tree};
 use crate::model::{quote, unicode::is_print};
 
 /// Prints a value as YAML. If serialization fails, returns a YAML comment with the error.

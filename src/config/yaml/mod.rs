@@ -15,10 +15,10 @@
 mod decode;
 mod emit;
 mod fields;
-mod foreign;
 mod node;
 mod scalar;
-mod shown;
+mod serialize;
+mod untrusted;
 mod value;
 
 #[cfg(test)]
@@ -27,10 +27,10 @@ mod tests;
 pub use decode::Decode;
 pub use emit::to_yaml;
 pub use fields::{Fields, known_keys};
-pub use foreign::reinterpret;
 #[cfg(feature = "internals")]
 pub use node::parse;
 pub use node::{MAX_FILE_BYTES, NodeKind};
 pub use scalar::Scalar;
-pub use shown::{Always, always};
+pub use serialize::{Always, always};
+pub use untrusted::reinterpret;
 pub use value::{Value, read, read_with_warnings};

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
 
 use super::ApiTime;
-use super::alerts::{RequestError, decode};
+use super::request::{RequestError, decode};
 use crate::model::{MatchType, Silence, SilenceMatcher, Timestamp};
 
 /// Labels or annotations.
@@ -151,7 +151,7 @@ pub struct PostableSilence {
     /// The matchers that select the silenced alerts.
     #[serde(
         default,
-        deserialize_with = "super::alerts::list",
+        deserialize_with = "super::request::list",
         skip_serializing_if = "Option::is_none"
     )]
     pub matchers: Option<Vec<PostableMatcher>>,

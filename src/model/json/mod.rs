@@ -2,20 +2,23 @@
 
 mod alerts;
 mod api_v2;
+mod encode;
+mod fast_path;
 mod go;
-mod plain;
+mod posted;
+mod request;
 mod time;
 
 #[cfg(test)]
 mod tests;
 
-#[cfg(test)]
-use alerts::PostedAlert;
-pub use alerts::{RequestError, decode_alerts, push_alert, push_alert_end, push_alerts};
+pub use alerts::decode_alerts;
 pub use api_v2::{
     AlertStatus, AlertmanagerConfig, AlertmanagerStatus, ApiLabelSet, ApiMatcher, ClusterStatus,
     GettableAlert, GettableSilence, PeerStatus, PostableAlert, PostableMatcher, PostableSilence,
     ReceiverReference, SilenceStatus, VersionInfo, decode_silence,
 };
+pub use encode::{push_alert, push_alert_end, push_alerts};
 pub use go::{LONGEST_ESCAPE, escaped_len, push_json, push_labels, push_text, write_json};
+pub use request::RequestError;
 pub use time::{ApiTime, Rfc3339Error};

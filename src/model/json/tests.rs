@@ -1,6 +1,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::posted::PostedAlert;
 use super::*;
 use crate::model::{Alert, LabelSet, MatcherMode, Silence, Timestamp};
 

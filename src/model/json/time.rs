@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use super::alerts::Text;
+use super::request::Text;
 use crate::model::{TimeError, Timestamp};
 
 /// A timestamp with its UTC offset. Alertmanager keeps the offset that a client sent and uses its

@@ -1,7 +1,6 @@
 //! The classic grammar (Alertmanager's `pkg/labels`): lenient about values, strict about names.
 
-use super::parse::RawMatcher;
-use super::{MatchType, MatcherError};
+use super::syntax::{MatchType, MatcherError, RawMatcher};
 
 /// Parses a list. A leading and a trailing brace are stripped independently. Commas inside double
 /// quotes do not separate matchers.

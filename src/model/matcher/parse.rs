@@ -1,12 +1,9 @@
 //! Matcher modes, and the fallback from the UTF-8 grammar to the classic one.
 
-use super::{MatchType, Matcher, Matchers, classic, utf8};
+use super::matchers::{Matcher, Matchers};
+use super::syntax::{MatcherError, RawMatcher};
+use super::{classic, utf8};
 use crate::model::{Allowance, RegexError, is_legacy_label_name};
-
-/// A matcher syntax error. The messages match Alertmanager's.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{0}")]
-pub struct MatcherError(pub(super) String);
 
 /// Selects the matcher grammar and the valid label names (`--enable-feature`).
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -153,12 +150,16 @@ impl MatcherMode {
     }
 }
 
-/// A parsed matcher whose regex has not been compiled yet.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct RawMatcher {
-    pub(super) kind: MatchType,
-    pub(super) name: String,
-    pub(super) value: String,
+impl Matchers {
+    /// Like [`Self::passes_filter`], for labels formatted by
+    /// [`format_label_set`](crate::model::format_label_set).
+    #[must_use]
+    pub fn passes_written(&self, labels: &str) -> bool {
+        let Ok(labels) = MatcherMode::default().parse_list(labels) else { return false };
+        self.passes_filter(
+            &labels.value.iter().map(|label| (label.name(), label.value())).collect(),
+        )
+    }
 }
 
 type Compile<'a> = &'a mut dyn FnMut(&RawMatcher) -> Result<Matcher, RegexError>;

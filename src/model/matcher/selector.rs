@@ -1,7 +1,8 @@
 //! Alert selectors in command arguments: `DiskFull`, `team=db` or PromQL-style
 //! `DiskFull{team="db"}`.
 
-use super::{Matcher, MatcherError, MatcherMode};
+use super::syntax::MatcherError;
+use super::{Matcher, MatcherMode};
 use crate::model::quote;
 
 /// Parses one argument. With `may_be_name`, a string without an operator is an alert's name.

@@ -1,4 +1,6 @@
+use super::syntax::MatcherError;
 use super::*;
+use crate::model::LabelSet;
 
 const CLASSIC: MatcherMode = MatcherMode::Classic;
 const UTF8: MatcherMode = MatcherMode::Utf8Strict;

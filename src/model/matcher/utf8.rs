@@ -5,8 +5,7 @@
 //! matcher = text ( "=" | "!=" | "=~" | "!~" ) text                text is Go-quoted or bare
 //! ```
 
-use super::parse::RawMatcher;
-use super::{MatchType, MatcherError, is_reserved};
+use super::syntax::{MatchType, MatcherError, RawMatcher, is_reserved};
 use crate::model::unquote;
 
 const NO_CLOSE_BRACE: &str = "expected close brace";

@@ -2,8 +2,10 @@
 
 use smol_str::SmolStr;
 
-use super::{NameValidation, RelabelAction, RelabelConfig};
+use super::config::{NameValidation, RelabelAction, RelabelConfig, RelabelError};
 use crate::model::{LabelSet, LabelSetBuilder, Regex, Replacement};
+
+const DEFAULT_REGEX: &str = "(.*)";
 
 /// A validated and compiled rule.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -59,8 +61,22 @@ pub fn relabel_builder(rules: &[RelabelRule], labels: &mut LabelSetBuilder) -> O
     rules.iter().position(|rule| !rule.apply(labels))
 }
 
+impl RelabelConfig {
+    /// Validates and compiles the rule. The first error is the one that Prometheus would report.
+    pub fn compile(&self, names: NameValidation) -> Result<RelabelRule, RelabelError> {
+        let action = self.action.ok_or(RelabelError::NoAction)?;
+        self.check_target(action, names)?;
+        self.check_unused_fields(action)?;
+        let regex = match &self.regex {
+            Some(regex) => regex.clone(),
+            None => Regex::relabel(DEFAULT_REGEX)?,
+        };
+        Ok(RelabelRule::new(self, action, regex, names))
+    }
+}
+
 impl RelabelRule {
-    pub(super) fn new(
+    fn new(
         config: &RelabelConfig,
         action: RelabelAction,
         regex: Regex,

@@ -9,7 +9,7 @@ use smol_str::SmolStr;
 
 use super::nflogpb::{DataValue, Entry, MeshEntry, Receiver, ReceiverDataValue};
 use super::silencepb::{self, MatcherSet, MatcherType, MeshSilence};
-use super::{EntriesError, WireTime, time_or_epoch};
+use super::wire::{EntriesError, WireTime, time_or_epoch};
 use crate::model::{
     ACKNOWLEDGEMENT, IntegrationId, LogEntry, LogKey, MatchType, NotifiedBy, ReceiverData,
     ReceiverValue, Silence, SilenceMatcher, Timestamp,

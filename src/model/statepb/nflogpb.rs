@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::WireTime;
+use super::wire::WireTime;
 
 /// Identifies one integration of one receiver.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, prost::Message)]

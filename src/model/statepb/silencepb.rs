@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::WireTime;
+use super::wire::WireTime;
 
 /// One matcher of a silence.
 #[derive(Clone, PartialEq, Eq, prost::Message)]

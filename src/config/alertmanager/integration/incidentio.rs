@@ -7,7 +7,7 @@ use serde::Serializer;
 use serde::ser::SerializeStruct as _;
 
 use super::IntegrationContext;
-use crate::config::go_duration::serialize_go_duration;
+use crate::config::duration::serialize_go_duration;
 use crate::config::http::Source;
 use crate::config::secret::Secret;
 use crate::config::url::ServiceUrl;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::IntegrationContext;
 use crate::config::alertmanager::settings::template;
-use crate::config::go_duration::serialize_go_duration_if_set;
+use crate::config::duration::serialize_go_duration_if_set;
 use crate::config::http::Source;
 use crate::config::secret::Secret;
 

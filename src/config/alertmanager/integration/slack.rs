@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use super::IntegrationContext;
 use crate::config::alertmanager::settings::{Key, template};
-use crate::config::go_duration::serialize_go_duration;
+use crate::config::duration::serialize_go_duration;
 use crate::config::http::{Authentication, Authorization, Source};
 use crate::config::secret::Secret;
 use crate::config::url::{SecretUrl, ServiceUrl};

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::IntegrationContext;
 use crate::config::alertmanager::settings::Key;
-use crate::config::go_duration::serialize_go_duration;
+use crate::config::duration::serialize_go_duration;
 use crate::config::http::Source;
 use crate::config::secret::Secret;
 use crate::config::url::ServiceUrl;

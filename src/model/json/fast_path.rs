@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use memchr::memchr2;
 
-use super::alerts::{MAX_ALERTS, MAX_FIELD_BYTES, PostedAlert, is_uri};
+use super::posted::{MAX_ALERTS, MAX_FIELD_BYTES, PostedAlert, is_uri};
 use crate::model::labels::SortedLabels;
 use crate::model::{LabelSet, Timestamp};
 
@@ -226,55 +226,5 @@ fn find_quote_or_backslash(bytes: &[u8]) -> Option<usize> {
     match equal(b'"') | equal(b'\\') {
         0 => memchr2(b'"', b'\\', bytes),
         found => Some(found.trailing_zeros() as usize / 8),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::super::alerts::decode_general;
-    use super::decode;
-
-    const BODY: &str = concat!(
-        r#"[{"annotations":{"a":"","b":"\"é\n"},"endsAt":"2026-01-02T03:04:05.678Z","startsAt":"0001-01-01T00:00:00Z","#,
-        r#""generatorURL":"h:/\u0026","labels":{"a":"1","b":"2","c":"3"}},{"labels":{"a":"11","b":"2"},"#,
-        r#""endsAt":"2026-01-02T03:04:05.678Z","annotations":{"a":"","b":"\"é\n"},"generatorURL":"h:/\u0026"},"#,
-        r#"{"labels":{"a":"1","b":"2","c":"3"}},{"labels":{},"annotations":{"a":""}}]"#
-    );
-
-    #[test]
-    fn agrees_with_the_general_decoder() {
-        assert_eq!(decode(BODY.as_bytes()), Some(decode_general(BODY.as_bytes()).unwrap()));
-        let long = "x".repeat(70_000);
-        let pieces = [
-            "",
-            " ",
-            "\n",
-            "\"",
-            "\\",
-            ",",
-            ":",
-            "{",
-            "}",
-            "]",
-            "a",
-            "c",
-            "0",
-            r"\ud800",
-            r#","labels":{}"#,
-            &long,
-        ];
-        let mut read = 0;
-        for (offset, letter) in BODY.char_indices() {
-            for (piece, removed) in
-                pieces.iter().flat_map(|piece| [(piece, 0), (piece, letter.len_utf8())])
-            {
-                let body = [&BODY[..offset], piece, &BODY[offset + removed..]].concat();
-                if let Some(alerts) = decode(body.as_bytes()) {
-                    assert_eq!(Ok(alerts), decode_general(body.as_bytes()), "{body}");
-                    read += 1;
-                }
-            }
-        }
-        assert!(read > BODY.len(), "{read}");
     }
 }

@@ -12,6 +12,7 @@ use serde::Serialize;
 pub use self::consul::ConsulSdConfig;
 pub use self::kubernetes::{AttachMetadata, KubernetesAccess, KubernetesRole, KubernetesSdConfig};
 
+use super::duration::{refresh_interval, serialize_duration};
 use super::http::HttpClientConfig;
 use super::position::Position;
 use super::url::Url;
@@ -236,15 +237,6 @@ fn decode_labels(value: &Value<'_>) -> LabelSet {
     entries.collect()
 }
 
-/// Decodes `refresh_interval`, which must not be zero.
-fn refresh_interval(fields: &mut Fields<'_>, default: Duration) -> Duration {
-    let interval = fields.get_or("refresh_interval", default);
-    if interval.is_zero() {
-        fields.error_at_value("refresh_interval", "must be greater than 0");
-    }
-    interval
-}
-
 impl FileSdConfig {
     fn decode(fields: &mut Fields<'_>) -> Option<Self> {
         let patterns = fields.items("files");
@@ -341,12 +333,4 @@ fn serialize_labels<S: serde::Serializer>(
     serializer: S,
 ) -> Result<S::Ok, S::Error> {
     serializer.collect_map(labels)
-}
-
-/// Serializes a duration in Prometheus syntax.
-pub(super) fn serialize_duration<S: serde::Serializer>(
-    duration: &Duration,
-    serializer: S,
-) -> Result<S::Ok, S::Error> {
-    serializer.serialize_str(&crate::model::format_duration(*duration))
 }

@@ -1,0 +1,181 @@
+//! Decoding that all request bodies share: errors, lenient Unicode and size limits.
+
+use std::borrow::Cow;
+use std::fmt;
+use std::marker::PhantomData;
+
+use serde::de::{DeserializeOwned, Deserializer, Error as _, MapAccess, SeqAccess, Visitor};
+use serde::{Deserialize, Serialize};
+
+use super::go::push_json;
+
+/// The limit for the fields of an object and the elements of a list, which take far more space in
+/// memory than in a request. This many labels would exceed the size limit anyway.
+const MAX_ELEMENTS: usize = 100_000;
+
+/// An error that rejects the whole request, in the format of Alertmanager's go-openapi layer.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error, Serialize)]
+#[error("{message}")]
+pub struct RequestError {
+    #[serde(skip)]
+    pub status: u16,
+    /// The `code` field of the response body.
+    pub code: u16,
+    /// The `message` field of the response body.
+    pub message: String,
+}
+
+impl RequestError {
+    #[must_use]
+    pub fn to_json(&self) -> Vec<u8> {
+        let mut json = Vec::new();
+        push_json(self, &mut json);
+        json
+    }
+
+    /// A required field is missing.
+    pub(super) fn required(name: &str) -> Self {
+        Self::invalid(602, format!("{name} in body is required"))
+    }
+
+    /// A field fails validation.
+    pub(super) fn invalid(code: u16, message: String) -> Self {
+        Self { status: 422, code, message }
+    }
+}
+
+/// Decodes a JSON body. `what` names it in errors, and `null` gives `None`. As in Go, trailing data
+/// is ignored and invalid Unicode becomes U+FFFD, so that no alert is lost over it.
+pub(super) fn decode<T: DeserializeOwned>(
+    what: &str,
+    body: &[u8],
+) -> Result<Option<T>, RequestError> {
+    if body.trim_ascii().is_empty() {
+        return Err(RequestError::required(what));
+    }
+    // Validate UTF-8 once for the whole body. Doing it per string would be 10% of intake time.
+    let text =
+        std::str::from_utf8(body).map_or_else(|_| String::from_utf8_lossy(body), Cow::Borrowed);
+    let read = |text: &str| Option::deserialize(&mut serde_json::Deserializer::from_str(text));
+    let value = read(&text).or_else(|error| match replace_lone_surrogates(&text) {
+        Some(text) => read(&text),
+        None => Err(error),
+    });
+    value.map_err(|error| RequestError {
+        status: 400,
+        code: 400,
+        message: format!("parsing {what} body from \"\" failed, because {error}"),
+    })
+}
+
+/// Replaces each escaped lone surrogate with U+FFFD. Returns `None` if there is none.
+fn replace_lone_surrogates(json: &str) -> Option<String> {
+    let unit = |text: &str| u16::from_str_radix(text.strip_prefix("\\u")?.get(..4)?, 16).ok();
+    let mut text = String::new();
+    let mut rest = json;
+    let mut found = false;
+    while let Some(index) = rest.find('\\') {
+        let (before, escape) = rest.split_at(index);
+        text.push_str(before);
+        let length = match unit(escape) {
+            Some(0xd800..=0xdbff) if matches!(unit(&escape[6..]), Some(0xdc00..=0xdfff)) => 12,
+            Some(0xd800..=0xdfff) => 6,
+            _ => escape.chars().take(2).map(char::len_utf8).sum(),
+        };
+        let is_lone = length == 6;
+        found |= is_lone;
+        text.push_str(if is_lone { "\\ufffd" } else { &escape[..length] });
+        rest = &escape[length..];
+    }
+    text.push_str(rest);
+    found.then_some(text)
+}
+
+/// Deserializes an optional list of at most [`MAX_ELEMENTS`].
+pub(super) fn list<'de, D: Deserializer<'de>, T: Deserialize<'de>>(
+    deserializer: D,
+) -> Result<Option<Vec<T>>, D::Error> {
+    struct List<T>(PhantomData<T>);
+    impl<'de, T: Deserialize<'de>> Visitor<'de> for List<T> {
+        type Value = Option<Vec<T>>;
+
+        fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+            f.write_str("a sequence")
+        }
+
+        fn visit_unit<E>(self) -> Result<Self::Value, E> {
+            Ok(None)
+        }
+
+        fn visit_seq<A: SeqAccess<'de>>(self, mut elements: A) -> Result<Self::Value, A::Error> {
+            let mut list = Vec::new();
+            while let Some(element) = elements.next_element()? {
+                if list.len() == MAX_ELEMENTS {
+                    return Err(A::Error::custom(format_args!(
+                        "a list has more than {MAX_ELEMENTS} elements"
+                    )));
+                }
+                list.push(element);
+            }
+            Ok(Some(list))
+        }
+    }
+    deserializer.deserialize_any(List(PhantomData))
+}
+
+/// A JSON string, borrowed from the input unless it has escapes.
+#[derive(Default)]
+pub(super) struct Text<'a>(pub(super) Cow<'a, str>);
+
+impl<'de: 'a, 'a> Deserialize<'de> for Text<'a> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        struct TextVisitor;
+        impl<'de> Visitor<'de> for TextVisitor {
+            type Value = Text<'de>;
+
+            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+                f.write_str("a string")
+            }
+
+            fn visit_borrowed_str<E>(self, text: &'de str) -> Result<Text<'de>, E> {
+                Ok(Text(text.into()))
+            }
+
+            fn visit_str<E>(self, text: &str) -> Result<Text<'de>, E> {
+                Ok(Text(text.to_owned().into()))
+            }
+        }
+        deserializer.deserialize_str(TextVisitor)
+    }
+}
+
+/// A JSON object of strings. Null values become empty strings.
+#[derive(Default)]
+pub(super) struct Pairs<'a>(pub(super) Vec<(Cow<'a, str>, Cow<'a, str>)>);
+
+impl<'de: 'a, 'a> Deserialize<'de> for Pairs<'a> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        struct PairsVisitor;
+        impl<'de> Visitor<'de> for PairsVisitor {
+            type Value = Pairs<'de>;
+
+            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+                f.write_str("an object of strings")
+            }
+
+            fn visit_map<A: MapAccess<'de>>(self, mut fields: A) -> Result<Pairs<'de>, A::Error> {
+                let mut pairs = Vec::with_capacity(16);
+                while let Some((Text(name), value)) = fields.next_entry::<_, Option<Text<'_>>>()? {
+                    if pairs.len() == MAX_ELEMENTS {
+                        return Err(A::Error::custom(format_args!(
+                            "an object has more than {MAX_ELEMENTS} members"
+                        )));
+                    }
+                    pairs.push((name, value.unwrap_or_default().0));
+                }
+                Ok(Pairs(pairs))
+            }
+        }
+        deserializer.deserialize_map(PairsVisitor)
+    }
+}
