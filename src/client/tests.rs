@@ -94,24 +94,32 @@ fn client(endpoint: &Endpoint, options: PushOptions) -> Client {
 async fn push_body_has_prometheus_times_and_generator_url() {
     let receiver = MockServer::default();
     let client = client(&receiver.on_tcp().await, PushOptions::default());
-    let labels = LabelSet::from_iter([("l1", "v1")]);
-    let annotations = LabelSet::from_iter([("a2", "v2")]);
-    let mut ongoing = Alert::pending(labels.clone(), annotations.clone(), at(1));
-    ongoing.fire(at(2));
-    let mut ended = ongoing.clone();
-    ended.resolve(at(4));
     let url = generator_url("http://localhost:9090", "up == 0");
+    let mut alerts = [firing("NodeDown", 600), firing("DiskFull", 300)];
+    alerts[0].annotations = LabelSet::from_iter([("runbook", "reboot")]);
+    alerts[1].resolve(at(900));
 
-    for (alert, end) in [(ongoing, "00:04:03"), (ended, "00:00:04")] {
-        let mut alerts = [alert];
-        assert_eq!(client.send_alerts(at(3), MINUTE, &url, &mut alerts).await.unwrap(), 1);
-        let expected = format!(
-            r#"[{{"annotations":{{"a2":"v2"}},"endsAt":"1970-01-01T{end}.000Z","startsAt":"1970-01-01T00:00:02.000Z","generatorURL":"http://localhost:9090/graph?g0.expr=up+%3D%3D+0\u0026g0.tab=1","labels":{{"l1":"v1"}}}}]"#
-        );
-        assert_eq!(receiver.bodies().last(), Some(&expected));
-    }
-    assert_eq!(client.send_alerts(at(3), MINUTE, &url, &mut []).await.unwrap(), 0);
-    assert_eq!(receiver.bodies().len(), 2);
+    assert_eq!(client.send_alerts(at(900), 2 * MINUTE, &url, &mut alerts).await.unwrap(), 2);
+    let link = "http://localhost:9090/graph?g0.expr=up+%3D%3D+0&g0.tab=1";
+    let expected = serde_json::json!([
+        {
+            "annotations": {"runbook": "reboot"},
+            "startsAt": "1970-01-01T00:10:00.000Z",
+            "endsAt": "1970-01-01T00:23:00.000Z",
+            "generatorURL": link,
+            "labels": {"alertname": "NodeDown"},
+        },
+        {
+            "startsAt": "1970-01-01T00:05:00.000Z",
+            "endsAt": "1970-01-01T00:15:00.000Z",
+            "generatorURL": link,
+            "labels": {"alertname": "DiskFull"},
+        },
+    ]);
+    assert_eq!(serde_json::from_str::<serde_json::Value>(&receiver.bodies()[0]).unwrap(), expected);
+
+    assert_eq!(client.send_alerts(at(900), MINUTE, &url, &mut []).await.unwrap(), 0);
+    assert_eq!(receiver.bodies().len(), 1);
 }
 
 #[test]

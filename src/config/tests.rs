@@ -63,24 +63,34 @@ fn complete_prometheus_config_loads() {
     insta::assert_debug_snapshot!("prometheus_whole", config);
 }
 
+/// The expected labels are from Prometheus 3.5.3's `/api/v1/status/config`.
 #[test]
-fn external_labels_are_expanded() {
-    let text = "global:\n  external_labels: {bar: foo, foo: '${TEST}', baz: 'foo${TEST}bar', \
-                qux: 'foo$${TEST}', xyz: 'foo$$bar', num: 0123}";
-    let unset = parse(text).unwrap().external_labels;
+fn external_labels_expand_environment_variables() {
+    let text = "
+global:
+  external_labels:
+    site: ${SITE}
+    shard: eu-$SHARD.b
+    price: $$9
+    literal: $${SITE}
+    rack: 0042
+    spare: ${SPARE}
+";
+    let environment = |name: &str| match name {
+        "SITE" => Some("ams".to_owned()),
+        "SHARD" => Some("7".to_owned()),
+        _ => None,
+    };
+    let config = PrometheusConfig::parse(Path::new("p.yml"), text, &environment).unwrap();
     let expected = [
-        ("bar", "foo"),
-        ("baz", "foobar"),
-        ("foo", ""),
-        ("num", "0123"),
-        ("qux", "foo${TEST}"),
-        ("xyz", "foo$bar"),
+        ("literal", "${SITE}"),
+        ("price", "$9"),
+        ("rack", "0042"),
+        ("shard", "eu-7.b"),
+        ("site", "ams"),
+        ("spare", ""),
     ];
-    assert_eq!(unset, LabelSet::from_iter(expected));
-    let set = |name: &str| (name == "TEST").then(|| "TestValue".to_owned());
-    let set = PrometheusConfig::parse(Path::new("p.yml"), text, &set).unwrap().external_labels;
-    assert_eq!(set.get("foo"), Some("TestValue"));
-    assert_eq!(set.get("baz"), Some("fooTestValuebar"));
+    assert_eq!(config.external_labels, LabelSet::from_iter(expected));
 }
 
 #[test]

@@ -200,25 +200,6 @@ mod tests {
     use super::*;
 
     #[test]
-    fn reads_durations() {
-        let cases = [
-            ("0", 0),
-            ("0s", 0),
-            ("324ms", 324),
-            ("3s", 3000),
-            ("5m", 300_000),
-            ("1h30m", 5_400_000),
-            ("4d", 345_600_000),
-            ("3w", 1_814_400_000),
-            ("10y", 315_360_000_000),
-            ("1y2w3d4h5m6s7ms", 33_019_506_007),
-        ];
-        for (text, millis) in cases {
-            assert_eq!(parse_duration(text), Ok(Duration::from_millis(millis)), "{text}");
-        }
-    }
-
-    #[test]
     fn rejects_invalid_durations() {
         let cases = [
             ("", "empty duration string"),
@@ -240,40 +221,59 @@ mod tests {
         }
     }
 
+    /// The expected strings here and below are from Alertmanager 0.33.1's `/api/v2/status`.
     #[test]
-    fn prints_durations() {
-        for text in ["0s", "324ms", "1h30m", "90d", "1w", "2y", "1m30s", "1d12h"] {
-            assert_eq!(parse_duration(text).map(format_duration), Ok(text.to_owned()));
+    fn prometheus_durations_are_normalized() {
+        for (text, expected) in [
+            ("0", "0s"),
+            ("0m", "0s"),
+            ("750ms", "750ms"),
+            ("150s", "2m30s"),
+            ("36h", "1d12h"),
+            ("14d", "2w"),
+            ("100d", "100d"),
+            ("730d", "2y"),
+            ("2y3w4d5h6m7s8ms", "755d5h6m7s8ms"),
+        ] {
+            assert_eq!(format_duration(parse_duration(text).unwrap()), expected, "{text}");
         }
-        assert_eq!(parse_duration("365d").map(format_duration), Ok("1y".to_owned()));
+        assert_eq!(parse_duration("36h750ms"), Ok(Duration::from_millis(129_600_750)));
     }
 
     #[test]
-    fn reads_what_go_reads() {
-        let cases = [
-            ("0", Some(0)),
-            ("5s", Some(5_000_000_000)),
-            ("1.5h", Some(5_400_000_000_000)),
-            (".5s", Some(500_000_000)),
-            ("1.s", Some(1_000_000_000)),
-            ("1h15m30.918273645s", Some(4_530_918_273_645)),
-            ("100us", Some(100_000)),
-            ("2µs", Some(2_000)),
-            ("+5ns", Some(5)),
-            ("-5s", Some(0)),
-            ("0.0000000001s", Some(0)),
-            ("", None),
-            ("5", None),
-            ("-", None),
-            (".s", None),
-            ("1.2.3s", None),
-            ("1d", None),
-            ("1e3s", None),
-            ("9999999h", None),
-            ("99999999999999999999s", None),
-        ];
-        for (text, nanos) in cases {
-            assert_eq!(parse_go_duration(text), nanos.map(Duration::from_nanos), "{text}");
+    fn go_durations_are_normalized() {
+        for (text, expected) in [
+            ("0", "0s"),
+            ("17ns", "17ns"),
+            ("2500ns", "2.5µs"),
+            ("40us", "40µs"),
+            ("40µs", "40µs"),
+            ("0.25s", "250ms"),
+            (".75m", "45s"),
+            ("2.m", "2m0s"),
+            ("+90s", "1m30s"),
+            ("2.25h", "2h15m0s"),
+            ("30m2h", "2h30m0s"),
+            ("26h3m0.000000007s", "26h3m0.000000007s"),
+            ("0.0000000004s", "0s"),
+        ] {
+            let nanos = parse_go_duration(text).unwrap().as_nanos().try_into().unwrap();
+            assert_eq!(format_go_duration(nanos), expected, "{text}");
+        }
+    }
+
+    #[test]
+    fn negative_go_durations_parse_as_zero_but_print_with_a_sign() {
+        assert_eq!(parse_go_duration("-45s"), Some(Duration::ZERO));
+        assert_eq!(format_go_duration(-90_000_000_000), "-1m30s");
+    }
+
+    #[test]
+    fn rejects_invalid_go_durations() {
+        for text in
+            ["", "30", "+", ".h", "0.2.5m", "7d", "2e2ms", "2600000h", "18446744073709551616ns"]
+        {
+            assert_eq!(parse_go_duration(text), None, "{text}");
         }
     }
 }

@@ -104,11 +104,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn equals_the_number_that_prometheus_computes() {
+    fn matches_alertmanager() {
         assert_eq!(Fingerprint::of(&LabelSet::default()).to_string(), "cbf29ce484222325");
-        let labels = LabelSet::from_iter([("alertname", "test1")]);
-        let by_hand = [b"alertname".as_slice(), &[0xff], b"test1", &[0xff]].concat();
-        assert_eq!(Fingerprint::of(&labels), Fingerprint(add(OFFSET, &by_hand)));
+        // From `/api/v2/alerts` of Alertmanager 0.33.1.
+        let labels = LabelSet::from_iter([("alertname", "DiskFull"), ("mount", "/données")]);
+        assert_eq!(Fingerprint::of(&labels).to_string(), "7f86d3bee150206b");
     }
 
     #[test]

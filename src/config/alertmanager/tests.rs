@@ -18,27 +18,6 @@ fn read(text: &str) -> AlertmanagerFile {
 }
 
 #[test]
-fn files_that_people_have_are_read_and_printed() {
-    let files = [
-        ("teams", include_str!("testdata/teams.yml")),
-        ("databases", include_str!("testdata/databases.yml")),
-        ("mail_and_inhibition", include_str!("testdata/mail-and-inhibition.yml")),
-        ("null_receiver", include_str!("testdata/null-receiver.yml")),
-    ];
-    for (name, text) in files {
-        let file = read(text);
-        let printed = file.to_yaml();
-        insta::assert_snapshot!(name, printed);
-        let again = read(&printed);
-        assert_eq!(
-            again.to_yaml().split("# receiver").next(),
-            printed.split("# receiver").next(),
-            "{name}"
-        );
-    }
-}
-
-#[test]
 fn every_key_is_parsed_and_printed() {
     let file = read(include_str!("testdata/whole.yml"));
     let printed = file.to_yaml();

@@ -17,5 +17,5 @@ http_server_config:
     Strict-Transport-Security: max-age=31536000
     X-Frame-Options: sameorigin
 basic_auth_users:
-  alice: $2y$10$QOauhQNbBCuQDKes6eFzPeMqBSjb7Mr5DUmpZ/VcEd00UAV/LDeSi
+  alice: $2b$04$JwK8rk0iNQ./VGddgXMjtuCITgdRVkWdMNO0RLbP47n7m7w6qfL7e
 rate_limit: {interval: 1.5s, burst: 20}

@@ -9,122 +9,107 @@ const FALLBACK: MatcherMode = MatcherMode::Fallback;
 /// Formats the parsed list, or the error.
 fn list(mode: MatcherMode, input: &str) -> String {
     match mode.parse_list(input) {
-        Ok(parsed) => {
-            let texts: Vec<String> = parsed
-                .value
-                .iter()
-                .map(|matcher| format!("{}{}{:?}", matcher.name(), matcher.kind(), matcher.value()))
-                .collect();
-            texts.join(" ")
-        }
+        Ok(parsed) => parsed.value.to_string(),
         Err(error) => format!("error: {error}"),
     }
 }
 
 #[test]
-fn grammars_differ_as_documented() {
-    // Input, classic reading, UTF-8 reading.
+fn both_grammars_match_alertmanager() {
+    // The input, and what amtool 0.33.1 prints for it in classic mode and in UTF-8 strict mode.
     let cases = [
-        ("", "", ""),
-        ("{}", "", ""),
-        ("foo=bar", "foo=\"bar\"", "foo=\"bar\""),
-        ("{foo=bar,}", "foo=\"bar\"", "foo=\"bar\""),
-        (" foo != \"b,r\" , b=~x.* ", "foo!=\"b,r\" b=~\"x.*\"", "foo!=\"b,r\" b=~\"x.*\""),
-        ("a:b=x", "a:b=\"x\"", "a:b=\"x\""),
-        ("foo=", "foo=\"\"", "error: end of input: expected label value"),
+        ("", "{}", "{}"),
+        ("{ }", "{}", "{}"),
+        ("env=prod", r#"{env="prod"}"#, r#"{env="prod"}"#),
+        ("{env=prod,}", r#"{env="prod"}"#, r#"{env="prod"}"#),
         (
-            "foo=bar baz",
-            "foo=\"bar baz\"",
-            "error: 8:11: unexpected baz: expected a comma or close brace",
+            r#"  env !~ "qa,dev" ,pod=~web-.+  "#,
+            r#"{env!~"qa,dev",pod=~"web-.+"}"#,
+            r#"{env!~"qa,dev",pod=~"web-.+"}"#,
         ),
-        ("foo=a=b", "foo=\"a=b\"", "error: 5:6: unexpected =: expected a comma or close brace"),
-        ("foo=~~~", "foo=~\"~~\"", "error: 5:6: ~: invalid input: expected label value"),
-        ("foo=!bar", "foo=\"!bar\"", "error: 4:5: !: expected one of '=~': expected label value"),
+        ("job:up=1", r#"{job:up="1"}"#, r#"{job:up="1"}"#),
+        ("owner=", r#"{owner=""}"#, "error: end of input: expected label value"),
         (
-            "foo!",
-            "error: bad matcher format: foo!",
+            "title=disk is full",
+            r#"{title="disk is full"}"#,
+            "error: 11:13: unexpected is: expected a comma or close brace",
+        ),
+        (
+            "query=up==0",
+            r#"{query="up==0"}"#,
+            "error: 8:9: unexpected =: expected a comma or close brace",
+        ),
+        ("env=~~qa", r#"{env=~"~qa"}"#, "error: 5:6: ~: invalid input: expected label value"),
+        ("env=!qa", r#"{env="!qa"}"#, "error: 4:5: !: expected one of '=~': expected label value"),
+        (
+            "env!",
+            "error: bad matcher format: env!",
             "error: 3:4: unexpected end of input, expected one of '=~': expected an operator such as '=', '!=', '=~' or '!~'",
         ),
-        ("foo='x'", "foo=\"'x'\"", "error: 4:5: ': invalid input: expected label value"),
-        ("foo=`", "foo=\"`\"", "error: 4:5: `: invalid input: expected label value"),
+        ("env='qa'", r#"{env="'qa'"}"#, "error: 4:5: ': invalid input: expected label value"),
+        ("cmd=`id`", r#"{cmd="`id`"}"#, "error: 4:5: `: invalid input: expected label value"),
         (
-            "foo=bar\\n",
-            "foo=\"bar\\n\"",
-            "error: 7:8: \\: invalid input: expected a comma or close brace",
+            r"path=C:\new",
+            r#"{path="C:\new"}"#,
+            r"error: 7:8: \: invalid input: expected a comma or close brace",
         ),
-        ("foo=\"\\t\"", "foo=\"\\\\t\"", "foo=\"\\t\""),
-        ("foo=\"\\x41\"", "foo=\"\\\\x41\"", "foo=\"A\""),
-        ("foo=~\"\\d+\"", "foo=~\"\\\\d+\"", "error: 5:10: \"\\d+\": invalid input"),
-        ("foo=\"a\nb\"", "foo=\"a\\nb\"", "error: 4:9: \"a\nb\": invalid input"),
-        ("{foo=bar", "foo=\"bar\"", "error: 0:8: end of input: expected close brace"),
-        ("foo=bar}", "foo=\"bar\"", "error: 0:8: }: expected opening brace"),
-        ("{foo=bar}}", "foo=\"bar}\"", "error: 9:10: }: expected end of input"),
-        ("foo🙂=bar", "error: bad matcher format: foo🙂=bar", "foo🙂=\"bar\""),
-        ("\"foo bar\"=x", "error: bad matcher format: \"foo bar\"=x", "foo bar=\"x\""),
-        ("a.b=x", "error: bad matcher format: a.b=x", "a.b=\"x\""),
-        ("00=b", "error: bad matcher format: 00=b", "00=\"b\""),
-        (",", "error: bad matcher format: ", "error: 0:1: unexpected ,: expected label name"),
-        ("{,}", "error: bad matcher format: ", "error: 1:2: unexpected ,: expected label name"),
+        (r#"sep="\t""#, r#"{sep="\\t"}"#, "{sep=\"\t\"}"),
+        (r#"grade="\x42""#, r#"{grade="\\x42"}"#, r#"{grade="B"}"#),
+        (r#"port=~"\d{4}""#, r#"{port=~"\\d{4}"}"#, r#"error: 6:13: "\d{4}": invalid input"#),
+        ("note=\"one\ntwo\"", r#"{note="one\ntwo"}"#, "error: 5:14: \"one\ntwo\": invalid input"),
+        ("{env=qa", r#"{env="qa"}"#, "error: 0:7: end of input: expected close brace"),
+        ("env=qa}", r#"{env="qa"}"#, "error: 0:7: }: expected opening brace"),
+        ("{env=qa}}", r#"{env="qa}"}"#, "error: 8:9: }: expected end of input"),
+        ("größe=xl", "error: bad matcher format: größe=xl", r#"{größe="xl"}"#),
+        (r#""on call"=yes"#, r#"error: bad matcher format: "on call"=yes"#, r#"{"on call"="yes"}"#),
+        ("k8s.pod=web", "error: bad matcher format: k8s.pod=web", r#"{k8s.pod="web"}"#),
+        ("5xx=high", "error: bad matcher format: 5xx=high", r#"{5xx="high"}"#),
+        (",env=qa", "error: bad matcher format: ", "error: 0:1: unexpected ,: expected label name"),
         (
-            "a=b,,",
+            "env=qa,,",
             "error: bad matcher format: ",
-            "error: 4:5: unexpected ,: expected a matcher or close brace after comma",
+            "error: 7:8: unexpected ,: expected a matcher or close brace after comma",
         ),
-        ("{", "", "error: 0:1: end of input: expected close brace"),
-        ("}", "", "error: 0:1: }: expected opening brace"),
+        ("{", "{}", "error: 0:1: end of input: expected close brace"),
         (
-            "foo",
-            "error: bad matcher format: foo",
+            "env",
+            "error: bad matcher format: env",
             "error: end of input: expected an operator such as '=', '!=', '=~' or '!~'",
         ),
         (
-            "foo!bar",
-            "error: bad matcher format: foo!bar",
+            "env!qa",
+            "error: bad matcher format: env!qa",
             "error: 3:4: !: expected one of '=~': expected an operator such as '=', '!=', '=~' or '!~'",
         ),
         (
-            "foo=\"x",
-            "error: matcher value contains unescaped double quote: \"x",
-            "error: 4:6: \"x: missing end \": expected label value",
+            r#"env="qa"#,
+            r#"error: matcher value contains unescaped double quote: "qa"#,
+            r#"error: 4:7: "qa: missing end ": expected label value"#,
         ),
         (
-            "foo=x\"",
-            "error: matcher value contains unescaped double quote: x\"",
-            "error: 5:6: \": missing end \": expected a comma or close brace",
+            r#"size=19""#,
+            r#"error: matcher value contains unescaped double quote: 19""#,
+            r#"error: 7:8: ": missing end ": expected a comma or close brace"#,
         ),
         (
-            "foo=\"x\"y",
-            "error: matcher value contains unescaped double quote: \"x\"y",
-            "error: 7:8: unexpected y: expected a comma or close brace",
+            r#"city="Zürich"west"#,
+            r#"error: matcher value contains unescaped double quote: "Zürich"west"#,
+            "error: 13:17: unexpected west: expected a comma or close brace",
         ),
-        ("foo=\"a\\\"b\\\\c\"", "foo=\"a\\\"b\\\\c\"", "foo=\"a\\\"b\\\\c\""),
+        (r#"say="\"hi\" \\o/""#, r#"{say="\"hi\" \\o/"}"#, r#"{say="\"hi\" \\o/"}"#),
         (
-            "foo=bar\\",
-            "foo=\"bar\\\\\"",
-            "error: 7:8: \\: invalid input: expected a comma or close brace",
+            r"dir=tmp\",
+            r#"{dir="tmp\\"}"#,
+            r"error: 7:8: \: invalid input: expected a comma or close brace",
         ),
+        (r#"raw="\xc3""#, r#"{raw="\\xc3"}"#, r#"error: 4:10: "\xc3": invalid input"#),
         (
-            "{foo=:\"bar\"}",
-            "error: matcher value contains unescaped double quote: :\"bar\"",
-            "error: 6:11: unexpected \"bar\": expected a comma or close brace",
+            r#"pod=~"(web""#,
+            "error: error parsing regexp: missing closing ): `^(?:(web)$`",
+            "error: failed to create matcher: error parsing regexp: missing closing ): `^(?:(web)$`",
         ),
-        (
-            "foo=\"\\xf0\\x9f\"",
-            "foo=\"\\\\xf0\\\\x9f\"",
-            "error: 4:14: \"\\xf0\\x9f\": invalid input",
-        ),
-        (
-            "foo=~\"(\"",
-            "error: error parsing regexp: missing closing ): `^(?:()$`",
-            "error: failed to create matcher: error parsing regexp: missing closing ): `^(?:()$`",
-        ),
-        ("foo\u{a0}=bar\u{a0}", "error: bad matcher format: foo\u{a0}=bar", "foo=\"bar\""),
-        (
-            "foo=\"🙂\"bar",
-            "error: matcher value contains unescaped double quote: \"🙂\"bar",
-            "error: 7:10: unexpected bar: expected a comma or close brace",
-        ),
-        ("{foo=bar} x", "foo=\"bar} x\"", "error: 10:11: x: expected end of input"),
+        ("env\u{a0}=qa\u{a0}", "error: bad matcher format: env\u{a0}=qa", r#"{env="qa"}"#),
+        ("{env=qa} now", r#"{env="qa} now"}"#, "error: 9:12: now: expected end of input"),
     ];
     for (input, classic, utf8) in cases {
         assert_eq!(list(CLASSIC, input), classic, "classic: {input:?}");
@@ -139,48 +124,44 @@ fn grammars_differ_as_documented() {
 }
 
 #[test]
-fn falling_back_says_why() {
+fn fallback_mode_warns_about_differences() {
     let notice = |input| FALLBACK.parse_list(input).unwrap().notice;
-    assert_eq!(notice("{}"), None);
-    assert_eq!(notice("foo=bar"), None);
-    assert_eq!(notice("foo🙂=bar"), None);
-    assert_eq!(notice("foo=\"\\t\""), Some(MatcherNotice::Disagreement));
+    assert_eq!(notice("env=prod"), None);
+    assert_eq!(notice("größe=xl"), None);
+    assert_eq!(notice(r#"sep="\t""#), Some(MatcherNotice::Disagreement));
     assert_eq!(
-        notice("foo=bar baz,a=~\"\\d\""),
+        notice(r#"title=disk is full,port=~"\d""#),
         Some(MatcherNotice::Incompatible {
-            error: MatcherError("8:11: unexpected baz: expected a comma or close brace".to_owned()),
-            suggestion: "foo=\"bar baz\",a=~\"\\\\d\"".to_owned(),
+            error: MatcherError("11:13: unexpected is: expected a comma or close brace".to_owned()),
+            suggestion: r#"title="disk is full",port=~"\\d""#.to_owned(),
         })
     );
 }
 
 #[test]
-fn single_matchers_have_no_braces_but_in_classic_mode() {
+fn single_matcher_allows_braces_only_in_classic_mode() {
     let one = |mode: MatcherMode, input: &str| match mode.parse_one(input) {
         Ok(parsed) => parsed.value.to_string(),
         Err(error) => format!("error: {error}"),
     };
     for mode in [UTF8, FALLBACK] {
-        assert_eq!(one(mode, "{foo=bar}"), "error: unexpected open or close brace: {foo=bar}");
-        assert_eq!(one(mode, "foo=bar}"), "error: unexpected open or close brace: foo=bar}");
-        assert_eq!(
-            one(mode, "foo=bar,"),
-            if mode == UTF8 { "foo=\"bar\"" } else { "foo=\"bar,\"" }
-        );
+        assert_eq!(one(mode, "{env=qa}"), "error: unexpected open or close brace: {env=qa}");
+        assert_eq!(one(mode, "env=qa}"), "error: unexpected open or close brace: env=qa}");
+        assert_eq!(one(mode, "env=qa,"), if mode == UTF8 { "env=\"qa\"" } else { "env=\"qa,\"" });
     }
-    assert_eq!(one(CLASSIC, "{foo=bar}"), "error: bad matcher format: {foo=bar}");
-    assert_eq!(one(CLASSIC, "foo=bar}"), "foo=\"bar}\"");
+    assert_eq!(one(CLASSIC, "{env=qa}"), "error: bad matcher format: {env=qa}");
+    assert_eq!(one(CLASSIC, "env=qa}"), "env=\"qa}\"");
     assert_eq!(one(UTF8, ""), "error: no matchers");
     assert_eq!(one(UTF8, "a=b,c=d"), "error: expected 1 matcher, found 2");
     assert_eq!(one(FALLBACK, ""), "error: bad matcher format: ");
 }
 
 #[test]
-fn prints_what_it_reads() {
+fn formats_and_sorts_matchers() {
     let cases = [
-        (MatchType::Equal, "foo", "bar", r#"foo="bar""#),
-        (MatchType::NotRegex, "foo", "a\\d\"\n\t", "foo!~\"a\\\\d\\\"\\n\t\""),
-        (MatchType::NotEqual, "foo bar", "x\ty", r#""foo bar"!="x\ty""#),
+        (MatchType::Equal, "env", "qa", r#"env="qa""#),
+        (MatchType::NotRegex, "env", "a\\d\"\n\t", "env!~\"a\\\\d\\\"\\n\t\""),
+        (MatchType::NotEqual, "env qa", "x\ty", r#""env qa"!="x\ty""#),
         (MatchType::Regex, "a.b", "", r#"a.b=~"""#),
         (MatchType::Equal, "\u{2003}", "é", "\"\\u2003\"=\"é\""),
     ];
@@ -197,7 +178,7 @@ fn prints_what_it_reads() {
 }
 
 #[test]
-fn a_missing_label_is_the_empty_text() {
+fn missing_label_matches_like_an_empty_one() {
     let labels = LabelSet::from_iter([("job", "api"), ("empty", "")]);
     // Matcher, matches, passes as a filter.
     let cases = [
@@ -226,7 +207,7 @@ fn a_missing_label_is_the_empty_text() {
 }
 
 #[test]
-fn modes_say_which_names_are_valid() {
+fn mode_selects_valid_label_names() {
     for (name, classic, utf8) in
         [("a_1", true, true), ("1a", false, true), ("a.b", false, true), ("", false, false)]
     {

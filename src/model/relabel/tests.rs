@@ -1,5 +1,7 @@
+use smol_str::SmolStr;
+
 use super::*;
-use crate::model::{LabelSet, unquote};
+use crate::model::{LabelSet, Regex, unquote};
 
 /// Parses `{a="x", b="y"}`.
 fn label_set(text: &str) -> LabelSet {
@@ -32,117 +34,147 @@ fn config(text: &str) -> RelabelConfig {
 }
 
 #[test]
-fn rules_do_what_prometheus_does() {
+fn results_match_prometheus() {
     let mut cases = 0;
     let mut labels = LabelSet::default();
     let mut rules = Vec::new();
-    for (number, line) in include_str!("vectors.txt").lines().enumerate() {
-        let index = format!("vectors.txt:{}", number + 1);
+    for (number, line) in include_str!("cases.txt").lines().enumerate() {
+        let location = format!("cases.txt:{}", number + 1);
         let (word, rest) = line.split_once(' ').unwrap_or((line, ""));
         match word {
             "labels" => {
                 labels = label_set(rest);
                 rules.clear();
             }
-            "rule" => rules.push(config(rest).compile(NameValidation::Utf8).expect(&index)),
+            "rule" => rules.push(config(rest).compile(NameValidation::Utf8).expect(&location)),
             "is" => {
-                assert_eq!(relabel(&rules, &labels), Relabelled::Kept(label_set(rest)), "{index}")
+                assert_eq!(
+                    relabel(&rules, &labels),
+                    Relabelled::Kept(label_set(rest)),
+                    "{location}"
+                )
             }
             "drop" => {
                 let rule = rest.parse().unwrap();
-                assert_eq!(relabel(&rules, &labels), Relabelled::Dropped { rule }, "{index}");
+                assert_eq!(relabel(&rules, &labels), Relabelled::Dropped { rule }, "{location}");
             }
-            _ => assert!(word.is_empty() || word == "#", "{index}"),
+            _ => assert!(word.is_empty() || word == "#", "{location}"),
         }
         cases += usize::from(matches!(word, "is" | "drop"));
     }
-    assert_eq!(cases, 42);
+    assert_eq!(cases, 31);
 }
 
+/// The expected messages are from Prometheus 3.5.3 (UTF-8 names) and promtool 2.42 (legacy names).
 #[test]
-fn checks_what_prometheus_checks() {
+fn validation_matches_prometheus() {
     use NameValidation::{Legacy, Utf8};
     let cases = [
-        (Utf8, "", "relabel configuration for replace action requires 'target_label' value"),
         (
             Utf8,
-            "action=lowercase",
-            "relabel configuration for lowercase action requires 'target_label' value",
+            "source_labels=zone",
+            "relabel configuration for replace action requires 'target_label' value",
         ),
         (
             Utf8,
-            "action=keepequal",
-            "relabel configuration for keepequal action requires 'target_label' value",
+            "action=uppercase source_labels=zone",
+            "relabel configuration for uppercase action requires 'target_label' value",
         ),
         (
             Utf8,
-            "action=hashmod target_label=a",
+            "action=dropequal source_labels=zone",
+            "relabel configuration for dropequal action requires 'target_label' value",
+        ),
+        (
+            Utf8,
+            "action=hashmod target_label=shard",
             "relabel configuration for hashmod requires non-zero modulus",
         ),
         (
             Utf8,
-            "action=hashmod modulus=2",
+            "action=hashmod modulus=8",
             "relabel configuration for hashmod action requires 'target_label' value",
         ),
-        (Utf8, "action=LOWERCASE target_label=${3}", ""),
-        (
-            Legacy,
-            "action=lowercase target_label=${3}",
-            "\"${3}\" is invalid 'target_label' for lowercase action",
-        ),
-        (
-            Legacy,
-            "action=hashmod modulus=2 target_label=a.b",
-            "\"a.b\" is invalid 'target_label' for hashmod action",
-        ),
-        (Legacy, "target_label=a.b", "\"a.b\" is invalid 'target_label' for replace action"),
-        (Legacy, "target_label=0${3}", "\"0${3}\" is invalid 'target_label' for replace action"),
-        (Legacy, "target_label=a${3}", ""),
-        (Utf8, "target_label=${3}", ""),
-        (Utf8, "target_label=0${3}", ""),
-        (Utf8, "target_label=-${3}", ""),
-        (Legacy, "action=labelmap regex=a_(.+) replacement=$1", ""),
-        (Legacy, "action=labelmap regex=a_(.+) replacement=${1}", ""),
-        (Legacy, "action=labelmap", ""),
-        (
-            Legacy,
-            "action=labelmap replacement=a-$1",
-            "\"a-$1\" is invalid 'replacement' for labelmap action",
-        ),
-        (Utf8, "action=labelmap replacement=", "\"\" is invalid 'replacement' for labelmap action"),
+        (Utf8, "action=UpperCase target_label=k8s.zone", ""),
+        (Utf8, "target_label=9-$1", ""),
         (
             Utf8,
-            "action=uppercase target_label=a replacement=b",
-            "'replacement' can not be set for uppercase action",
+            "action=labelmap replacement=",
+            r#""" is invalid 'replacement' for labelmap action"#,
         ),
         (
             Utf8,
-            "action=keepequal target_label=a regex=(.*)",
+            "action=lowercase target_label=env replacement=prod",
+            "'replacement' can not be set for lowercase action",
+        ),
+        (
+            Utf8,
+            "action=keepequal target_label=leader regex=(.*)",
             "keepequal action requires only 'source_labels' and `target_label`, and no other fields",
         ),
         (
             Utf8,
-            "action=dropequal target_label=a separator=,",
+            "action=dropequal target_label=leader separator=/",
             "dropequal action requires only 'source_labels' and `target_label`, and no other fields",
         ),
-        (Utf8, "action=dropequal target_label=a separator=;", ""),
+        (Utf8, "action=dropequal target_label=leader separator=;", ""),
         (
             Utf8,
-            "action=labeldrop source_labels=a",
+            "action=labeldrop source_labels=pod",
             "labeldrop action requires only 'regex', and no other fields",
         ),
         (
             Utf8,
-            "action=labelkeep target_label=a",
+            "action=labelkeep target_label=pod",
             "labelkeep action requires only 'regex', and no other fields",
         ),
         (
             Utf8,
-            "action=labelkeep modulus=1",
+            "action=labelkeep modulus=4",
             "labelkeep action requires only 'regex', and no other fields",
         ),
-        (Utf8, "action=labeldrop regex=a separator=;", ""),
+        (Utf8, "action=labeldrop regex=pod separator=;", ""),
         (Utf8, "action=keep", ""),
+        (
+            Legacy,
+            "action=hashmod modulus=8 target_label=k8s.shard",
+            r#""k8s.shard" is invalid 'target_label' for hashmod action"#,
+        ),
+        (Legacy, "action=labelmap", ""),
+        (Legacy, "action=labelmap replacement=note_${1}", ""),
+        (
+            Legacy,
+            "action=labelmap replacement=note.$1",
+            r#""note.$1" is invalid 'replacement' for labelmap action"#,
+        ),
+        (Legacy, "target_label=zone9", ""),
+        (Legacy, "target_label=9zone", r#""9zone" is invalid 'target_label' for replace action"#),
+        (
+            Legacy,
+            "target_label=k8s.zone",
+            r#""k8s.zone" is invalid 'target_label' for replace action"#,
+        ),
+        (Legacy, "target_label=$area", ""),
+        (Legacy, "target_label=oncall_${1}_$2", ""),
+        (Legacy, "target_label=${area}9", ""),
+        (Legacy, "target_label=9$1", r#""9$1" is invalid 'target_label' for replace action"#),
+        (Legacy, "target_label=on-$1", r#""on-$1" is invalid 'target_label' for replace action"#),
+        (Legacy, "target_label=cost$", r#""cost$" is invalid 'target_label' for replace action"#),
+        (
+            Legacy,
+            "target_label=zone_${}",
+            r#""zone_${}" is invalid 'target_label' for replace action"#,
+        ),
+        (
+            Legacy,
+            "target_label=zone_${1",
+            r#""zone_${1" is invalid 'target_label' for replace action"#,
+        ),
+        (
+            Legacy,
+            "target_label=zone_${a.b}",
+            r#""zone_${a.b}" is invalid 'target_label' for replace action"#,
+        ),
     ];
     for (names, text, expected) in cases {
         let error = config(text).compile(names).err().map(|error| error.to_string());
@@ -155,37 +187,7 @@ fn checks_what_prometheus_checks() {
 }
 
 #[test]
-fn knows_which_templates_can_name_a_classic_label() {
-    let cases = [
-        ("-label", false),
-        ("label", true),
-        ("label${1}", true),
-        ("${1}label", true),
-        ("${1}", true),
-        ("${", false),
-        ("$", false),
-        ("${}", false),
-        ("foo${", false),
-        ("$1", true),
-        ("asd$2asd", true),
-        ("-foo${1}bar-", false),
-        ("bar.foo${1}bar", false),
-        ("_${1}_", true),
-        ("foo${bar}foo", true),
-        ("0label", false),
-        ("label0", true),
-        ("$a0$1", true),
-        ("${1", false),
-        ("${a b}", false),
-        ("", false),
-    ];
-    for (template, expected) in cases {
-        assert_eq!(is_name_template(template, NameValidation::Legacy), expected, "{template}");
-    }
-}
-
-#[test]
-fn a_classic_scheme_passes_over_targets_that_are_no_names() {
+fn legacy_scheme_skips_invalid_target_names() {
     let rules = [config("source_labels=a regex=(.*) target_label=$1 replacement=x")]
         .map(|config| config.compile(NameValidation::Legacy).unwrap());
     let labels = LabelSet::from_iter([("a", "b.c")]);

@@ -47,7 +47,7 @@ route:
   repeat_interval: 3h
   routes:
     - match: {severity: critical}
-      match_re: {service: foo1|foo2, "empty": ""}
+      match_re: {service: cart|shop, "empty": ""}
       matchers: ['owner =~ "a|b"', "x!=y, z!~\"q\\\"\""]
       group_by: ['...']
       mute_time_intervals: [weekends, nights]
