@@ -268,7 +268,7 @@ impl ApiV2 {
             return Err(unexpected(
                 operation,
                 response.status,
-                format!("the answer is longer than {} MB", MAX_RESPONSE_BYTES >> 20),
+                format!("the response exceeds {} MiB", MAX_RESPONSE_BYTES >> 20),
             ));
         }
         if response.status.is_success() {
@@ -302,7 +302,7 @@ fn decode<T: DeserializeOwned>(operation: &Operation, body: &[u8]) -> Result<T, 
         unexpected(
             operation,
             StatusCode::OK,
-            format!("the answer is none of Alertmanager's API v2: {error}"),
+            format!("not a valid Alertmanager API v2 response: {error}"),
         )
     })
 }
@@ -331,7 +331,7 @@ fn error_from_response(operation: &Operation, status: StatusCode, body: &[u8]) -
     let message = match serde_json::from_slice::<OpenApiError>(body) {
         Ok(error) => error.message,
         Err(_) if text.is_empty() => {
-            status.canonical_reason().unwrap_or("an answer without a body").to_owned()
+            status.canonical_reason().unwrap_or("empty response").to_owned()
         }
         Err(_) => text.chars().take(MAX_ERROR_CHARS).collect(),
     };

@@ -60,7 +60,7 @@ pub enum PushError {
     },
     /// The server rejected invalid alerts. It accepts the valid alerts of the batch and reports the
     /// others.
-    #[error("{url}: refused with status {status}: {message}")]
+    #[error("{url}: rejected with status {status}: {message}")]
     Refused {
         /// The push URL.
         url: Url,

@@ -210,7 +210,7 @@ async fn rejected_alerts_are_not_retried() {
         client(&endpoint, options).send_alerts(at(10), MINUTE, "", &mut alerts).await.unwrap_err();
     assert_eq!(
         error.to_string(),
-        format!("{}: refused with status 400: \"why\"", endpoint.url("/api/v2/alerts"))
+        format!("{}: rejected with status 400: \"why\"", endpoint.url("/api/v2/alerts"))
     );
     assert!(alerts.iter().all(|alert| !alert.is_due(at(10), MINUTE)));
     assert_eq!(receiver.bodies().len(), 2);

@@ -117,10 +117,10 @@ fn check_api_version(fields: &mut Fields<'_>) {
         "v2" => {}
         "v1" => version.error_with_help(
             "expected Alertmanager api version to be one of [v2] but got v1",
-            "Alertmanager has had no API v1 since 0.27: write `api_version: v2`, or leave the key out",
+            "Alertmanager removed API v1 in 0.27: set `api_version: v2` or remove the key",
         ),
-        other => {
-            version.fault(format!("expected Alertmanager api version to be one of [v2] but got {other:.40}"))
-        }
+        other => version.fault(format!(
+            "expected Alertmanager api version to be one of [v2] but got {other:.40}"
+        )),
     }
 }

@@ -21,7 +21,7 @@ pub enum ConfigError {
     #[error("{}", lines(.0))]
     Invalid(Vec<Diagnostic>),
     /// Two files of one kind were given.
-    #[error("{} and {} are both {kind} files: give one of each kind", .first.display(), .second.display())]
+    #[error("{} and {} are both {kind} files: pass at most one of each kind", .first.display(), .second.display())]
     DuplicateKind {
         /// `prometheus.yml` or `alertmanager.yml`.
         kind: &'static str,
@@ -31,7 +31,7 @@ pub enum ConfigError {
     },
     /// A file changed its kind after the first successful load.
     #[error(
-        "{}: was {was} and is now {is}: a file keeps its kind while tocsin runs (restart it if this is meant)",
+        "{}: was {was} and is now {is}: restart tocsin to change the kind of a config file",
         .path.display()
     )]
     KindChanged { path: PathBuf, was: &'static str, is: &'static str },
@@ -179,7 +179,7 @@ pub(super) fn read_file(path: &Path) -> Result<String, ConfigError> {
         let mut bytes = Vec::new();
         std::fs::File::open(path)?.take(MAX_FILE_BYTES as u64 + 1).read_to_end(&mut bytes)?;
         String::from_utf8(bytes).map_err(|_not_text| {
-            std::io::Error::new(std::io::ErrorKind::InvalidData, "it is not in UTF-8")
+            std::io::Error::new(std::io::ErrorKind::InvalidData, "the file is not valid UTF-8")
         })
     };
     read().map_err(|error| ConfigError::Read { path: path.to_owned(), source: Arc::new(error) })

@@ -124,7 +124,7 @@ impl Decode for NameValidation {
             _ => {
                 value.error_with_help(
                     format!("unrecognized ValidationScheme: {text:?}"),
-                    "known are utf8 and legacy",
+                    "expected one of: utf8, legacy",
                 );
                 None
             }

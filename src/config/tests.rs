@@ -9,7 +9,7 @@ use crate::model::{LabelSet, MatcherMode};
 /// Splits a fixture into cases. Each starts with a line `=== name`.
 pub(super) fn cases(fixture: &'static str) -> Vec<(&'static str, &'static str)> {
     let cases = fixture.split("=== ").skip(1);
-    cases.map(|case| case.split_once('\n').expect("a name, then a text")).collect()
+    cases.map(|case| case.split_once('\n').expect("a case has a name line")).collect()
 }
 
 /// Collects each case's errors without the file name, and asserts that none leaks the fixture

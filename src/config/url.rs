@@ -120,7 +120,7 @@ pub enum UrlError {
     #[error("not a URL: {0}")]
     Syntax(#[from] url::ParseError),
     /// The value starts with `$`, like an unexpanded variable.
-    #[error("not a URL: variables are not replaced here, nor by Alertmanager")]
+    #[error("not a URL: environment variables are not expanded in this file")]
     Variable,
     /// The scheme is not `http` or `https`.
     #[error("unsupported scheme {0:?} for URL")]
@@ -274,7 +274,7 @@ mod tests {
         }
         assert_eq!(
             error("${SLACK_URL}"),
-            "not a URL: variables are not replaced here, nor by Alertmanager"
+            "not a URL: environment variables are not expanded in this file"
         );
         for text in ["x", "http://a b/", "http://x:y/", "http://[::1/"] {
             assert!(error(text).starts_with("not a URL: "), "{text}");

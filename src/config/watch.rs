@@ -142,7 +142,7 @@ impl FileWatcher {
         let mut directories = match DirectoryWatcher::new() {
             Ok(directories) => Some(directories),
             Err(err) => {
-                tracing::warn!(component = "config", %err, ?interval, "Files are compared at an interval only");
+                tracing::warn!(component = "config", %err, ?interval, "File change notifications are unavailable; polling instead");
                 None
             }
         };

@@ -143,7 +143,7 @@ fn decode_headers(value: &Value<'_>) -> BTreeMap<String, String> {
             None => {
                 let known = HEADERS.map(|(known, _)| known).join(", ");
                 let message = format!("HTTP header {name:?} can not be configured");
-                value.key_error_with_help(message, format!("known are {known}"));
+                value.key_error_with_help(message, format!("expected one of: {known}"));
             }
             Some((_, values)) if !values.is_empty() && !values.contains(&text.as_str()) => {
                 value.fault(format!(
@@ -151,7 +151,7 @@ fn decode_headers(value: &Value<'_>) -> BTreeMap<String, String> {
                 ));
             }
             Some(_) if http::HeaderValue::from_str(&text).is_err() => {
-                value.fault("not a text that a header may have");
+                value.fault("not a valid HTTP header value");
             }
             Some(_) => {}
         }

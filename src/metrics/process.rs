@@ -77,36 +77,44 @@ fn readings() -> [Reading; 10] {
     [
         (
             "process_cpu_seconds_total",
-            "Total user and system CPU time spent in seconds.",
+            "CPU seconds that tocsin has used, in user and kernel mode together.",
             seconds(14).zip(seconds(15)).map(|(user, system)| user + system),
         ),
-        ("process_open_fds", "Number of open file descriptors.", files),
-        ("process_max_fds", "Maximum number of open file descriptors.", limit(Resource::NOFILE)),
-        ("process_virtual_memory_bytes", "Virtual memory size in bytes.", field(23)),
+        ("process_open_fds", "File descriptors that tocsin currently holds.", files),
+        (
+            "process_max_fds",
+            "Soft limit on file descriptors (RLIMIT_NOFILE).",
+            limit(Resource::NOFILE),
+        ),
+        (
+            "process_virtual_memory_bytes",
+            "Address space that tocsin has mapped, in bytes.",
+            field(23),
+        ),
         (
             "process_virtual_memory_max_bytes",
-            "Maximum amount of virtual memory available in bytes.",
+            "Soft limit on address space (RLIMIT_AS), in bytes.",
             limit(Resource::AS),
         ),
         (
             "process_resident_memory_bytes",
-            "Resident memory size in bytes.",
+            "Physical memory (RSS) that tocsin occupies, in bytes.",
             field(24).map(|pages| pages * page_size() as f64),
         ),
         (
             "process_start_time_seconds",
-            "Start time of the process since unix epoch in seconds.",
+            "Unix timestamp at which tocsin started.",
             seconds(22).zip(booted_at()).map(|(since, boot)| boot + since),
         ),
-        ("process_threads", "Number of OS threads in the process.", field(20)),
+        ("process_threads", "Kernel threads that tocsin currently runs.", field(20)),
         (
             "process_network_receive_bytes_total",
-            "Number of bytes received by the process over the network.",
+            "Incoming IPv4 bytes of all processes in tocsin's network namespace.",
             received,
         ),
         (
             "process_network_transmit_bytes_total",
-            "Number of bytes sent by the process over the network.",
+            "Outgoing IPv4 bytes of all processes in tocsin's network namespace.",
             sent,
         ),
     ]

@@ -214,6 +214,6 @@ fn check_tracing(fields: &mut Fields<'_>) {
         let _timeout: Option<std::time::Duration> = fields.get("timeout");
     });
     if checked.is_some() {
-        value.notice("tocsin sends no traces: this section does nothing here");
+        value.notice("ignored, because tocsin does not send traces");
     }
 }

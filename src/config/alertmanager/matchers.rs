@@ -99,10 +99,10 @@ fn decode_list(item: &Value<'_>, mode: MatcherMode) -> Option<Matchers> {
         Ok(parsed) => {
             match parsed.notice {
                 Some(MatcherNotice::Incompatible { error, suggestion }) => item.notice(format!(
-                    "the UTF-8 grammar of matchers refuses {text:?} ({error}); write {suggestion:?} instead"
+                    "{text:?} is invalid in the UTF-8 matcher syntax ({error}); write {suggestion:?} instead"
                 )),
                 Some(MatcherNotice::Disagreement) if !parsed.value.is_empty() => item.notice(format!(
-                    "{text:?} means something else in the UTF-8 grammar of matchers; the classic reading is used"
+                    "{text:?} has a different meaning in the UTF-8 matcher syntax; using the classic syntax"
                 )),
                 _ => {}
             }

@@ -49,7 +49,7 @@ impl ReceiverConfig {
                     .then(|| format!("webhook_configs[{}] has {}", config.index, keys.join(", ")))
             }
             Integration::HipChat(_) | Integration::Exec(_) => {
-                Some(format!("{}_configs[{}] is read too", config.kind, config.index))
+                Some(format!("{}_configs[{}] is a tocsin extension", config.kind, config.index))
             }
             _ => None,
         })

@@ -75,7 +75,7 @@ fn matcher_mode_selects_the_grammar() {
     assert!(notice.contains(r#"write "a=\"b c\"" instead"#), "{notice}");
     let (matchers, notice) = parsed(r#"'a="\t"'"#, MatcherMode::Fallback).unwrap();
     assert_eq!(matchers, r#"{a="\\t"}"#);
-    assert!(notice.contains("means something else"), "{notice}");
+    assert!(notice.contains("has a different meaning"), "{notice}");
 
     let group_by = format!("route: {{receiver: a, group_by: ['a b']}}\n{ONE_RECEIVER}");
     assert!(parse_as(&group_by, MatcherMode::Utf8Strict).is_ok());
@@ -173,7 +173,7 @@ fn extensions_are_parsed_and_printed_as_comments() {
     let comments: Vec<_> = printed.lines().filter(|line| line.starts_with('#')).collect();
     let expected = [
         "# receiver \"a\": webhook_configs[1] has preset, method, query, headers, form, content_type, secret",
-        "# receiver \"a\": hipchat_configs[0] is read too",
+        "# receiver \"a\": hipchat_configs[0] is a tocsin extension",
     ];
     assert_eq!(comments, expected);
     assert!(!format!("{file:?}{printed}").contains("hunter2"));

@@ -246,7 +246,7 @@ impl Decode for KubernetesRole {
         if role.is_none() {
             value.error_with_help(
                 format!("unknown Kubernetes SD role {text:?}"),
-                "known are pod, service, endpoints, endpointslice, node and ingress",
+                "expected one of: pod, service, endpoints, endpointslice, node, ingress",
             );
         }
         role

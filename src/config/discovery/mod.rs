@@ -210,7 +210,7 @@ impl StaticConfig {
             let targets = group.entries().into_iter().filter(|(key, _)| *key == "targets");
             for target in targets.flat_map(|(_, targets)| targets.items()) {
                 if target.scalar().is_some_and(|scalar| scalar.text.contains('@')) {
-                    target.secret_fault("not a valid hostname: a login belongs under basic_auth");
+                    target.secret_fault("not a valid hostname: move the credentials to basic_auth");
                 } else if let Some(scalar) =
                     target.scalar().filter(|scalar| scalar.text.contains('/'))
                 {
@@ -250,7 +250,7 @@ impl FileSdConfig {
             if !is_file_pattern(text) {
                 pattern.error_with_help(
                     format!("path name {text:?} is not valid for file discovery"),
-                    "names end in .json, .yml or .yaml; * stands in the last part of the path only",
+                    "the name must end in .json, .yml or .yaml, and * is allowed only in the last path segment",
                 );
             }
         }
@@ -319,7 +319,7 @@ impl Decode for DnsRecordType {
             "NS" => Self::Ns,
             _ => {
                 let message = format!("invalid DNS-SD records type {text}");
-                value.error_with_help(message, "known are SRV, A, AAAA, MX and NS");
+                value.error_with_help(message, "expected one of: SRV, A, AAAA, MX, NS");
                 return None;
             }
         };

@@ -144,7 +144,7 @@ impl Decode for TlsVersion {
             "TLS13" => Self::Tls13,
             _ => {
                 let message = format!("unknown TLS version: {text}");
-                value.error_with_help(message, "known are TLS10, TLS11, TLS12 and TLS13");
+                value.error_with_help(message, "expected one of: TLS10, TLS11, TLS12, TLS13");
                 return None;
             }
         };

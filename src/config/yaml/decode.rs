@@ -24,7 +24,7 @@ impl Decode for String {
     fn decode(value: &Value<'_>) -> Option<Self> {
         let scalar = value.scalar();
         if scalar.is_none() {
-            value.expected("a text");
+            value.expected("a string");
         }
         scalar.map(|scalar| scalar.text.clone())
     }
@@ -38,11 +38,13 @@ impl Decode for Secret {
     fn decode(value: &Value<'_>) -> Option<Self> {
         let scalar = value.scalar();
         if scalar.is_none() {
-            value.secret_fault("must be a text, not a list or mapping");
+            value.secret_fault("must be a string, not a list or mapping");
         }
         if scalar.is_some_and(|scalar| scalar.text.starts_with("${") && scalar.text.ends_with('}'))
         {
-            value.notice("looks like a variable: none is replaced here, nor by Alertmanager");
+            value.notice(
+                "looks like an environment variable, but variables are not expanded in this file",
+            );
         }
         scalar.map(|scalar| Self::new(&scalar.text))
     }

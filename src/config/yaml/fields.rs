@@ -197,7 +197,7 @@ impl<'a> Fields<'a> {
                     None if self.requested.len() <= 12 => {
                         value.key_error_with_help(
                             message,
-                            format!("known are {}", self.requested.join(", ")),
+                            format!("expected one of: {}", self.requested.join(", ")),
                         );
                     }
                     None => value.key_fault(message),

@@ -192,7 +192,7 @@ impl Builder {
                 self.expanded = self.expanded.saturating_add(node.size);
                 if self.expanded > MAX_ALIAS_BYTES {
                     let max = MAX_ALIAS_BYTES >> 20;
-                    return Err(location.error(format!("aliases stand for more than {max} MiB")));
+                    return Err(location.error(format!("aliases expand to more than {max} MiB")));
                 }
                 self.add(node, 0);
             }
@@ -255,7 +255,7 @@ fn scalar(
     let bytes = base64::engine::general_purpose::STANDARD.decode(packed).ok();
     let text = bytes.and_then(|bytes| String::from_utf8(bytes).ok());
     let text = text.ok_or_else(|| {
-        location.error("!!binary value is not the base64 form of a text".to_owned())
+        location.error("!!binary value is not the base64 encoding of a UTF-8 string".to_owned())
     })?;
     Ok(Scalar { text, plain: false })
 }
@@ -330,14 +330,14 @@ mod tests {
             let alias = format!("*a{},", level - 1).repeat(9);
             writeln!(bomb, "a{level}: &a{level} [{alias}]").unwrap();
         }
-        assert!(parse(&bomb).unwrap_err().message.contains("aliases stand for"));
+        assert!(parse(&bomb).unwrap_err().message.contains("aliases expand to"));
         let text = "x".repeat(5_000);
         let long = format!(
             "a: &a {text}\nb: &b [{}]\nc: [{}]\n",
             "*a,".repeat(1_000),
             "*b,".repeat(1_000)
         );
-        assert!(parse(&long).unwrap_err().message.contains("aliases stand for"));
+        assert!(parse(&long).unwrap_err().message.contains("aliases expand to"));
         let mut full = Builder { nodes: MAX_NODES, ..Builder::default() };
         let (event, span) = events("a").next().unwrap().unwrap();
         assert!(full.event(event, span).unwrap_err().message.contains("more than"));

@@ -233,7 +233,7 @@ impl Serializer for TreeSerializer {
 }
 
 fn unsupported_type(what: &str) -> PrintError {
-    PrintError(format!("{what} has no form here"))
+    PrintError(format!("cannot serialize {what}"))
 }
 
 impl OutputNode {
@@ -303,7 +303,7 @@ impl ser::SerializeMap for Pairs {
     fn serialize_key<T: Serialize + ?Sized>(&mut self, key: &T) -> Result<(), PrintError> {
         match to_tree(key)? {
             OutputNode::Text(key) | OutputNode::Plain(key, _) => self.key = Some(key),
-            _ => return Err(PrintError("a key must be a text".to_owned())),
+            _ => return Err(PrintError("a key must be a string".to_owned())),
         }
         Ok(())
     }

@@ -105,16 +105,16 @@ fn every_error_has_a_position() {
         errors(text),
         [
             "f.yml:1:1: txt: field txt not found (did you mean text?)",
-            "f.yml:3:8: count: must be a whole number from 0 to 65535, not the text \"70000\"",
+            "f.yml:3:8: count: must be a whole number from 0 to 65535, not the string \"70000\"",
             "f.yml:4:7: wait: unknown unit \" minutes\" in duration \"5 minutes\" \
              (write a number with its unit, such as 30s, 5m or 1h30m)",
-            "f.yml:5:7: list: must be a list, not a text",
+            "f.yml:5:7: list: must be a list, not a string",
             "f.yml:6:6: map: must be a mapping of keys to values, not a list",
             "f.yml:8:3: inner.nam: field nam not found (did you mean name?)",
-            "f.yml:9:3: inner.other: field other not found (known are name)",
-            "f.yml:10:1: field flag is set twice (it stands on line 2 already)",
-            "f.yml:11:3: a key must be a text",
-            "f.yml:13:7: text: must be a text, not a list",
+            "f.yml:9:3: inner.other: field other not found (expected one of: name)",
+            "f.yml:10:1: field flag is set twice (first set on line 2)",
+            "f.yml:11:3: a key must be a string",
+            "f.yml:13:7: text: must be a string, not a list",
         ]
     );
 }
@@ -123,7 +123,7 @@ fn every_error_has_a_position() {
 fn quoted_scalars_are_strings() {
     assert_eq!(
         errors("flag: 'true'"),
-        ["f.yml:1:7: flag: must be true or false, not the text \"true\""]
+        ["f.yml:1:7: flag: must be true or false, not the string \"true\""]
     );
     assert_eq!(errors("count: '5'").len(), 1);
 }

@@ -255,7 +255,7 @@ impl<'a> Value<'a> {
     fn describe(&self) -> String {
         match &self.node.kind {
             NodeKind::Scalar(scalar) if scalar.is_null() => "null".to_owned(),
-            NodeKind::Scalar(scalar) => format!("the text {:?}", truncated(&scalar.text)),
+            NodeKind::Scalar(scalar) => format!("the string {:?}", truncated(&scalar.text)),
             NodeKind::Sequence(_) => "a list".to_owned(),
             NodeKind::Mapping(_) => "a mapping".to_owned(),
         }
@@ -289,7 +289,7 @@ impl<'a> Value<'a> {
     fn expected_collection(&self, what: &str) {
         let found = match &self.node.kind {
             NodeKind::Scalar(scalar) if scalar.is_null() => return,
-            NodeKind::Scalar(_) => "a text",
+            NodeKind::Scalar(_) => "a string",
             NodeKind::Sequence(_) => "a list",
             NodeKind::Mapping(_) => "a mapping",
         };
@@ -307,7 +307,7 @@ impl<'a> Value<'a> {
         let mut written: HashMap<&str, u32> = HashMap::new();
         for (key, value) in pairs {
             let NodeKind::Scalar(name) = &key.kind else {
-                self.record(key, "a key must be a text".to_owned(), None, false);
+                self.record(key, "a key must be a string".to_owned(), None, false);
                 continue;
             };
             if name.plain && name.text == "<<" {
@@ -315,7 +315,7 @@ impl<'a> Value<'a> {
                 continue;
             }
             if let Some(line) = written.insert(&name.text, key.line).filter(|_| strict) {
-                let help = Some(format!("it stands on line {line} already"));
+                let help = Some(format!("first set on line {line}"));
                 self.record(key, format!("field {} is set twice", name.text), help, false);
             }
             let path = Rc::new(KeyPath::Key(Rc::clone(&self.path), name.text.clone()));

@@ -46,7 +46,7 @@ pub enum AlertError {
     #[error("invalid annotations: invalid name {}", quote(.0))]
     AnnotationName(String),
     /// The labels exceed [`MAX_FIELD_BYTES`].
-    #[error("the labels of the alert {} have {bytes} bytes, more than the {MAX_FIELD_BYTES} that there may be", quote(.name))]
+    #[error("the labels of the alert {} have {bytes} bytes, more than the limit of {MAX_FIELD_BYTES}", quote(.name))]
     LabelsTooLong {
         /// The `alertname` label, truncated.
         name: String,

@@ -168,7 +168,7 @@ impl<'de: 'a, 'a> Deserialize<'de> for Pairs<'a> {
                 while let Some((Text(name), value)) = fields.next_entry::<_, Option<Text<'_>>>()? {
                     if pairs.len() == MAX_ELEMENTS {
                         return Err(A::Error::custom(format_args!(
-                            "an object has more than {MAX_ELEMENTS} members"
+                            "an object has more than {MAX_ELEMENTS} fields"
                         )));
                     }
                     pairs.push((name, value.unwrap_or_default().0));

@@ -209,7 +209,7 @@ fn validation_matches_alertmanager() {
 fn rejects_oversized_objects_and_lists() {
     let many = |element| vec![element; 100_001].join(",");
     let fields = outcome(&format!(r#"[{{"labels":{{{}}}}}]"#, many(r#""":"""#)));
-    assert!(fields.contains("an object has more than 100000 members"), "{fields}");
+    assert!(fields.contains("an object has more than 100000 fields"), "{fields}");
     let silence = format!(r#"{{"comment":"","matchers":[{}]}}"#, many("{}"));
     let elements = decode_silence(silence.as_bytes()).unwrap_err().message;
     assert!(elements.contains("a list has more than 100000 elements"), "{elements}");

@@ -22,12 +22,12 @@ pub struct WireTime {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum EntriesError {
     /// The last entry or its length prefix is truncated.
-    #[error("an entry is cut off at its byte {0}")]
+    #[error("an entry is truncated after {0} bytes")]
     Truncated(usize),
     #[error("an entry of {0} bytes is over the limit of 4 MiB")]
     TooLarge(u64),
     /// A timestamp's nanoseconds are out of range.
-    #[error("{0} nanoseconds are not part of a second")]
+    #[error("invalid timestamp: {0} nanoseconds is out of range")]
     Time(i32),
 }
 

@@ -26,7 +26,7 @@ settings! {
             let (name, fields) = (key.name, key.fields);
             let timeout = Key::new(fields, name, "").go_duration(Duration::from_secs(30));
             if timeout == Some(Duration::ZERO) {
-                fields.error_at_value(name, "a program needs a timeout above zero");
+                fields.error_at_value(name, "timeout must be greater than zero");
             }
             timeout
         },
@@ -38,7 +38,7 @@ fn command(key: Key<'_, '_>) -> Option<Vec<String>> {
     let mut command: Vec<String> = key.fields.get_or_default(key.name);
     match (items.first(), command.first_mut()) {
         (Some(item), Some(program)) if program.contains('/') => *program = resolve_program(item)?,
-        (Some(item), Some(program)) if program.is_empty() => item.fault("the program has no name"),
+        (Some(item), Some(program)) if program.is_empty() => item.fault("the program name is empty"),
         (Some(_), Some(_)) => {}
         _ => key.fields.value().error_with_help(
             "missing command in exec config",
@@ -48,7 +48,7 @@ fn command(key: Key<'_, '_>) -> Option<Vec<String>> {
     for (item, argument) in items.iter().zip(&command) {
         if argument.contains("{{") {
             item.error_with_help(
-                "a command is not a template",
+                "templates are not supported in command",
                 "the program reads the alerts as JSON from its standard input",
             );
         }

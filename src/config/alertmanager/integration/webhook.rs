@@ -129,7 +129,10 @@ impl Decode for WebhookPreset {
         let preset = Self::ALL.into_iter().find(|preset| preset.name() == name);
         if preset.is_none() {
             let known = Self::ALL.map(Self::name).join(", ");
-            value.error_with_help(format!("unknown preset {name:?}"), format!("known are {known}"));
+            value.error_with_help(
+                format!("unknown preset {name:?}"),
+                format!("expected one of: {known}"),
+            );
         }
         preset
     }
@@ -155,10 +158,10 @@ impl Decode for TemplateUrl {
 const RESERVED_HEADERS: [(&str, &str); 6] = [
     ("content-type", "use content_type"),
     ("authorization", "use http_config.authorization or http_config.basic_auth"),
-    ("content-length", "it follows from the body"),
-    ("transfer-encoding", "it follows from the body"),
-    ("host", "it follows from the URL"),
-    ("connection", "connections are kept by the client"),
+    ("content-length", "it is derived from the body"),
+    ("transfer-encoding", "it is derived from the body"),
+    ("host", "it is derived from the URL"),
+    ("connection", "the HTTP client manages connections"),
 ];
 
 impl WebhookRequest {
@@ -188,7 +191,7 @@ impl WebhookRequest {
         if secret.is_some() && !preset.is_some_and(WebhookPreset::is_signed) {
             let signed = WebhookPreset::ALL.into_iter().filter(|preset| preset.is_signed());
             let signed = signed.map(WebhookPreset::name).collect::<Vec<_>>().join(" or ");
-            let message = format!("a secret signs nothing without preset {signed}");
+            let message = format!("secret requires preset {signed}");
             fields.error_at_keys(&["secret", "secret_file"], &message);
         }
         let text: Option<String> = fields.pointer("body", None);
@@ -199,7 +202,7 @@ impl WebhookRequest {
         );
         let method = fields.text("method");
         if method.as_deref().is_some_and(|method| !is_token(method)) {
-            fields.error_at_value("method", "a method is one word, such as PUT");
+            fields.error_at_value("method", "not a valid HTTP method: use one word, such as PUT");
         }
         Self {
             preset,
@@ -222,7 +225,9 @@ fn decode_headers(fields: &mut Fields<'_>) -> BTreeMap<String, Secret> {
             Some((_, help)) => {
                 value.key_error_with_help(format!("header {name:?} cannot be set here"), *help);
             }
-            None if !is_token(name) => value.key_fault(format!("{name:?} is no name of a header")),
+            None if !is_token(name) => {
+                value.key_fault(format!("{name:?} is not a valid header name"))
+            }
             None => {}
         }
     }
