@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use super::context::Context;
 use super::data::{self, key_hash};
 use super::failure::Failure;
-use super::field::{Field, SecretField};
+use super::field::{Field, SecretField, TemplateFault};
 use super::plain;
 use super::truncate;
 use crate::config::{HttpClientConfig, Secret};
@@ -19,15 +19,6 @@ use crate::template::{Data, Environment};
 
 /// How many characters of an error are shown.
 const MOST_ERROR: usize = 1024;
-
-/// A template that failed on a notification.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct TemplateFault {
-    /// The key in the integration's configuration.
-    pub field: Arc<str>,
-    /// What the template engine says.
-    pub error: String,
-}
 
 /// When the attempts of a notification must be over.
 pub(super) fn deadline(notification: &Notification, context: &Context) -> Instant {

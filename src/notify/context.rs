@@ -3,9 +3,8 @@
 use std::fmt;
 use std::sync::Arc;
 
-use super::data::time;
 use crate::model::Timestamp;
-use crate::template::{Environment, TemplateSet, Zone};
+use crate::template::{Environment, TemplateSet, Time, Zone};
 
 /// What all integrations of a configuration share.
 #[derive(Clone)]
@@ -33,4 +32,9 @@ impl fmt::Debug for Context {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Context").field("external_url", &self.external_url).finish_non_exhaustive()
     }
+}
+
+/// A moment as templates show it, in UTC.
+pub(super) fn time(moment: Timestamp) -> Time {
+    Time::new(moment.unix_seconds(), moment.subsec_nanos(), Zone::Utc)
 }

@@ -6,9 +6,9 @@ use std::sync::Arc;
 use aws_lc_rs::digest;
 use smol_str::SmolStr;
 
-use super::context::Context;
+use super::context::{Context, time};
 use crate::model::{Alert, LONGEST_ESCAPE, LabelSet, Notification, Timestamp, escaped_len};
-use crate::template::{self, Data, Environment, Kv, Text, Time, Zone};
+use crate::template::{self, Data, Environment, Kv, Text};
 
 /// How notifications call the reason while route labels are rendered: they have to be the same whatever it is.
 const REASON_OF_ROUTE_LABELS: &str = "unknown";
@@ -173,11 +173,6 @@ fn template_alert(alert: &Alert, resolved: bool, ends_at: Timestamp) -> template
         generator_url: alert.generator_url.as_ref().into(),
         fingerprint: alert.fingerprint().to_string().into(),
     }
-}
-
-/// A moment as templates show it, in UTC.
-pub(super) fn time(moment: Timestamp) -> Time {
-    Time::new(moment.unix_seconds(), moment.subsec_nanos(), Zone::Utc)
 }
 
 /// The lower-case hexadecimal SHA-256 of a group's key: by it services tell which notifications are about one

@@ -8,6 +8,15 @@ use super::failure::Failure;
 use crate::config::{Secret, SecretUrl, Source};
 use crate::template::{Data, Environment, Error, Template, TemplateSet};
 
+/// A template that failed on a notification.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TemplateFault {
+    /// The key in the integration's configuration.
+    pub field: Arc<str>,
+    /// What the template engine says.
+    pub error: String,
+}
+
 /// A text of an integration, parsed once and rendered for each notification. Cheap to clone.
 #[derive(Clone)]
 pub(super) struct Field {

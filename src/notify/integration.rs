@@ -1,99 +1,25 @@
 //! One integration of one receiver, built from its configuration.
 
-use std::fmt;
-use std::future::Future;
-use std::pin::Pin;
 use std::sync::Arc;
-use std::time::Duration;
 
 use tokio::time::Instant;
-use url::Url;
 
-use super::attempt::{self, Attempt, TemplateFault};
+use super::attempt::{self, Attempt};
 use super::context::Context;
 use super::data::data;
-use super::failure::{Failure, Verdict};
-use super::field::{Field, SecretField};
-use super::kind::KINDS;
+use super::failure::Failure;
+use super::field::{Field, TemplateFault};
+use super::integrations::KINDS;
 use super::metrics::Metrics;
-use super::runner::Beginning;
+use super::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier};
 use super::sample::Sample;
-use super::service::{Service, USER_AGENT};
+use super::start_limiter::Beginning;
+use crate::config::Position;
 #[cfg(test)]
 use crate::config::alertmanager::Integration as Settings;
 use crate::config::alertmanager::{IntegrationConfig, ReceiverConfig};
-use crate::config::{HttpClientConfig, Position, Secret, SecretUrl, ServiceUrl, Source};
-use crate::model::{
-    DeliveryOutcome, FailureReason, IntegrationId, Notification, Receipt, ReceiverData,
-};
-use crate::net::{ClientOptions, HttpClient, NetError, Response};
-
-/// What a trait's async method gives back.
-pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
-
-/// Writes and sends the message of one integration.
-pub trait Notifier: fmt::Debug + Send + Sync {
-    /// Makes one attempt. It is cut off at `Attempt::deadline`.
-    fn notify<'a>(&'a self, attempt: &'a mut Attempt) -> BoxFuture<'a, Result<Delivered, Failure>>;
-
-    /// How many alerts a message shows; 0 for all. The others are not part of its data.
-    fn max_alerts(&self) -> usize {
-        0
-    }
-}
-
-/// A notification that the service accepted.
-#[derive(Debug, Clone, Default, PartialEq)]
-pub struct Delivered {
-    /// What the integration wants to find in the next notification of the group; `None` keeps what there was.
-    pub receiver_data: Option<ReceiverData>,
-    /// The status line of an HTTP response. It is built from the status code alone, so it cannot hold a secret.
-    pub(super) status: Option<String>,
-    /// The text that the service returned. [`Integration::attempt`] redacts it.
-    pub(super) body: String,
-}
-
-impl Delivered {
-    /// A response that has no HTTP status.
-    pub(super) fn with_body(body: impl Into<String>) -> Self {
-        Self { body: body.into(), ..Self::default() }
-    }
-
-    /// The response as history and logs show it.
-    #[must_use]
-    pub fn answer(&self) -> String {
-        match &self.status {
-            None => self.body.clone(),
-            Some(status) if self.body.is_empty() => status.clone(),
-            Some(status) => format!("{status}: {}", self.body),
-        }
-    }
-}
-
-impl From<Response> for Delivered {
-    fn from(response: Response) -> Self {
-        let body = String::from_utf8_lossy(&response.body).into_owned();
-        Self { receiver_data: None, status: Some(response.status_text()), body }
-    }
-}
-
-/// Why an integration cannot be built.
-#[derive(Debug, thiserror::Error)]
-pub enum BuildError {
-    /// Its HTTP client or TLS cannot be set up.
-    #[error(transparent)]
-    Net(#[from] NetError),
-    /// It can never notify anybody. Alertmanager loads it, so [`Integration::new`] makes one of it that says so each time.
-    #[error("{0}")]
-    Useless(String),
-    /// No integration of this kind exists here.
-    #[error("{position}: notifications by {kind} are not supported")]
-    Unsupported {
-        /// Where the integration stands.
-        position: Position,
-        kind: &'static str,
-    },
-}
+use crate::model::{DeliveryOutcome, FailureReason, IntegrationId, Notification, Receipt};
+use crate::net::NetError;
 
 /// An integration that is ready to notify.
 #[derive(Debug)]
@@ -122,14 +48,14 @@ impl Integration {
             kind: config.kind,
         })?;
         let reason: Arc<str> = match notifier {
-            Ok(notifier) => return Ok(build.finish(receiver, notifier)),
+            Ok(notifier) => return Ok(Self::assemble(receiver, build, notifier)),
             Err(
                 BuildError::Useless(reason)
                 | BuildError::Net(NetError::Aws { message: reason, .. }),
             ) => reason.into(),
             Err(error) => return Err(error),
         };
-        let built = build.finish(receiver, Box::new(Useless(Arc::clone(&reason))));
+        let built = Self::assemble(receiver, build, Box::new(Useless(Arc::clone(&reason))));
         Ok(Self { broken: Some(reason), ..built })
     }
 
@@ -143,7 +69,24 @@ impl Integration {
     ) -> Self {
         let mut build = Build { config, context, fields: Vec::new() };
         let notifier = make(&config.settings, &mut build);
-        build.finish(receiver, notifier)
+        Self::assemble(receiver, build, notifier)
+    }
+
+    fn assemble(receiver: &str, build: Build<'_>, notifier: Box<dyn Notifier>) -> Self {
+        let Build { config, context, fields } = build;
+        Self {
+            id: IntegrationId {
+                receiver: receiver.into(),
+                kind: config.kind.into(),
+                index: config.index,
+            },
+            config: config.clone(),
+            context: Arc::clone(context),
+            notifier,
+            broken: None,
+            beginning: Beginning::new(),
+            fields,
+        }
     }
 
     /// Which integration it is.
@@ -287,103 +230,4 @@ pub fn build_receiver_integrations(
 ) -> Result<Vec<Arc<Integration>>, BuildError> {
     let configs = receiver.integrations.iter();
     configs.map(|config| Integration::new(&receiver.name, config, context).map(Arc::new)).collect()
-}
-
-/// What a [`Notifier`] is built with.
-#[derive(Debug)]
-pub struct Build<'a> {
-    pub(super) config: &'a IntegrationConfig,
-    pub(super) context: &'a Arc<Context>,
-    fields: Vec<Field>,
-}
-
-impl Build<'_> {
-    /// The text at `key`, a template.
-    pub(super) fn text(&mut self, key: &str, source: &str) -> Field {
-        self.keep(Field::text(&self.context.templates, key, source))
-    }
-
-    /// The text at `key`, a template with HTML escaping.
-    pub(super) fn html(&mut self, key: &str, source: &str) -> Field {
-        self.keep(Field::html(&self.context.templates, key, source))
-    }
-
-    /// The secret at `key` or in the file at `key_file`, a template.
-    pub(super) fn secret_template(&mut self, key: &str, source: &Source<Secret>) -> SecretField {
-        let field = SecretField::template(&self.context.templates, key, source);
-        if let SecretField::Template(field) = &field {
-            self.keep(field.clone());
-        }
-        field
-    }
-
-    /// The URL of the service at `key`.
-    pub(super) fn url(&self, key: &str, url: &ServiceUrl) -> Result<Url, BuildError> {
-        url.parse().map_err(|error| no_url(key, error))
-    }
-
-    /// The URL of the service at `key` or in the file at `key_file`, a secret.
-    pub(super) fn secret_url(
-        &self,
-        key: &str,
-        url: &Source<SecretUrl>,
-    ) -> Result<SecretField, BuildError> {
-        if let Source::Inline(url) = url {
-            Url::parse(url.expose()).map_err(|error| no_url(key, error))?;
-        }
-        Ok(SecretField::url(key, url))
-    }
-
-    /// The service with the client of the integration's `http_config`.
-    pub(super) fn service(&self, verdict: Verdict) -> Result<Service, NetError> {
-        self.service_with(verdict, Duration::ZERO)
-    }
-
-    /// The service whose requests take at most `timeout`; zero for as long as an attempt may.
-    pub(super) fn service_with(
-        &self,
-        verdict: Verdict,
-        timeout: Duration,
-    ) -> Result<Service, NetError> {
-        let client = self.client(ClientOptions {
-            user_agent: USER_AGENT.to_owned(),
-            ..ClientOptions::default()
-        })?;
-        Ok(Service { client, verdict, timeout: (self.config.kind, timeout) })
-    }
-
-    /// The client of the integration's `http_config`.
-    pub(super) fn client(&self, options: ClientOptions) -> Result<HttpClient, NetError> {
-        match &self.config.http_config {
-            Some(config) => HttpClient::new(config, options),
-            None => HttpClient::new(&HttpClientConfig::default(), options),
-        }
-    }
-
-    fn finish(self, receiver: &str, notifier: Box<dyn Notifier>) -> Integration {
-        let Self { config, context, fields } = self;
-        Integration {
-            id: IntegrationId {
-                receiver: receiver.into(),
-                kind: config.kind.into(),
-                index: config.index,
-            },
-            config: config.clone(),
-            context: Arc::clone(context),
-            notifier,
-            broken: None,
-            beginning: Beginning::new(),
-            fields,
-        }
-    }
-
-    fn keep(&mut self, field: Field) -> Field {
-        self.fields.push(field.clone());
-        field
-    }
-}
-
-/// A URL that Go takes for one, and no request can be sent to. It is not repeated: it may hold a secret.
-pub(super) fn no_url(key: &str, error: url::ParseError) -> BuildError {
-    BuildError::Useless(format!("{key}: not a URL: {error}"))
 }

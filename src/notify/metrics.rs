@@ -2,7 +2,7 @@
 
 use prometheus::{Histogram, HistogramOpts, HistogramVec, IntCounterVec, Opts, Registry};
 
-use super::kind::KINDS;
+use super::integrations::KINDS;
 use crate::model::IntegrationId;
 
 /// What tells the series of notifications apart.

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use super::attempt::TemplateFault;
+use super::field::TemplateFault;
 use super::truncate;
 use crate::template::{Alert, Data, Kv};
 

@@ -22,12 +22,6 @@ const TEXT_AT_ONCE: usize = 64 << 10;
 /// How long a large one waits for others, which may hang.
 const PATIENCE: Duration = Duration::from_secs(2);
 
-/// How many attempts of an integration may just have begun, and for how long that is: 6,400 begin in a second at least.
-const AT_ONCE: usize = 64;
-const BEGINNING: Duration = Duration::from_millis(10);
-/// So many more need no turn. A timer for each would wake another thread for every single page, which is 4 % of its cost.
-const FEW: usize = 8;
-
 /// An attempt that has ended: whose, how, and what the service said.
 pub type Ended = (DeliveryId, DeliveryOutcome, Receipt);
 
@@ -179,37 +173,6 @@ impl Runner {
                 Some((delivery, outcome, Receipt::default()))
             }
         }
-    }
-}
-
-/// The attempts of one integration that have begun.
-#[derive(Debug)]
-pub(super) struct Beginning {
-    /// What is left of [`FEW`].
-    few: Semaphore,
-    /// What is left of [`AT_ONCE`].
-    turns: Semaphore,
-}
-
-impl Beginning {
-    pub(super) fn new() -> Self {
-        Self { few: Semaphore::new(FEW), turns: Semaphore::new(AT_ONCE) }
-    }
-
-    /// Begins an attempt when few others have just begun. In a storm a service that answers quickly is then sent everything
-    /// over some connections instead of thousands, with a third less memory. One that hangs holds up nobody: it has just
-    /// begun for [`BEGINNING`] only.
-    async fn in_turn<F: Future + Unpin>(&self, begin: impl FnOnce() -> F) -> F::Output {
-        if let Ok(_one) = self.few.try_acquire() {
-            return begin().await;
-        }
-        let turn = self.turns.acquire().await;
-        let mut attempt = begin();
-        if let Ok(ended) = timeout(BEGINNING, &mut attempt).await {
-            return ended;
-        }
-        drop(turn);
-        attempt.await
     }
 }
 

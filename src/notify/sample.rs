@@ -87,7 +87,7 @@ mod tests {
         let yaml = "webhook_configs: [{url: 'http://x/', payload: {good: '{{ .Status }}', broken: '{{ .Status ', \
                     late: '{{ if eq .Status \"resolved\" }}{{ .Nope }}{{ end }}', always: '{{ .No }}'}}]";
         let integration = integration(yaml);
-        let fields = |faults: Vec<crate::notify::attempt::TemplateFault>| -> Vec<String> {
+        let fields = |faults: Vec<crate::notify::field::TemplateFault>| -> Vec<String> {
             faults.into_iter().map(|fault| fault.field.to_string()).collect()
         };
         assert_eq!(fields(integration.broken_templates()), ["payload.broken"]);

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::attempt::Attempt;
 use super::field::Field;
-use super::integration::Build;
+use super::notifier::Build;
 use crate::config::yaml::reinterpret;
 
 /// A value whose texts are rendered.

@@ -10,8 +10,9 @@ use std::time::Duration;
 
 use super::context::Context;
 use super::failure::Failure;
-use super::integration::{Build, Delivered, Integration, Notifier};
+use super::integration::Integration;
 use super::metrics::{Metrics, SeriesLabels};
+use super::notifier::{Build, Delivered, Notifier};
 use crate::config::AlertmanagerFile;
 use crate::config::alertmanager::{Integration as Settings, ReceiverConfig};
 use crate::model::{

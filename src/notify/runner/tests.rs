@@ -148,22 +148,6 @@ async fn large_notifications_wait_for_each_other_but_not_for_long() {
     assert_eq!(began.elapsed(), PATIENCE);
 }
 
-#[tokio::test(start_paused = true)]
-async fn thousands_that_hang_hold_up_the_next_for_less_than_a_second() {
-    let (beginning, began) = (Arc::new(Beginning::new()), tokio::time::Instant::now());
-    let mut attempts = JoinSet::new();
-    for number in 0..=5000 {
-        let (beginning, takes) = (Arc::clone(&beginning), Duration::from_secs(5000 - number));
-        attempts.spawn(async move { beginning.in_turn(|| Box::pin(sleep(takes))).await });
-    }
-    attempts.join_next().await;
-    assert!(
-        (BEGINNING..Duration::from_secs(1)).contains(&began.elapsed()),
-        "{:?}",
-        began.elapsed()
-    );
-}
-
 #[tokio::test]
 async fn the_answer_of_a_service_does_not_count_for_the_one_in_its_place() {
     let bench = Bench::start().await;
