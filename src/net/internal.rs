@@ -4,13 +4,13 @@ pub(crate) use super::client::authority;
 pub use super::client::{ClientOptions, HttpClient, Request, Response, SendError, Streamed};
 pub(crate) use super::clock::now;
 pub use super::error::NetError;
-pub use super::hidden::Hidden;
 pub use super::host::host_name;
 pub use super::listen::{
     Activity, Connection, ConnectionLimit, Exchange, ListenAddress, Listener, Peer, SocketOptions,
     activated,
 };
 pub use super::peer_tls::PeerTls;
+pub use super::redact::Hidden;
 pub(crate) use super::sigv4::element as xml_element;
 #[cfg(feature = "internals")]
 pub use super::smtp::deliver_over;

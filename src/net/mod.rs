@@ -7,20 +7,20 @@
 mod client;
 mod clock;
 mod error;
-mod fetched;
-mod hidden;
 mod host;
 pub(crate) mod internal;
 mod listen;
 mod peer_tls;
 mod pem;
+mod redact;
 mod sigv4;
 mod smtp;
 #[cfg(test)]
 pub(crate) mod testing;
+mod token_cache;
 #[cfg(test)]
 pub(crate) use smtp::mock as smtp_mock;
-mod versions;
+mod tls_versions;
 mod web;
 
 // The library's API: a path that released programs use. New programs import from `client`.

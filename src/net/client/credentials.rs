@@ -4,7 +4,7 @@ use ::http::{HeaderName, HeaderValue};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
-use super::request::SendError;
+use super::error::SendError;
 use crate::config::{self, Authorization, BasicAuth, HttpHeader, Secret, Source};
 
 /// The text of a file that is read for each request, without the white space at its ends.

@@ -3,22 +3,22 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ::http::{HeaderMap, HeaderValue, Method, StatusCode, header};
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use tokio::time::Instant;
 use url::Url;
 
+use super::connect_guard;
 use super::credentials;
+use super::error::SendError;
 use super::oauth2::TokenSource;
-use super::opening;
 use super::redirect;
-use super::request::{MAX_ANSWER, Request, Response, SendError};
+use super::request::{MAX_ANSWER, Request, Response};
+use super::transmit::{read, read_within, transmit};
 use super::transport::Transport;
 use crate::config::{Authentication, HttpClientConfig, SigV4Config};
 use crate::net::sigv4::Signer;
 use crate::net::{Hidden, NetError};
 
-/// How much of an answer is read and thrown away to keep its connection; beyond it the connection is closed.
-const DISCARDED_MAX: usize = 1 << 20;
 /// How long a body is waited for where the status suffices.
 const BODY_TIME: Duration = Duration::from_secs(2);
 
@@ -257,7 +257,7 @@ impl Inner {
         }
         let sent =
             transmit(&self.transport, &request.method, &request.url, headers, request.body.clone());
-        let answer = opening::run(request.opens, sent).await?;
+        let answer = connect_guard::run(request.opens, sent).await?;
         if answer.status() == StatusCode::UNAUTHORIZED
             && let (Some(tokens), Some(token)) = (&self.tokens, &token)
         {
@@ -287,58 +287,4 @@ impl Inner {
         headers.insert(header::AUTHORIZATION, value.clone());
         Ok(fetched.then_some(value))
     }
-}
-
-/// Sends one request over `transport`.
-pub(in crate::net) async fn transmit(
-    transport: &Transport,
-    method: &Method,
-    url: &Url,
-    mut headers: HeaderMap,
-    body: Bytes,
-) -> Result<reqwest::Response, SendError> {
-    if !matches!(url.scheme(), "http" | "https") {
-        return Err(SendError::Request(format!("unsupported protocol scheme {:?}", url.scheme())));
-    }
-    let route = transport.route(url).await?;
-    if let Some(host) = route.host {
-        headers.entry(header::HOST).or_insert(host);
-    }
-    let request = route.client.request(method.clone(), route.url).headers(headers);
-    // A GET without a body must not say "Content-Length: 0".
-    let request = if body.is_empty() && matches!(*method, Method::GET | Method::HEAD) {
-        request
-    } else {
-        request.body(body)
-    };
-    request.send().await.map_err(SendError::from_reqwest)
-}
-
-/// The same as [`read`], but without a body if that does not come whole and in time.
-async fn read_within(answer: reqwest::Response, max: usize, time: Duration) -> Response {
-    let status = answer.status();
-    let whole = tokio::time::timeout(time, read(answer, max)).await.ok().and_then(Result::ok);
-    whole.unwrap_or_else(|| Response {
-        status,
-        headers: HeaderMap::new(),
-        body: Bytes::new(),
-        truncated: true,
-    })
-}
-
-/// Reads an answer: `max` bytes are kept, the rest is passed over.
-pub(in crate::net) async fn read(
-    mut answer: reqwest::Response,
-    max: usize,
-) -> Result<Response, SendError> {
-    let (status, headers) = (answer.status(), std::mem::take(answer.headers_mut()));
-    let mut body = BytesMut::new();
-    let mut beyond = 0_usize;
-    while beyond <= DISCARDED_MAX {
-        let Some(chunk) = answer.chunk().await.map_err(SendError::from_reqwest)? else { break };
-        let kept = chunk.len().min(max.saturating_sub(body.len()));
-        body.extend_from_slice(chunk.get(..kept).unwrap_or_default());
-        beyond = beyond.saturating_add(chunk.len() - kept);
-    }
-    Ok(Response { status, headers, body: body.freeze(), truncated: beyond > 0 })
 }

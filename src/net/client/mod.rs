@@ -9,12 +9,13 @@
 //!
 //! Answers are bounded: see [`Request::max_answer`].
 
-mod credentials;
+mod connect_guard;
+pub(super) mod credentials;
+mod dns;
+mod error;
 mod http;
 mod jwt;
-mod lookup;
 mod oauth2;
-mod opening;
 mod proxy;
 mod redirect;
 mod request;
@@ -22,14 +23,16 @@ mod request;
 mod tests;
 mod tls;
 mod tls_client;
+mod transmit;
 mod transport;
 mod verify;
 
+pub use self::error::SendError;
 pub use self::http::{ClientOptions, HttpClient, Streamed};
-pub(super) use self::http::{read, transmit};
-pub use self::request::{Request, Response, SendError};
+pub use self::request::{Request, Response};
 pub(super) use self::tls::{Material, client_config};
 pub(super) use self::tls_client::TlsClient;
+pub(super) use self::transmit::{read, transmit};
 pub(super) use self::transport::Transport;
 pub(crate) use self::transport::authority;
 pub(super) use self::verify::is_known_ca;

@@ -8,12 +8,13 @@ use serde::Deserialize;
 use url::form_urlencoded;
 
 use super::credentials;
-use super::http::{read, transmit};
+use super::error::SendError;
 use super::jwt;
-use super::request::{Response, SendError};
+use super::request::Response;
+use super::transmit::{read, transmit};
 use super::transport::Transport;
 use crate::config::{Grant, OAuth2, Secret};
-use crate::net::fetched::Fetched;
+use crate::net::token_cache::Fetched;
 use crate::net::{Hidden, NetError, clock};
 
 /// A token is not used in its last seconds (golang.org/x/oauth2 `expiryDelta`).

@@ -1,7 +1,7 @@
 use ::http::{HeaderMap, Method, StatusCode, header};
 use url::{Host, Url};
 
-use super::request::SendError;
+use super::error::SendError;
 
 /// How many requests one redirected request may become (Go's net/http).
 pub(super) const MAX_HOPS: usize = 10;

@@ -8,7 +8,7 @@ use rustls::pki_types::ServerName;
 
 use super::verify::Verifier;
 use crate::config::{Position, Secret, Source, TlsConfig};
-use crate::net::versions::{self, Unsupported};
+use crate::net::tls_versions::{self, Unsupported};
 use crate::net::{NetError, pem};
 
 /// The bytes that a client's TLS is made of. When one of the files changes, these compare unequal and the
@@ -41,6 +41,12 @@ impl Unreadable {
 const CA: &str = "CA cert";
 const CERT: &str = "client cert";
 const KEY: &str = "client key";
+
+impl std::fmt::Debug for Material {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("Material(<secret>)")
+    }
+}
 
 impl Material {
     /// Reads what `config` names. Blocking: small files, called when a client is built and otherwise on a thread
@@ -88,7 +94,7 @@ pub(in crate::net) fn client_config(
     http2: bool,
 ) -> Result<ClientConfig, String> {
     let provider = Arc::new(default_provider());
-    let versions = versions::range(config.min_version, config.max_version).map_err(|error| match error {
+    let versions = tls_versions::range(config.min_version, config.max_version).map_err(|error| match error {
         Unsupported::Old(key, version) => {
             format!("tls_config: {key} {version} is not supported: TLS 1.2 and 1.3 are; write TLS12 or TLS13")
         }

@@ -1,6 +1,4 @@
 use std::collections::HashMap;
-use std::error::Error;
-use std::io;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -8,10 +6,10 @@ use std::time::Duration;
 use ::http::HeaderValue;
 use url::{Host, Url};
 
-use super::lookup::Lookup;
-use super::opening::Opening;
+use super::connect_guard::Opening;
+use super::dns::Lookup;
+use super::error::{SendError, describe};
 use super::proxy::ProxyRule;
-use super::request::SendError;
 use super::tls::{self, Material};
 use crate::config::{Proxy, TlsConfig};
 use crate::net::NetError;
@@ -144,12 +142,6 @@ impl Transport {
     }
 }
 
-impl std::fmt::Debug for Material {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("Material(<secret>)")
-    }
-}
-
 impl Current {
     fn new(
         tls: &TlsConfig,
@@ -235,33 +227,6 @@ fn with_host(url: &Url, host: &str) -> Option<Url> {
 pub(crate) fn authority(url: &Url) -> String {
     let host = url.host_str().unwrap_or_default();
     url.port().map_or_else(|| host.to_owned(), |port| format!("{host}:{port}"))
-}
-
-/// An error with its causes on one line, without the layers that only say that a request was sent.
-pub(super) fn describe(error: &(dyn Error + 'static)) -> String {
-    let mut text = String::new();
-    for part in causes(error).map(ToString::to_string) {
-        let layer = part.starts_with("error sending request") || part.starts_with("client error");
-        if !layer && !text.contains(&part) {
-            if !text.is_empty() {
-                text.push_str(": ");
-            }
-            text.push_str(&part);
-        }
-    }
-    if text.is_empty() { error.to_string() } else { text }
-}
-
-/// An error and its causes. What an I/O error wraps counts as its cause, which std passes over.
-pub(super) fn causes<'a>(
-    error: &'a (dyn Error + 'static),
-) -> impl Iterator<Item = &'a (dyn Error + 'static)> {
-    std::iter::successors(Some(error), |&error: &&'a (dyn Error + 'static)| {
-        match error.downcast_ref::<io::Error>().and_then(io::Error::get_ref) {
-            Some(wrapped) => Some(wrapped as &(dyn Error + 'static)),
-            None => error.source(),
-        }
-    })
 }
 
 /// After a storm every receiver keeps its connections: those of dozens must leave files for the rule engines.

@@ -2,6 +2,7 @@ use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 
 use super::Credentials;
+use super::env::Env;
 use super::metadata::Metadata;
 use crate::config::{Secret, SigV4Config};
 
@@ -15,9 +16,6 @@ pub(super) enum Origin {
     /// Keys of the role that the container or the machine has.
     Metadata(Metadata),
 }
-
-/// The process's environment, as a value so that tests have their own.
-pub(super) type Env<'a> = &'a dyn Fn(&str) -> Option<String>;
 
 /// Finds the region and the origin of the keys.
 ///

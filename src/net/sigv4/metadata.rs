@@ -9,7 +9,7 @@ use serde::Deserialize;
 use url::Url;
 
 use super::Credentials;
-use super::chain::Env;
+use super::env::Env;
 use super::sts::lifetime;
 use crate::config::{Secret, Source};
 use crate::model::Timestamp;

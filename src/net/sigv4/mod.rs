@@ -8,6 +8,7 @@
 //! says so. Whoever hands out keys is asked when the first request needs them.
 
 mod chain;
+mod env;
 mod metadata;
 mod sign;
 mod signer;

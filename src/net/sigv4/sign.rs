@@ -1,6 +1,6 @@
 use std::fmt::Write as _;
 
-use ::http::{HeaderMap, Method};
+use ::http::{HeaderMap, HeaderName, HeaderValue, Method, header};
 use aws_lc_rs::{digest, hmac};
 use url::Url;
 
@@ -27,6 +27,39 @@ const UNSIGNED: [&str; 7] = [
     "uber-trace-id",
     "connection",
 ];
+
+/// `headers` with the signature added: `Host`, `X-Amz-Date`, the session's token, `Authorization`.
+#[expect(
+    clippy::too_many_arguments,
+    reason = "the parts of a request, its scope and its time: no two belong together"
+)]
+pub(super) fn headers_signed(
+    credentials: &Credentials,
+    region: &str,
+    service: &str,
+    now: Timestamp,
+    method: &Method,
+    url: &Url,
+    mut headers: HeaderMap,
+    body: &[u8],
+) -> Result<HeaderMap, String> {
+    let value = |text: &str| {
+        HeaderValue::from_str(text)
+            .map_err(|_error| "credentials hold a character that no header may".to_owned())
+    };
+    headers.insert(header::HOST, value(&crate::net::client::authority(url))?);
+    headers.insert(HeaderName::from_static("x-amz-date"), value(&amz_date(now))?);
+    if let Some(token) = &credentials.session_token {
+        let mut token = value(token.expose())?;
+        token.set_sensitive(true);
+        headers.insert(HeaderName::from_static("x-amz-security-token"), token);
+    }
+    let mut signature =
+        value(&authorization(credentials, region, service, now, method, url, &headers, body))?;
+    signature.set_sensitive(true);
+    headers.insert(header::AUTHORIZATION, signature);
+    Ok(headers)
+}
 
 /// The `Authorization` header for a request whose `headers` hold everything to be signed, `host` and `x-amz-date`
 /// included (AWS General Reference, "Signature Version 4 signing process").

@@ -1,15 +1,15 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use ::http::{HeaderMap, HeaderName, HeaderValue, Method, header};
+use ::http::{HeaderMap, Method};
 use url::Url;
 
 use super::chain::{self, Origin};
+use super::env::Env;
 use super::{Credentials, sign, sts};
 use crate::config::{Position, Proxy, ProxyAddress, SigV4Config, TlsConfig};
-use crate::model::Timestamp;
 use crate::net::client::Transport;
-use crate::net::fetched::Fetched;
+use crate::net::token_cache::Fetched;
 use crate::net::{NetError, SendError, clock};
 
 /// How long an assumed role's keys are asked for (the SDK's default).
@@ -51,7 +51,7 @@ impl Signer {
         Self::with_env(config, &|name| std::env::var(name).ok())
     }
 
-    pub(super) fn with_env(config: &SigV4Config, env: chain::Env<'_>) -> Result<Self, NetError> {
+    pub(super) fn with_env(config: &SigV4Config, env: Env<'_>) -> Result<Self, NetError> {
         let setup = |message: String| NetError::Aws {
             position: config.position.clone(),
             message: format!("sigv4: {message}"),
@@ -88,7 +88,7 @@ impl Signer {
         let credentials = self.credentials().await.map_err(SendError::Sign)?;
         url.set_path(&sign::clean_path(url.path()));
         let unsigned = std::mem::take(headers);
-        *headers = headers_signed(
+        *headers = sign::headers_signed(
             &credentials,
             &self.region,
             &self.service,
@@ -145,7 +145,7 @@ impl Signer {
 }
 
 impl Sts {
-    fn new(region: &str, config: &SigV4Config, env: chain::Env<'_>) -> Result<Self, String> {
+    fn new(region: &str, config: &SigV4Config, env: Env<'_>) -> Result<Self, String> {
         let endpoint = endpoint("sts", region, config.use_fips_sts_endpoint, env)?;
         // AWS's own tools take the environment's proxy, and so do theirs who set one for them.
         let proxy = Proxy { address: ProxyAddress::Environment, connect_header: BTreeMap::new() };
@@ -166,7 +166,7 @@ impl Sts {
 }
 
 /// Where a service of AWS is called: `AWS_ENDPOINT_URL_<SERVICE>`, `AWS_ENDPOINT_URL`, or its address in the region.
-fn endpoint(service: &str, region: &str, fips: bool, env: chain::Env<'_>) -> Result<Url, String> {
+fn endpoint(service: &str, region: &str, fips: bool, env: Env<'_>) -> Result<Url, String> {
     let set = |name: &str| env(name).filter(|value| !value.is_empty());
     let own = format!("AWS_ENDPOINT_URL_{}", service.to_ascii_uppercase());
     let endpoint = set(&own).or_else(|| set("AWS_ENDPOINT_URL")).unwrap_or_else(|| {
@@ -175,45 +175,4 @@ fn endpoint(service: &str, region: &str, fips: bool, env: chain::Env<'_>) -> Res
         format!("https://{service}{fips}.{region}.{suffix}/")
     });
     Url::parse(&endpoint).map_err(|error| format!("{service} endpoint {endpoint:?}: {error}"))
-}
-
-/// `headers` with the signature added: `Host`, `X-Amz-Date`, the session's token, `Authorization`.
-#[expect(
-    clippy::too_many_arguments,
-    reason = "the parts of a request, its scope and its time: no two belong together"
-)]
-pub(super) fn headers_signed(
-    credentials: &Credentials,
-    region: &str,
-    service: &str,
-    now: Timestamp,
-    method: &Method,
-    url: &Url,
-    mut headers: HeaderMap,
-    body: &[u8],
-) -> Result<HeaderMap, String> {
-    let value = |text: &str| {
-        HeaderValue::from_str(text)
-            .map_err(|_error| "credentials hold a character that no header may".to_owned())
-    };
-    headers.insert(header::HOST, value(&crate::net::client::authority(url))?);
-    headers.insert(HeaderName::from_static("x-amz-date"), value(&sign::amz_date(now))?);
-    if let Some(token) = &credentials.session_token {
-        let mut token = value(token.expose())?;
-        token.set_sensitive(true);
-        headers.insert(HeaderName::from_static("x-amz-security-token"), token);
-    }
-    let mut authorization = value(&sign::authorization(
-        credentials,
-        region,
-        service,
-        now,
-        method,
-        url,
-        &headers,
-        body,
-    ))?;
-    authorization.set_sensitive(true);
-    headers.insert(header::AUTHORIZATION, authorization);
-    Ok(headers)
 }

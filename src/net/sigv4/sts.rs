@@ -5,7 +5,7 @@ use bytes::Bytes;
 use url::{Url, form_urlencoded};
 
 use super::Credentials;
-use super::signer::headers_signed;
+use super::sign::headers_signed;
 use crate::config::Secret;
 use crate::model::Timestamp;
 use crate::net::client::{Transport, read, transmit};

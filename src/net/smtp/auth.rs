@@ -3,7 +3,8 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
-use super::{Credentials, SmtpError};
+use super::error::SmtpError;
+use super::types::Credentials;
 use crate::config::Secret;
 
 /// A way to authenticate, with what it needs.

@@ -1,8 +1,9 @@
 //! What is said, in which order.
 
 use super::auth::{self, Mechanism};
+use super::error::SmtpError;
 use super::stream::Stream;
-use super::{Credentials, Envelope, SmtpError, SmtpServer};
+use super::types::{Credentials, Envelope, SmtpServer};
 
 /// The most lines of one answer.
 const MOST_LINES: usize = 100;

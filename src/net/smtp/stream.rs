@@ -11,7 +11,8 @@ use tokio::io::{
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
-use super::{SmtpError, SmtpServer};
+use super::error::SmtpError;
+use super::types::SmtpServer;
 use crate::net::client::{Material, client_config};
 
 /// The longest line, its end included; RFC 5321 allows 512 bytes.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::mock::{Behaviour, MailServer};
 use super::*;
-use crate::config::Source;
+use crate::config::{Secret, Source, TlsConfig};
 use crate::net::pem;
 use crate::net::testing::Authority;
 

@@ -9,7 +9,7 @@ use tokio_rustls::TlsAcceptor;
 use super::client_auth;
 use crate::config::{ClientAuth, Position, Secret, ServerTls, Source, TlsVersion};
 use crate::net::listen::Connection;
-use crate::net::versions::{self, Unsupported};
+use crate::net::tls_versions::{self, Unsupported};
 use crate::net::{NetError, pem};
 
 /// A client has this long for its handshake.
@@ -165,7 +165,7 @@ fn server_config(
     protocols: &[&[u8]],
 ) -> Result<Arc<ServerConfig>, String> {
     let provider = Arc::new(provider(config)?);
-    let versions = versions::range(Some(config.min_version), Some(config.max_version)).map_err(|error| match error {
+    let versions = tls_versions::range(Some(config.min_version), Some(config.max_version)).map_err(|error| match error {
         Unsupported::Old(key, version) => {
             format!("tls_server_config: {key} {version} is not supported: TLS 1.2 and 1.3 are; write TLS12 or TLS13")
         }

@@ -13,8 +13,8 @@ use crate::config::{
 use crate::model::Timestamp;
 use crate::net::testing::{Nobody, Server, ok};
 
+mod connect_guard;
 mod oauth2;
-mod opening;
 mod proxy;
 mod sigv4;
 mod tls;
