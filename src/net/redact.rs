@@ -3,16 +3,11 @@
 //! A service repeats a secret in its own way: escaped for a URL, for JSON or for HTML, or with the escapes undone. So both
 //! are compared as they are written, and once more without any escapes.
 
-use std::path::Path;
-
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
 use memchr::memmem;
 use url::{Position, Url};
 
-use crate::config::{
-    Authentication, Grant, HeaderValue, HttpClientConfig, ProxyAddress, Secret, Source,
-};
+use super::client::credentials::{self, encode_basic};
+use crate::config::{Authentication, Grant, HeaderValue, HttpClientConfig, ProxyAddress, Secret};
 
 /// The shortest secret that is looked for: what is shorter would hide half of the text.
 const LEAST_SECRET: usize = 4;
@@ -41,20 +36,22 @@ impl Hidden {
     /// What a client with this configuration adds to its requests, as the files have it now. The tokens that OAuth 2 grants
     /// are not among it.
     pub async fn add_config(&mut self, config: &HttpClientConfig) {
+        // A file that cannot be read was not sent either, so errors are ignored.
         match &config.authentication {
             Some(Authentication::BasicAuth(basic)) => {
-                let user = match &basic.username {
-                    Source::Inline(user) => Secret::new(user),
-                    Source::File(path) => content(path).await,
-                };
-                self.add_login(user.expose(), &revealed(&basic.password).await);
+                let user = credentials::username(basic).await.unwrap_or_default();
+                if let Ok(password) = credentials::secret("password", &basic.password).await {
+                    self.add_login(&user, &password);
+                }
             }
             Some(Authentication::Authorization(fixed)) => {
-                self.add(&revealed(&fixed.credentials).await)
+                self.secrets.extend(credentials::secret("credentials", &fixed.credentials).await);
             }
             Some(Authentication::Oauth2(oauth2)) => {
-                if let Grant::ClientCredentials { client_secret } = &oauth2.grant {
-                    self.add_login(&oauth2.client_id, &revealed(client_secret).await);
+                if let Grant::ClientCredentials { client_secret } = &oauth2.grant
+                    && let Ok(secret) = credentials::secret("client secret", client_secret).await
+                {
+                    self.add_login(&oauth2.client_id, &secret);
                 }
             }
             None => {}
@@ -63,7 +60,10 @@ impl Hidden {
             match value {
                 HeaderValue::Plain(_) => {}
                 HeaderValue::Secret(secret) => self.add(secret),
-                HeaderValue::File(path) => self.add(&content(path).await),
+                HeaderValue::File(path) => {
+                    let text = credentials::read_file("header", path).await;
+                    self.secrets.extend(text.map(|text| Secret::new(&text)));
+                }
             }
         }
         if let Some(ProxyAddress::Url { proxy_url, .. }) =
@@ -74,7 +74,7 @@ impl Hidden {
     }
 
     pub fn add_login(&mut self, user: &str, password: &Secret) {
-        self.secrets.extend([password.clone(), basic(user, password.expose())]);
+        self.secrets.extend([password.clone(), encode_basic(user, password.expose())]);
     }
 
     /// The text with `<redacted>` in place of each secret, or of several that overlap.
@@ -141,25 +141,8 @@ fn login_of(url: &Url) -> Vec<Secret> {
     }
     vec![
         Secret::new(password.unwrap_or(user)),
-        basic(&decoded(user), &decoded(password.unwrap_or_default())),
+        encode_basic(&decoded(user), &decoded(password.unwrap_or_default())),
     ]
-}
-
-/// User and password as basic authentication sends them (RFC 7617).
-fn basic(user: &str, password: &str) -> Secret {
-    Secret::new(&STANDARD.encode(format!("{user}:{password}")))
-}
-
-async fn revealed(source: &Source<Secret>) -> Secret {
-    match source {
-        Source::Inline(secret) => secret.clone(),
-        Source::File(path) => content(path).await,
-    }
-}
-
-/// A file that cannot be read was not sent either.
-async fn content(path: &Path) -> Secret {
-    Secret::new(tokio::fs::read_to_string(path).await.unwrap_or_default().trim())
 }
 
 /// A text without its escapes, however often they were applied. A plus sign is a space, as in a query; backslashes are left out.

@@ -8,7 +8,10 @@ use super::error::SendError;
 use crate::config::{self, Authorization, BasicAuth, HttpHeader, Secret, Source};
 
 /// The text of a file that is read for each request, without the white space at its ends.
-pub(super) async fn read_file(what: &'static str, path: &Path) -> Result<String, SendError> {
+pub(in crate::net) async fn read_file(
+    what: &'static str,
+    path: &Path,
+) -> Result<String, SendError> {
     let text = tokio::fs::read_to_string(path).await;
     text.map(|text| text.trim().to_owned()).map_err(|source| SendError::AuthFile {
         what,
@@ -17,7 +20,7 @@ pub(super) async fn read_file(what: &'static str, path: &Path) -> Result<String,
     })
 }
 
-pub(super) async fn secret(
+pub(in crate::net) async fn secret(
     what: &'static str,
     source: &Source<Secret>,
 ) -> Result<Secret, SendError> {
@@ -27,18 +30,27 @@ pub(super) async fn secret(
     }
 }
 
+pub(in crate::net) async fn username(config: &BasicAuth) -> Result<String, SendError> {
+    match &config.username {
+        Source::Inline(text) => Ok(text.clone()),
+        Source::File(path) => read_file("basic auth username", path).await,
+    }
+}
+
+/// Encodes a login for basic authentication (RFC 7617).
+pub(in crate::net) fn encode_basic(username: &str, password: &str) -> Secret {
+    Secret::new(&STANDARD.encode(format!("{username}:{password}")))
+}
+
 /// The `Authorization` header of `basic_auth`.
 pub(super) async fn basic(config: &BasicAuth) -> Result<HeaderValue, SendError> {
-    let username = match &config.username {
-        Source::Inline(text) => text.clone(),
-        Source::File(path) => read_file("basic auth username", path).await?,
-    };
+    let username = username(config).await?;
     let password = secret("basic auth password", &config.password).await?;
     basic_header(&username, &password)
 }
 
 pub(super) fn basic_header(username: &str, password: &Secret) -> Result<HeaderValue, SendError> {
-    header_value(&format!("Basic {}", STANDARD.encode(format!("{username}:{}", password.expose()))))
+    header_value(&format!("Basic {}", encode_basic(username, password.expose()).expose()))
 }
 
 /// The `Authorization` header of `authorization`.

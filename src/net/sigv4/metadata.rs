@@ -13,7 +13,7 @@ use super::env::Env;
 use super::sts::lifetime;
 use crate::config::{Secret, Source};
 use crate::model::Timestamp;
-use crate::net::client::{Transport, read, transmit};
+use crate::net::client::{Transport, credentials, read, transmit};
 
 /// The service answers at once, or there is none: outside of Amazon's network nobody answers at all.
 const TIMEOUT: Duration = Duration::from_secs(3);
@@ -81,7 +81,12 @@ impl Metadata {
                 Self::Container { url, authorization } => {
                     let mut headers = HeaderMap::new();
                     if let Some(authorization) = authorization {
-                        headers.insert(header::AUTHORIZATION, revealed(authorization).await?);
+                        let token = credentials::secret("authorization token", authorization).await;
+                        let token = token.map_err(|error| error.to_string())?;
+                        headers.insert(
+                            header::AUTHORIZATION,
+                            secret_value(token.expose().as_bytes())?,
+                        );
                     }
                     get(transport, Method::GET, url, headers).await
                 }
@@ -140,18 +145,6 @@ async fn get(
         Ok(answer.body)
     } else {
         Err(format!("answered {}", answer.status_text()))
-    }
-}
-
-async fn revealed(secret: &Source<Secret>) -> Result<HeaderValue, String> {
-    match secret {
-        Source::Inline(secret) => secret_value(secret.expose().as_bytes()),
-        Source::File(path) => {
-            let text = tokio::fs::read_to_string(path).await;
-            let text =
-                text.map_err(|error| format!("unable to read {}: {error}", path.display()))?;
-            secret_value(text.trim().as_bytes())
-        }
     }
 }
 
