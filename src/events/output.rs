@@ -98,8 +98,8 @@ impl LogFile {
     fn write(&mut self, line: &[u8]) -> io::Result<()> {
         let is_there = |file: &File| {
             let identity = |file: std::fs::Metadata| (file.dev(), file.ino());
-            let (open, named) =
-                (file.metadata().map(identity), Path::metadata(&self.path).map(identity));
+            let open = file.metadata().map(identity);
+            let named = Path::metadata(&self.path).map(identity);
             matches!((open, named), (Ok(open), Ok(named)) if open == named)
         };
         let file = match self.open.take().filter(is_there) {

@@ -82,7 +82,8 @@ impl Recorder {
         }
         for (at, report) in reports {
             if let Some(kind) = event::kind(report) {
-                let (report, plan) = (report.clone(), plan.cloned());
+                let report = report.clone();
+                let plan = plan.cloned();
                 self.push(kind, Item::Report { at: *at, report, plan, position });
             }
         }

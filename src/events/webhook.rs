@@ -89,11 +89,12 @@ async fn next(config: &WebhookOutputConfig, events: &mut mpsc::Receiver<Bytes>) 
     if !config.batch {
         return Some(first);
     }
-    let most = (config.batch_max_events.unwrap_or(100), config.batch_max_bytes.unwrap_or(1 << 20));
+    let max_events = config.batch_max_events.unwrap_or(100);
+    let max_bytes = config.batch_max_bytes.unwrap_or(1 << 20);
     let until = Instant::now() + config.batch_flush_interval.unwrap_or(Duration::from_millis(100));
     let mut array = [b"[", &*first].concat();
-    for _event in 1..most.0 {
-        if array.len() as u64 >= most.1 {
+    for _event in 1..max_events {
+        if array.len() as u64 >= max_bytes {
             break;
         }
         let Ok(Some(event)) = tokio::time::timeout_at(until, events.recv()).await else { break };

@@ -14,7 +14,7 @@ pub use super::redact::Hidden;
 pub(crate) use super::sigv4::element as xml_element;
 #[cfg(feature = "internals")]
 pub use super::smtp::deliver_over;
-pub use super::smtp::{Credentials, Envelope, SmtpServer, deliver};
+pub use super::smtp::{Credentials, Envelope, SmtpError, SmtpServer, deliver};
 #[cfg(feature = "internals")]
 pub use super::web::alternative_names;
 pub use super::web::{WebError, WebSettings};

@@ -135,7 +135,8 @@ fn login_of(url: &Url) -> Vec<Secret> {
         let text = text.replace('+', "%2B");
         url::form_urlencoded::parse(text.as_bytes()).map(|(text, _)| text.into_owned()).collect()
     };
-    let (user, password) = (url.username(), url.password());
+    let user = url.username();
+    let password = url.password();
     if user.is_empty() && password.is_none() {
         return Vec::new();
     }
@@ -171,7 +172,8 @@ impl Unescaped {
 
     /// Each counts as a part of what follows it.
     fn without_backslashes(self) -> Self {
-        let (mut plain, mut first) = (Self::default(), None);
+        let mut plain = Self::default();
+        let mut first = None;
         for (byte, start) in self.bytes.into_iter().zip(self.starts) {
             let start = first.take().unwrap_or(start);
             if byte == b'\\' {

@@ -86,7 +86,9 @@ impl Server {
         let task = tokio::spawn(async move {
             loop {
                 let connection = listener.accept().await;
-                let (tls, log, answer) = (tls.clone(), Arc::clone(&log), Arc::clone(&answer));
+                let tls = tls.clone();
+                let log = Arc::clone(&log);
+                let answer = Arc::clone(&answer);
                 tokio::spawn(async move {
                     let connection = match tls {
                         Some(tls) => match tls.handshake(connection).await {

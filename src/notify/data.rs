@@ -74,8 +74,8 @@ fn fitting(notification: &Notification) -> Vec<&Alert> {
         all <= MOST_BYTES
     });
     if all > MOST_BYTES {
-        let (receiver, left_out) =
-            (&*notification.integration.receiver, notification.alerts.len() - ranked.len());
+        let receiver = &*notification.integration.receiver;
+        let left_out = notification.alerts.len() - ranked.len();
         tracing::warn!(
             component = "notify",
             receiver,
@@ -126,7 +126,8 @@ fn route_labels(
         .filter_map(|(name, value)| match value {
             Ok(value) => Some((name, value)),
             Err(err) => {
-                let (route, label) = (route.id, name.to_string());
+                let route = route.id;
+                let label = name.to_string();
                 tracing::warn!(
                     component = "notify",
                     route,

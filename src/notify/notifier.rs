@@ -146,7 +146,7 @@ impl Build<'_> {
             user_agent: USER_AGENT.to_owned(),
             ..ClientOptions::default()
         })?;
-        Ok(Service { client, verdict, timeout: (self.config.kind, timeout) })
+        Ok(Service { client, verdict, name: self.config.kind, timeout })
     }
 
     /// The client of the integration's `http_config`.

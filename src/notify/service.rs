@@ -22,8 +22,10 @@ pub(super) const USER_AGENT: &str = "Alertmanager/0.34.0";
 pub(super) struct Service {
     pub(super) client: HttpClient,
     pub(super) verdict: Verdict,
-    /// The name of the integration and its `timeout`; zero for none.
-    pub(super) timeout: (&'static str, Duration),
+    /// The integration's name in timeout errors.
+    pub(super) name: &'static str,
+    /// The configured `timeout`, or zero for none.
+    pub(super) timeout: Duration,
 }
 
 impl Service {
@@ -62,7 +64,7 @@ impl Service {
         attempt: &Attempt,
         mut request: Request,
     ) -> Result<Response, Failure> {
-        let (name, timeout) = self.timeout;
+        let Self { name, timeout, .. } = *self;
         let left = attempt.left();
         let own = !timeout.is_zero() && timeout < left;
         request.timeout = if own { timeout } else { left };
@@ -70,7 +72,8 @@ impl Service {
         // Some repeat the message, more than once and escaped anew.
         request.max_answer += 4 * request.body.len();
         // The rest of the URL may be a secret.
-        let (method, host) = (title(&request.method), authority(&request.url));
+        let method = title(&request.method);
+        let host = authority(&request.url);
         self.client.send(request).await.map_err(|error| {
             let timed_out = matches!(error, SendError::Timeout(_));
             let text = format!("{method} \"<redacted>\": {host}: {error}");

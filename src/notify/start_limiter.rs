@@ -54,10 +54,12 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn thousands_that_hang_hold_up_the_next_for_less_than_a_second() {
-        let (beginning, began) = (Arc::new(Beginning::new()), tokio::time::Instant::now());
+        let beginning = Arc::new(Beginning::new());
+        let began = tokio::time::Instant::now();
         let mut attempts = JoinSet::new();
         for number in 0..=5000 {
-            let (beginning, takes) = (Arc::clone(&beginning), Duration::from_secs(5000 - number));
+            let beginning = Arc::clone(&beginning);
+            let takes = Duration::from_secs(5000 - number);
             attempts.spawn(async move { beginning.in_turn(|| Box::pin(sleep(takes))).await });
         }
         attempts.join_next().await;

@@ -223,7 +223,7 @@ pub(crate) async fn send_to_silence(
 
 /// Checks the verdict on statuses: 429, 5xx and `retried` are tried again, the rest is not; and, where `has_reason`, the
 /// reason in the metrics. A refused connection is tried again.
-pub(crate) async fn verdicts(yaml: &str, retried: &[u16], has_reason: bool) {
+pub(crate) async fn verdicts(yaml: &str, retried: &[u16]) {
     use FailureReason::{AuthError, ClientError, Other, RateLimited, ServerError};
     for (status, reason) in [
         (300, Other),
@@ -243,7 +243,6 @@ pub(crate) async fn verdicts(yaml: &str, retried: &[u16], has_reason: bool) {
         let failure = sent.result.expect_err("the service refuses");
         let retry = status == 429 || status >= 500 || retried.contains(&status);
         assert_eq!(failure.retry, retry, "{status}: {failure:?}");
-        let reason = if has_reason { reason } else { Other };
         assert_eq!(failure.reason, reason, "{status}: {failure:?}");
         let wanted = format!("unexpected status code {status}");
         assert!(failure.error.contains(&wanted), "{failure:?}");
@@ -289,7 +288,8 @@ const PREFIX: usize = 64;
 /// The service repeats what it was sent, a little further right each time: so the cut of the error goes through the
 /// secret at one place and another, were it not taken out before.
 async fn redacts_at_the_cut(yaml: &str, secret: &str) {
-    let (asked, wanted) = (AtomicUsize::new(0), secret.to_owned());
+    let asked = AtomicUsize::new(0);
+    let wanted = secret.to_owned();
     let answer = move |seen: &Seen| {
         let turn = asked.fetch_add(1, Ordering::Relaxed);
         let echo =

@@ -23,7 +23,8 @@ impl<'a> Message<'a> {
 
     /// The members are in Alertmanager's order, and a line break follows, as Go's encoder leaves it.
     pub(super) fn json(&self) -> Vec<u8> {
-        let (notification, mut json) = (self.attempt.notification(), Vec::with_capacity(4096));
+        let notification = self.attempt.notification();
+        let mut json = Vec::with_capacity(4096);
         json.push(b'{');
         self.data.push_members(&mut json);
         json.extend_from_slice(br#","version":"#);

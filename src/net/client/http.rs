@@ -126,10 +126,12 @@ impl HttpClient {
     ///
     /// There is no answer, or not within the request's timeout.
     pub async fn send(&self, request: Request) -> Result<Response, SendError> {
-        let (timeout, max, status_suffices) =
-            (request.timeout, request.max_answer, request.status_suffices);
+        let timeout = request.timeout;
+        let max = request.max_answer;
+        let status_suffices = request.status_suffices;
         let whole = async {
-            let (began, answer) = (Instant::now(), self.0.follow(request).await?);
+            let began = Instant::now();
+            let answer = self.0.follow(request).await?;
             let answer = if status_suffices {
                 read_within(answer, max, BODY_TIME.min(timeout.saturating_sub(began.elapsed()) / 2))
                     .await
@@ -154,7 +156,8 @@ impl HttpClient {
     ///
     /// There is no answer, or not within the request's timeout.
     pub async fn stream(&self, request: Request) -> Result<Streamed, SendError> {
-        let (timeout, max) = (request.timeout, request.max_answer);
+        let timeout = request.timeout;
+        let max = request.max_answer;
         let answer = tokio::time::timeout(timeout, self.0.follow(request)).await;
         Ok(Streamed {
             answer: answer.map_err(|_elapsed| SendError::Timeout(timeout))??,

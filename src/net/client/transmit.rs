@@ -43,7 +43,8 @@ pub(in crate::net) async fn read(
     mut answer: reqwest::Response,
     max: usize,
 ) -> Result<Response, SendError> {
-    let (status, headers) = (answer.status(), std::mem::take(answer.headers_mut()));
+    let status = answer.status();
+    let headers = std::mem::take(answer.headers_mut());
     let mut body = BytesMut::new();
     let mut beyond = 0_usize;
     while beyond <= DISCARDED_MAX {

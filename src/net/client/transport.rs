@@ -205,7 +205,8 @@ fn builder(rustls: rustls::ClientConfig, http2: bool) -> reqwest::ClientBuilder 
 
 /// The rule as reqwest takes it: twice, because its extra headers would otherwise go to plain requests too.
 fn proxies(rule: &Arc<ProxyRule>) -> [reqwest::Proxy; 2] {
-    let (tunnelled, plain) = (Arc::clone(rule), Arc::clone(rule));
+    let tunnelled = Arc::clone(rule);
+    let plain = Arc::clone(rule);
     let tunnelled =
         reqwest::Proxy::custom(
             move |url| if url.scheme() == "https" { tunnelled.select(url) } else { None },

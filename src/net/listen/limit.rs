@@ -171,7 +171,8 @@ impl ListenerShare {
     }
 
     fn try_enter(&self, address: &str, displaces: bool) -> Option<Place> {
-        let (now, most) = (Instant::now(), self.shared.most);
+        let now = Instant::now();
+        let most = self.shared.most;
         let mut state = self.shared.lock();
         if !state.has_room(self.listener, most) {
             if !displaces && state.displaced.is_none_or(|at| now.duration_since(at) > SIEGE) {

@@ -82,8 +82,8 @@ async fn the_limit_holds_further_connections_back() {
     let address = parse("127.0.0.1:0").unwrap();
     let mut listener = Listener::bind(&address, &SocketOptions::default(), &limit).await.unwrap();
     let target = listener.local_addr().unwrap();
-    let (_one, mut two) =
-        (TcpStream::connect(target).await.unwrap(), TcpStream::connect(target).await.unwrap());
+    let _one = TcpStream::connect(target).await.unwrap();
+    let mut two = TcpStream::connect(target).await.unwrap();
     let first = listener.accept().await;
     assert!(tokio::time::timeout(Duration::from_millis(50), listener.accept()).await.is_err());
     drop(first);

@@ -35,7 +35,8 @@ pub(super) fn resolve(config: &SigV4Config, env: Env<'_>) -> Result<(String, Ori
         )?,
     };
     if let Some(keys) = &config.keys {
-        let (access_key, secret_key) = (keys.access_key.clone(), keys.secret_key.clone());
+        let access_key = keys.access_key.clone();
+        let secret_key = keys.secret_key.clone();
         return Ok((
             region,
             Origin::Fixed(Credentials { access_key, secret_key, session_token: None }),

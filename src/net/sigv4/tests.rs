@@ -257,7 +257,8 @@ async fn the_role_of_a_machine_or_a_container_has_keys() {
         }
     })
     .await;
-    let (machine, pod) = (server.url("/").to_string(), server.url("/pod").to_string());
+    let machine = server.url("/").to_string();
+    let pod = server.url("/pod").to_string();
     for (env, requests) in [
         (vec![("AWS_EC2_METADATA_SERVICE_ENDPOINT", machine.as_str())], 3),
         (
@@ -273,7 +274,8 @@ async fn the_role_of_a_machine_or_a_container_has_keys() {
             Signer::with_env(&config(), &|name| env.get(name).map(ToString::to_string)).unwrap();
         let before = server.seen().len();
         for _ in 0..2 {
-            let (mut headers, mut url) = (HeaderMap::new(), Url::parse("https://aps/x").unwrap());
+            let mut headers = HeaderMap::new();
+            let mut url = Url::parse("https://aps/x").unwrap();
             signer.sign(&Method::POST, &mut url, &mut headers, b"[]").await.unwrap();
             assert_eq!(headers["x-amz-security-token"], "tok");
         }
@@ -281,7 +283,8 @@ async fn the_role_of_a_machine_or_a_container_has_keys() {
     }
     let env = |name: &str| (name == "AWS_CONTAINER_CREDENTIALS_FULL_URI").then(|| pod.clone());
     let signer = Signer::with_env(&config(), &env).unwrap();
-    let (mut headers, mut url) = (HeaderMap::new(), Url::parse("https://aps/x").unwrap());
+    let mut headers = HeaderMap::new();
+    let mut url = Url::parse("https://aps/x").unwrap();
     let error =
         signer.sign(&Method::POST, &mut url, &mut headers, b"[]").await.unwrap_err().to_string();
     assert!(error.contains("/pod sent no credentials"), "{error}");
@@ -312,7 +315,8 @@ async fn a_role_is_assumed_anew_before_its_keys_end() {
         tokio::time::pause();
         tokio::time::advance(Duration::from_secs(minutes * 60 + u64::from(number == 2))).await;
         tokio::time::resume();
-        let (mut headers, mut url) = (HeaderMap::new(), Url::parse("https://aps/x").unwrap());
+        let mut headers = HeaderMap::new();
+        let mut url = Url::parse("https://aps/x").unwrap();
         signer.sign(&Method::POST, &mut url, &mut headers, b"[]").await.unwrap();
         assert_eq!(headers["x-amz-security-token"], format!("tok{number}").as_str(), "{minutes}");
         let authorization = headers["authorization"].to_str().unwrap();

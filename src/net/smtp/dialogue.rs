@@ -145,9 +145,13 @@ impl Dialogue {
             self.command(&format!("RCPT TO:<{to}>"), "send RCPT command", 25).await?;
         }
         self.command("DATA", "send DATA command", 354).await?;
-        let command = SmtpError::HAND_OVER;
-        self.write(&stuffed(envelope.message), command).await?;
-        let answer = self.expect(command, 250).await?;
+        let command = "delivery failure";
+        let unconfirmed = |error| match error {
+            SmtpError::Io { error, .. } => SmtpError::Unconfirmed(error),
+            other => other,
+        };
+        self.write(&stuffed(envelope.message), command).await.map_err(unconfirmed)?;
+        let answer = self.expect(command, 250).await.map_err(unconfirmed)?;
         Ok(format!("{} {}", answer.code, answer.text()))
     }
 

@@ -19,6 +19,9 @@ pub enum SmtpError {
         command: &'static str,
         error: io::Error,
     },
+    /// The connection broke after message transfer began, so the server may have accepted it.
+    #[error("delivery failure: {0}")]
+    Unconfirmed(io::Error),
     /// The server does not speak SMTP.
     #[error("{command}: {problem}")]
     Protocol {
@@ -50,15 +53,6 @@ pub enum SmtpError {
 }
 
 impl SmtpError {
-    /// What is being said when the message itself is handed over.
-    pub(super) const HAND_OVER: &str = "delivery failure";
-
-    /// Whether the server may have taken the mail all the same: the connection broke after the message was begun.
-    #[must_use]
-    pub fn is_unconfirmed(&self) -> bool {
-        matches!(self, Self::Io { command: Self::HAND_OVER, .. })
-    }
-
     /// Whether the next attempt fails too unless the configuration changes.
     #[must_use]
     pub fn is_lasting(&self) -> bool {

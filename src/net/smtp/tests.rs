@@ -153,7 +153,9 @@ async fn implicit_tls_needs_no_starttls() {
 #[tokio::test]
 async fn authentication() {
     // "Username:", "Password:" and a challenge.
-    let (username, password, challenge) = ("VXNlcm5hbWU6", "UGFzc3dvcmQ6", "PDFAbWFpbD4=");
+    let username = "VXNlcm5hbWU6";
+    let password = "UGFzc3dvcmQ6";
+    let challenge = "PDFAbWFpbD4=";
     for (extension, challenges, said) in [
         ("AUTH PLAIN", vec![], vec!["AUTH PLAIN AHRpbQBodW50ZXIy"]),
         ("AUTH LOGIN", vec![username, password], vec!["AUTH LOGIN", "dGlt", "aHVudGVyMg=="]),
@@ -231,6 +233,19 @@ async fn refusals_at_each_step() {
     let behaviour = Behaviour { answers: [("QUIT", "500 what?")].into(), ..Behaviour::default() };
     let mail = MailServer::start(behaviour).await;
     send(&server(&mail), None).await.unwrap();
+}
+
+#[tokio::test]
+async fn a_lost_connection_is_unconfirmed_only_after_data() {
+    let mail = MailServer::start(Behaviour::default()).await;
+    let to = ["a@example.org".to_owned()];
+    let envelope = Envelope { from: "us@example.org", to: &to, message: MESSAGE };
+    for (last_reply, expected) in [("", false), ("354 go on\r\n", true)] {
+        let replies = format!("220 ready\r\n250 hello\r\n250 from\r\n250 to\r\n{last_reply}");
+        let connection = tokio::io::join(std::io::Cursor::new(replies), tokio::io::sink());
+        let error = deliver_over(connection, &server(&mail), None, envelope).await.unwrap_err();
+        assert_eq!(matches!(error, SmtpError::Unconfirmed(_)), expected, "{error}");
+    }
 }
 
 proptest::proptest! {

@@ -101,7 +101,8 @@ impl WebAuth {
         if let Some(known) = inner.known(&user, &key) {
             return known;
         }
-        let (inner, hash) = (Arc::clone(&self.0), hash.to_owned());
+        let inner = Arc::clone(&self.0);
+        let hash = hash.to_owned();
         // Whoever hangs up ends the wait, but not the work.
         let compare = move || {
             let _turns = (place, turn);
@@ -220,7 +221,8 @@ mod tests {
             "no comparison is needed"
         );
         for user in ["me", "nobody"] {
-            let (header, patience) = (header(user, "new"), std::time::Duration::from_millis(20));
+            let header = header(user, "new");
+            let patience = std::time::Duration::from_millis(20);
             let guess = tokio::time::timeout(patience, auth.check(Some(&header), "there"));
             assert!(guess.await.is_err(), "{user}: unknown users are compared like others");
         }

@@ -37,10 +37,11 @@ async fn gets_in(server: &Server, ca: &Authority, pair: Option<&Pair>) -> bool {
 
 #[tokio::test]
 async fn client_auth_types() {
-    let (ca, clients) = (Authority::new("server"), Authority::new("clients"));
+    let ca = Authority::new("server");
+    let clients = Authority::new("clients");
     let pair = ca.issue(&["localhost"]);
-    let (known, unknown) =
-        (clients.issue(&["client"]), Authority::new("others").issue(&["client"]));
+    let known = clients.issue(&["client"]);
+    let unknown = Authority::new("others").issue(&["client"]);
     // Who gets in: without a certificate, with an unknown one, with a known one.
     for (kind, expected) in [
         (ClientAuth::None, [true, true, true]),
@@ -107,12 +108,14 @@ fn alternative_names_are_read() {
 #[tokio::test]
 async fn a_renewed_certificate_is_used_at_once_and_a_broken_one_is_not() {
     let directory = tempfile::tempdir().unwrap();
-    let (cert, key) = (directory.path().join("tls.crt"), directory.path().join("tls.key"));
+    let cert = directory.path().join("tls.crt");
+    let key = directory.path().join("tls.key");
     let put = |pair: &Pair| {
         std::fs::write(&cert, &pair.cert).unwrap();
         std::fs::write(&key, &pair.key).unwrap();
     };
-    let (first, second) = (Authority::new("first"), Authority::new("second"));
+    let first = Authority::new("first");
+    let second = Authority::new("second");
     put(&first.issue(&["localhost"]));
     let server = serve(&ServerTls {
         cert: Source::File(cert.clone()),

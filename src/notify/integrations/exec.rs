@@ -125,14 +125,17 @@ fn not_started(program: &str, error: &io::Error) -> Failure {
 
 /// Runs the program to its end: how it ended and what it wrote.
 async fn run(mut child: Child, input: Vec<u8>) -> io::Result<(ExitStatus, String, String)> {
-    let (stdin, stdout, stderr) = (child.stdin.take(), child.stdout.take(), child.stderr.take());
+    let stdin = child.stdin.take();
+    let stdout = child.stdout.take();
+    let stderr = child.stderr.take();
     let write = async {
         if let Some(mut stdin) = stdin {
             // A program need not read what it does not want.
             stdin.write_all(&input).await.ok();
         }
     };
-    let (mut out, mut err) = (Vec::new(), Vec::new());
+    let mut out = Vec::new();
+    let mut err = Vec::new();
     let status = {
         let read = async {
             tokio::join!(write, drain(stdout, &mut out), drain(stderr, &mut err));

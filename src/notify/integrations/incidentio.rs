@@ -30,7 +30,7 @@ impl Incidentio {
     pub(super) fn new(config: &IncidentioConfig, build: &Build<'_>) -> Result<Self, BuildError> {
         let verdict = Verdict { details, ..Verdict::default() };
         let mut service = build.service_with(verdict, config.timeout)?;
-        service.timeout.0 = "incident.io";
+        service.name = "incident.io";
         let url = match &config.url {
             Source::Inline(url) => Source::Inline(Secret::new(build.url("url", url)?.as_str())),
             Source::File(path) => Source::File(path.clone()),
@@ -184,7 +184,7 @@ mod tests {
 
     #[tokio::test]
     async fn statuses_and_secrets() {
-        testing::verdicts(PLAIN, &[], true).await;
+        testing::verdicts(PLAIN, &[]).await;
         testing::redacts(PLAIN, &["hunter2"]).await;
         for (body, error) in [
             (r#"{"message":"no","error":"bad","errors":["a","b"]}"#, ": no: bad: a, b"),

@@ -104,7 +104,8 @@ impl Jira {
         } else {
             "statusCategory != Done".to_owned()
         };
-        let (project, label) = (quote(project), quote(label(attempt)));
+        let project = quote(project);
+        let label = quote(label(attempt));
         let order = "order by status ASC,resolutiondate DESC";
         format!("{kept}{age} and project={project} and labels={label} {order}")
     }

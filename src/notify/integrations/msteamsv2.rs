@@ -77,7 +77,8 @@ struct Layout {
 
 impl Message {
     fn new(title: String, text: String, color: &'static str) -> Self {
-        let (kind, wrap) = ("TextBlock", true);
+        let kind = "TextBlock";
+        let wrap = true;
         let heading = Block {
             kind,
             text: title,
@@ -154,7 +155,7 @@ mod tests {
 
     #[tokio::test]
     async fn verdicts_and_secrets() {
-        testing::verdicts(PLAIN, &[], true).await;
+        testing::verdicts(PLAIN, &[]).await;
         testing::redacts(PLAIN, &["hunter2", "s1gnature"]).await;
     }
 }

@@ -306,7 +306,7 @@ mod tests {
 
     #[tokio::test]
     async fn verdicts_and_secrets() {
-        testing::verdicts(PLAIN, &[], true).await;
+        testing::verdicts(PLAIN, &[]).await;
         testing::redacts(PLAIN, &["k3y-hunter2"]).await;
         // The first call that fails ends it.
         let yaml = "opsgenie_configs: [{api_key: KEY, api_url: '$URL', update_alerts: true}]";

@@ -123,7 +123,8 @@ impl Pagerduty {
             custom_details,
             summary: String::new(),
         };
-        let (client, client_url) = (attempt.field(&self.client), attempt.field(&self.client_url));
+        let client = attempt.field(&self.client);
+        let client_url = attempt.field(&self.client_url);
         payload.summary = truncate::runes(&attempt.message(&self.description), MOST_SUMMARY);
         Event {
             routing_key: key.to_owned(),
@@ -139,8 +140,8 @@ impl Pagerduty {
 
     fn event_v1(&self, attempt: &mut Attempt, key: &str) -> EventV1 {
         let details = self.details(attempt);
-        let (mut client, mut client_url) =
-            (attempt.field(&self.client), attempt.field(&self.client_url));
+        let mut client = attempt.field(&self.client);
+        let mut client_url = attempt.field(&self.client_url);
         if !attempt.is_firing() {
             (client, client_url) = (String::new(), String::new());
         }
@@ -412,7 +413,7 @@ mod tests {
 
     #[tokio::test]
     async fn verdicts_and_secrets() {
-        testing::verdicts(PLAIN, &[], true).await;
+        testing::verdicts(PLAIN, &[]).await;
         testing::redacts(PLAIN, &["k3y-hunter2"]).await;
         let refusal =
             r#"{"status":"invalid event","message":"Event object is invalid","errors":["a","b"]}"#;

@@ -76,8 +76,8 @@ impl Pushover {
 impl Notifier for Pushover {
     fn notify<'a>(&'a self, attempt: &'a mut Attempt) -> BoxFuture<'a, Result<Delivered, Failure>> {
         Box::pin(async move {
-            let (token, user) =
-                (attempt.secret(&self.token).await?, attempt.secret(&self.user_key).await?);
+            let token = attempt.secret(&self.token).await?;
+            let user = attempt.secret(&self.user_key).await?;
             let [url_title, device, sound, priority] =
                 self.others.each_ref().map(|field| attempt.field(field));
             let mut parameters: BTreeMap<&str, String> = self.fixed.iter().cloned().collect();

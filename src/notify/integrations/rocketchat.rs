@@ -117,7 +117,8 @@ impl Notifier for Rocketchat {
     fn notify<'a>(&'a self, attempt: &'a mut Attempt) -> BoxFuture<'a, Result<Delivered, Failure>> {
         Box::pin(async move {
             let channel = attempt.needed(&self.channel)?;
-            let (emoji, avatar) = (attempt.field(&self.emoji), attempt.field(&self.icon_url));
+            let emoji = attempt.field(&self.emoji);
+            let avatar = attempt.field(&self.icon_url);
             let body = Body { channel, emoji, avatar, attachments: [self.attachment(attempt)] };
             let answer = self.post(attempt, &body).await?;
             let judged = self.service.judge(attempt, &answer).and_then(|()| accepted(&answer));
@@ -302,7 +303,7 @@ mod tests {
 
     #[tokio::test]
     async fn statuses_and_secrets() {
-        testing::verdicts(PLAIN, &[], true).await;
+        testing::verdicts(PLAIN, &[]).await;
         testing::redacts(PLAIN, &["hunter2", "us3r"]).await;
     }
 }

@@ -56,7 +56,8 @@ impl Sns {
             service: Service {
                 client,
                 verdict,
-                timeout: (build.config.kind, std::time::Duration::ZERO),
+                name: build.config.kind,
+                timeout: std::time::Duration::ZERO,
             },
             api_url: build.text("api_url", &config.api_url),
             topic_arn: build.text("topic_arn", &config.topic_arn),

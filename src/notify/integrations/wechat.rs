@@ -292,7 +292,7 @@ mod tests {
     /// Every status but 200 is tried again.
     #[tokio::test]
     async fn statuses_and_secrets() {
-        testing::verdicts(PLAIN, &[300, 400, 401, 403, 404, 408], true).await;
+        testing::verdicts(PLAIN, &[300, 400, 401, 403, 404, 408]).await;
         let sent =
             testing::send_answered(PLAIN, firing(), |_| (204, Vec::new(), String::new())).await;
         assert!(sent.result.unwrap_err().retry);

@@ -108,7 +108,8 @@ async fn passwords_are_read_for_each_request() {
 #[tokio::test]
 async fn authorization_and_headers() {
     let directory = tempfile::tempdir().unwrap();
-    let (token, value) = (directory.path().join("token"), directory.path().join("value"));
+    let token = directory.path().join("token");
+    let value = directory.path().join("value");
     std::fs::write(&token, "t0ken\n").unwrap();
     std::fs::write(&value, " from file ").unwrap();
     let fixed = Authorization {

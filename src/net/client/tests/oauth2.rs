@@ -72,10 +72,12 @@ async fn a_token_is_fetched_once_and_again_for_a_new_secret() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("secret");
     std::fs::write(&path, "s+t\n").unwrap();
-    let (tokens, server) = (token_server(3600, |_| false).await, Server::start(|_| ok("")).await);
+    let tokens = token_server(3600, |_| false).await;
+    let server = Server::start(|_| ok("")).await;
     let client = client(&config(&tokens, secret(&path)));
     assert!(tokens.seen().is_empty(), "fetched before it is needed");
-    let (one, two) = (server.url("/"), server.url("/"));
+    let one = server.url("/");
+    let two = server.url("/");
     let (one, two) = tokio::join!(post(&client, &one), post(&client, &two));
     one.and(two).unwrap();
     assert_eq!(tokens.seen().len(), 1, "two requests at once fetch one token");
@@ -91,7 +93,8 @@ async fn a_token_is_fetched_once_and_again_for_a_new_secret() {
 
 #[tokio::test]
 async fn tokens_expire_early() {
-    let (tokens, server) = (token_server(10, |_| false).await, Server::start(|_| ok("")).await);
+    let tokens = token_server(10, |_| false).await;
+    let server = Server::start(|_| ok("")).await;
     let client = client(&config(&tokens, inline()));
     for _ in 0..2 {
         post(&client, &server.url("/")).await.unwrap();
@@ -132,7 +135,8 @@ async fn some_servers_want_the_secret_in_the_form() {
 
 #[tokio::test]
 async fn a_token_server_that_refuses_is_quoted() {
-    let (tokens, server) = (token_server(1, |_| true).await, Server::start(|_| ok("")).await);
+    let tokens = token_server(1, |_| true).await;
+    let server = Server::start(|_| ok("")).await;
     let error = post(&client(&config(&tokens, inline())), &server.url("/")).await.unwrap_err();
     let text = "oauth2: cannot fetch token: 401 Unauthorized: {\"error\":\"invalid_client\"}";
     assert_eq!(error.to_string(), text);
@@ -148,7 +152,8 @@ async fn a_token_server_that_refuses_is_quoted() {
 #[tokio::test]
 async fn fetching_counts_in_the_timeout() {
     let silent = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let (tokens, server) = (token_server(1, |_| false).await, Server::start(|_| ok("")).await);
+    let tokens = token_server(1, |_| false).await;
+    let server = Server::start(|_| ok("")).await;
     let mut config = config(&tokens, inline());
     if let Some(Authentication::Oauth2(oauth2)) = &mut config.authentication {
         oauth2.token_url =
@@ -171,7 +176,8 @@ async fn a_signed_assertion_is_a_grant() {
         audience: String::new(),
         claims: serde_json::Map::from_iter([("extra".to_owned(), serde_json::json!(["x"]))]),
     });
-    let (tokens, server) = (token_server(3600, |_| false).await, Server::start(|_| ok("")).await);
+    let tokens = token_server(3600, |_| false).await;
+    let server = Server::start(|_| ok("")).await;
     post(&client(&config(&tokens, grant)), &server.url("/")).await.unwrap();
     assert_eq!(server.seen()[0].header("authorization"), Some("Bearer token-0"));
     let fields: BTreeMap<String, String> =

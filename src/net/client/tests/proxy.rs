@@ -35,8 +35,8 @@ async fn plain_requests_go_to_the_proxy_whole() {
 
 #[tokio::test]
 async fn no_proxy_goes_there_directly() {
-    let (proxy, server) =
-        (Server::start(|_| ok("proxy")).await, Server::start(|_| ok("direct")).await);
+    let proxy = Server::start(|_| ok("proxy")).await;
+    let server = Server::start(|_| ok("direct")).await;
     let config = through(proxy.url("/").as_str(), "127.0.0.1");
     assert_eq!(post(&client(&config), &server.url("/")).await.unwrap().body, "direct");
     let config = through(proxy.url("/").as_str(), "");

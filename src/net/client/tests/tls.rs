@@ -102,8 +102,9 @@ async fn server_name_is_verified_and_sent() {
 async fn changed_client_certificates_and_authorities_are_used_at_once() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("client");
-    let (ca, first, second) =
-        (Authority::new("server"), Authority::new("first"), Authority::new("second"));
+    let ca = Authority::new("server");
+    let first = Authority::new("first");
+    let second = Authority::new("second");
     let mut config = server_tls(&ca.issue(&["localhost"]));
     config.client_ca = Some(Source::Inline(second.pem.clone()));
     config.client_auth = ClientAuth::RequireAndVerify;

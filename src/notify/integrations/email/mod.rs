@@ -10,7 +10,7 @@ use base64::engine::general_purpose::STANDARD;
 
 use crate::config::Secret;
 use crate::config::alertmanager::{EmailConfig, ThreadByDate};
-use crate::net::{Credentials, Envelope, SmtpServer, deliver, host_name};
+use crate::net::{Credentials, Envelope, SmtpError, SmtpServer, deliver, host_name};
 use crate::notify::attempt::Attempt;
 use crate::notify::data::hex;
 use crate::notify::failure::Failure;
@@ -211,7 +211,7 @@ impl Notifier for Email {
             match deliver(&self.server, credentials.as_ref(), envelope).await {
                 Ok(answer) => Ok(Delivered::with_body(answer)),
                 Err(error) if error.is_lasting() => Err(Failure::lasting(error.to_string())),
-                Err(error) if error.is_unconfirmed() => {
+                Err(error @ SmtpError::Unconfirmed(_)) => {
                     Err(Failure::retry(error.to_string()).unconfirmed())
                 }
                 Err(error) => Err(Failure::retry(error.to_string())),

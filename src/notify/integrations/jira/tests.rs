@@ -221,7 +221,7 @@ async fn templates_that_fail() {
 
 #[tokio::test]
 async fn statuses_and_secrets() {
-    testing::verdicts(PLAIN, &[], true).await;
+    testing::verdicts(PLAIN, &[]).await;
     let yaml = PLAIN.replace(
         "project:",
         "http_config: {basic_auth: {username: u, password: hunter2}}, project:",

@@ -118,7 +118,7 @@ async fn a_template_that_fails_still_notifies() {
 
 #[tokio::test]
 async fn statuses_and_secrets() {
-    testing::verdicts(PLAIN, &[], true).await;
+    testing::verdicts(PLAIN, &[]).await;
     testing::redacts(PLAIN, &["hunter2"]).await;
     let yaml = PLAIN.replace("webhook_url:", "channel: ops, webhook_url:");
     let sent =

@@ -122,7 +122,7 @@ async fn replies() {
 
 #[tokio::test]
 async fn verdicts_and_secrets() {
-    testing::verdicts(PLAIN, &[], true).await;
+    testing::verdicts(PLAIN, &[]).await;
     testing::redacts(PLAIN, &["hunter2"]).await;
     let token = "slack_configs: [{app_token: xoxb-hunter2, app_url: '$URL/api', channel: c}]";
     testing::redacts(token, &["xoxb-hunter2"]).await;

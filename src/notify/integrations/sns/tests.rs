@@ -144,7 +144,7 @@ async fn errors_are_aws_own() {
 
 #[tokio::test]
 async fn statuses_and_secrets() {
-    testing::verdicts(PLAIN, &[], true).await;
+    testing::verdicts(PLAIN, &[]).await;
     testing::redacts(PLAIN, &["hunter2"]).await;
 }
 

@@ -32,7 +32,8 @@ async fn posts_alertmanagers_json() {
 async fn the_message_begins_as_templates_write_its_data() {
     let written =
         testing::send("webhook_configs: [{url: '$URL', body: '{{ toJson . }}'}]", mixed()).await;
-    let (written, message) = (written.body(), testing::send(PLAIN, mixed()).await);
+    let written = written.body();
+    let message = testing::send(PLAIN, mixed()).await;
     assert!(
         message.body().starts_with(&format!(r#"{},"version""#, &written[..written.len() - 1])),
         "{written}"
@@ -120,7 +121,7 @@ async fn the_url_may_stand_in_a_file() {
 
 #[tokio::test]
 async fn statuses_and_secrets() {
-    testing::verdicts(PLAIN, &[], true).await;
+    testing::verdicts(PLAIN, &[]).await;
     testing::redacts(
         "webhook_configs: [{url: '$URL/services/hunter2?key=k3y-'}]",
         &["hunter2", "k3y-"],

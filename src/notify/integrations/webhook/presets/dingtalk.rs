@@ -111,7 +111,7 @@ mod tests {
 
     #[tokio::test]
     async fn statuses_and_secrets() {
-        testing::verdicts(PLAIN, &[], true).await;
+        testing::verdicts(PLAIN, &[]).await;
         testing::redacts(&PLAIN.replace("url:", "secret: SECabc, url:"), &["hunter2", "SECabc"])
             .await;
     }

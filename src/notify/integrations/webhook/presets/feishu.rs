@@ -144,7 +144,7 @@ mod tests {
 
     #[tokio::test]
     async fn statuses_and_secrets() {
-        testing::verdicts(PLAIN, &[], true).await;
+        testing::verdicts(PLAIN, &[]).await;
         testing::redacts(&PLAIN.replace("url:", "secret: abcd, url:"), &["hunter2", "abcd"]).await;
     }
 }

@@ -168,7 +168,7 @@ mod tests {
 
     #[tokio::test]
     async fn statuses_and_secrets() {
-        testing::verdicts(PLAIN, &[], true).await;
+        testing::verdicts(PLAIN, &[]).await;
         testing::redacts(PLAIN, &["hunter2"]).await;
         let sent = testing::send_answered(PLAIN, firing(), |_| {
             (403, Vec::new(), r#"{"errcode":"M_FORBIDDEN","error":"not in room"}"#.to_owned())

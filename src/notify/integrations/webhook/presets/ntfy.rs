@@ -94,7 +94,7 @@ mod tests {
 
     #[tokio::test]
     async fn statuses_and_secrets() {
-        testing::verdicts(PLAIN, &[], true).await;
+        testing::verdicts(PLAIN, &[]).await;
         testing::redacts(&PLAIN.replace("/ops", "/our-topic"), &["hunter2", "our-topic"]).await;
     }
 }

@@ -99,7 +99,7 @@ mod tests {
 
     #[tokio::test]
     async fn statuses_and_secrets() {
-        testing::verdicts(PLAIN, &[], true).await;
+        testing::verdicts(PLAIN, &[]).await;
         testing::redacts(PLAIN, &["hunter2", "QUMxOmh1bnRlcjI="]).await;
         let sent = testing::send_answered(PLAIN, firing(), |_| {
             (400, Vec::new(), r#"{"code":21211,"message":"not a number","status":400}"#.to_owned())
