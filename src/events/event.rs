@@ -73,18 +73,18 @@ pub(super) fn line(
     kind: &str,
     event: Value,
 ) -> Vec<u8> {
-    let mut whole = json!({
+    let mut line = json!({
         "@timestamp": at.to_string(),
         "instance": instance,
         "data": { camel_case(kind): event },
         "clusterPosition": position,
     });
-    remove_zeros(&mut whole);
-    whole.to_string().into_bytes()
+    remove_defaults(&mut line);
+    line.to_string().into_bytes()
 }
 
 /// As Protobuf's JSON does it: what is zero, false or empty is not written, but a message without fields is.
-fn remove_zeros(value: &mut Value) {
+fn remove_defaults(value: &mut Value) {
     match value {
         Value::Object(fields) => {
             fields.retain(|_, value| match value {
@@ -94,9 +94,9 @@ fn remove_zeros(value: &mut Value) {
                 Value::Array(items) => !items.is_empty(),
                 _ => true,
             });
-            fields.values_mut().for_each(remove_zeros);
+            fields.values_mut().for_each(remove_defaults);
         }
-        Value::Array(items) => items.iter_mut().for_each(remove_zeros),
+        Value::Array(items) => items.iter_mut().for_each(remove_defaults),
         _ => {}
     }
 }
@@ -116,14 +116,14 @@ fn notification(request: &NotifyRequest, plan: Option<&Plan>) -> Value {
     let hashes = |alerts: &mut dyn Iterator<Item = &Arc<Alert>>| -> Vec<Value> {
         alerts.map(|alert| json!({ "hash": hash(alert) })).collect()
     };
-    let route = group.route.zip(plan).and_then(|(place, plan)| plan.routes.get(place));
+    let route = group.route.zip(plan).and_then(|(index, plan)| plan.routes.get(index));
     let matchers = route.iter().flat_map(|route| route.matchers.iter());
     let matchers: Vec<Value> =
         matchers.map(|by| matcher(by.kind(), by.name(), by.value(), by.to_string())).collect();
     let mut info = group_info(group);
     info.insert("matchers".to_owned(), matchers.into());
     json!({
-        "alerts": alerts.iter().map(|alert| sent(alert, *flushed_at)).collect::<Vec<_>>(),
+        "alerts": alerts.iter().map(|alert| notified_alert(alert, *flushed_at)).collect::<Vec<_>>(),
         "firingAlerts": hashes(&mut alerts.iter().filter(|alert| !alert.is_resolved_at(*flushed_at))),
         "resolvedAlerts": hashes(&mut alerts.iter().filter(|alert| alert.is_resolved_at(*flushed_at))),
         "mutedAlerts": hashes(&mut muted.iter()),
@@ -140,12 +140,12 @@ fn notification(request: &NotifyRequest, plan: Option<&Plan>) -> Value {
 }
 
 /// An alert as it is in a notification: one that fires has no end there.
-fn sent(alert: &Arc<Alert>, flushed_at: Timestamp) -> Value {
-    let mut sent = grouped(alert, flushed_at);
+fn notified_alert(alert: &Arc<Alert>, flushed_at: Timestamp) -> Value {
+    let mut notified_alert = grouped(alert, flushed_at);
     if !alert.is_resolved_at(flushed_at) {
-        sent["details"]["endsAt"] = json!(Timestamp::ZERO.to_string());
+        notified_alert["details"]["endsAt"] = json!(Timestamp::ZERO.to_string());
     }
-    sent
+    notified_alert
 }
 
 fn reason_name(reason: NotificationReason) -> &'static str {
@@ -221,9 +221,9 @@ fn silence(silence: &Silence) -> Value {
     })
 }
 
-fn inhibit_rule(plan: Option<&Plan>, place: usize) -> Value {
+fn inhibit_rule(plan: Option<&Plan>, index: usize) -> Value {
     let Some(plan) = plan else { return json!({}) };
-    let Some(rule) = plan.inhibit_rules.get(place) else { return json!({}) };
+    let Some(rule) = plan.inhibit_rules.get(index) else { return json!({}) };
     let matchers = |matchers: &[crate::model::Matcher]| -> Vec<Value> {
         matchers
             .iter()
@@ -236,7 +236,7 @@ fn inhibit_rule(plan: Option<&Plan>, place: usize) -> Value {
         "sourceMatchers": matchers(&rule.source_matchers),
         "targetMatchers": matchers(&rule.target_matchers),
         "equalLabels": equal,
-        "name": plan.definition().inhibit_rules.get(place).map(|rule| &rule.name),
+        "name": plan.definition().inhibit_rules.get(index).map(|rule| &rule.name),
     })
 }
 

@@ -11,7 +11,7 @@ pub(super) struct Metrics {
     dropped: IntCounterVec,
     output_drops: IntCounterVec,
     /// What waits to be written.
-    pub(super) waiting: IntGauge,
+    pub(super) queue_length: IntGauge,
 }
 
 impl Metrics {
@@ -38,7 +38,7 @@ impl Metrics {
                 "The total number of events dropped by an output due to a full local buffer.",
                 &["output"],
             )?,
-            waiting: instruments.gauge(
+            queue_length: instruments.gauge(
                 "alertmanager_event_recorder_queue_length",
                 "Current number of events waiting in the event recorder write queue.",
             )?,
@@ -58,7 +58,7 @@ impl Metrics {
     }
 
     /// How many events an output has dropped.
-    pub(super) fn drops_of(&self, output: &str) -> IntCounter {
+    pub(super) fn output_drops(&self, output: &str) -> IntCounter {
         self.output_drops.with_label_values(&[output])
     }
 }

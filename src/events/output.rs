@@ -16,7 +16,7 @@ pub(super) struct Output {
     pub(super) name: String,
     target: Target,
     /// Whether the last event got there.
-    works: bool,
+    is_healthy: bool,
 }
 
 enum Target {
@@ -27,14 +27,14 @@ enum Target {
 
 impl Output {
     /// All that the configuration names. One that cannot work is said and left out.
-    pub(super) fn all(config: &EventRecorderConfig, metrics: &Metrics) -> Vec<Self> {
+    pub(super) fn from_config(config: &EventRecorderConfig, metrics: &Metrics) -> Vec<Self> {
         let files = config.file_outputs.iter().map(|file| {
             let target = Target::File(LogFile { path: file.path.clone(), open: None });
             Self::new(format!("file:{}", file.path.display()), target)
         });
         let webhooks = config.webhook_outputs.iter().filter_map(|config| {
-            let name = format!("webhook:{}", Webhook::shown(config));
-            match Webhook::new(config, metrics.drops_of(&name)) {
+            let name = format!("webhook:{}", Webhook::display_url(config));
+            match Webhook::new(config, metrics.output_drops(&name)) {
                 Ok(webhook) => Some(Self::new(name, Target::Webhook(webhook))),
                 Err(err) => {
                     tracing::error!(component = "eventrecorder", output = name, %err, "No events are sent there");
@@ -56,7 +56,7 @@ impl Output {
     }
 
     fn new(name: String, target: Target) -> Self {
-        Self { name, target, works: true }
+        Self { name, target, is_healthy: true }
     }
 
     /// Gives it an event, without a line break. Whether it has taken it.
@@ -70,7 +70,7 @@ impl Output {
             }
             Target::Stdout => io::stdout().write_all(&line()),
         };
-        match (&written, self.works) {
+        match (&written, self.is_healthy) {
             (Err(err), true) => {
                 tracing::error!(component = "eventrecorder", output = self.name, %err, "Failed to write event");
             }
@@ -83,8 +83,8 @@ impl Output {
             }
             _ => {}
         }
-        self.works = written.is_ok();
-        self.works
+        self.is_healthy = written.is_ok();
+        self.is_healthy
     }
 }
 
@@ -96,13 +96,13 @@ struct LogFile {
 
 impl LogFile {
     fn write(&mut self, line: &[u8]) -> io::Result<()> {
-        let is_there = |file: &File| {
+        let is_current = |file: &File| {
             let identity = |file: std::fs::Metadata| (file.dev(), file.ino());
             let open = file.metadata().map(identity);
             let named = Path::metadata(&self.path).map(identity);
             matches!((open, named), (Ok(open), Ok(named)) if open == named)
         };
-        let file = match self.open.take().filter(is_there) {
+        let file = match self.open.take().filter(is_current) {
             Some(file) => file,
             None => OpenOptions::new().append(true).create(true).mode(0o644).open(&self.path)?,
         };

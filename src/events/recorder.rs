@@ -17,14 +17,14 @@ use crate::engine::{Plan, Report};
 use crate::model::Timestamp;
 
 /// How many reports may wait.
-const MOST: usize = 8192;
+const QUEUE_CAPACITY: usize = 8192;
 /// How long the last events may take when we stop.
-const LAST: Duration = Duration::from_secs(5);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// For whoever has something to record. A clone is cheap.
 #[derive(Debug, Clone)]
 pub struct Recorder {
-    waiting: SyncSender<Item>,
+    queue: SyncSender<Item>,
     config: Arc<watch::Sender<Option<EventRecorderConfig>>>,
     metrics: Metrics,
 }
@@ -46,7 +46,7 @@ enum Item {
 impl Recorder {
     /// Starts the thread. `instance` is the name of this machine.
     pub fn start(instance: String, registry: &Registry) -> anyhow::Result<Self> {
-        let (waiting, items) = sync_channel(MOST);
+        let (queue, items) = sync_channel(QUEUE_CAPACITY);
         let (config, outputs) = watch::channel(None);
         let metrics = Metrics::new(registry)?;
         let writer = Writer {
@@ -61,15 +61,15 @@ impl Recorder {
             let _entered = runtime.enter();
             writer.run(&items);
         })?;
-        Ok(Self { waiting, config: Arc::new(config), metrics })
+        Ok(Self { queue, config: Arc::new(config), metrics })
     }
 
     /// Events go to these outputs from now on.
     pub fn apply_config(&self, config: Option<&EventRecorderConfig>) {
-        self.config.send_if_modified(|known| {
-            let is_new = known.as_ref() != config;
+        self.config.send_if_modified(|current| {
+            let is_new = current.as_ref() != config;
             if is_new {
-                *known = config.cloned();
+                *current = config.cloned();
             }
             is_new
         });
@@ -100,15 +100,15 @@ impl Recorder {
         let kind = "alertmanager_shutdown_event";
         self.push(kind, Item::Event(at, kind, json!({})));
         let (done, written) = sync_channel(1);
-        if self.waiting.try_send(Item::Stop(done)).is_ok() {
+        if self.queue.try_send(Item::Stop(done)).is_ok() {
             // Without an answer in time the rest is lost.
-            let _written = written.recv_timeout(LAST);
+            let _written = written.recv_timeout(SHUTDOWN_TIMEOUT);
         }
     }
 
     fn push(&self, kind: &str, item: Item) {
-        match self.waiting.try_send(item) {
-            Ok(()) => self.metrics.waiting.inc(),
+        match self.queue.try_send(item) {
+            Ok(()) => self.metrics.queue_length.inc(),
             Err(_full) => self.metrics.dropped(kind),
         }
     }
@@ -129,8 +129,9 @@ impl Writer {
         while let Ok(item) = items.recv() {
             if self.config.has_changed().unwrap_or(false) {
                 let config = self.config.borrow_and_update().clone();
-                let new =
-                    config.map(|config| Output::all(&config, &self.metrics)).unwrap_or_default();
+                let new = config
+                    .map(|config| Output::from_config(&config, &self.metrics))
+                    .unwrap_or_default();
                 // The old ones end by themselves.
                 for old in std::mem::replace(&mut self.outputs, new) {
                     drop(old.close());
@@ -159,7 +160,7 @@ impl Writer {
                     return;
                 }
             }
-            self.metrics.waiting.dec();
+            self.metrics.queue_length.dec();
         }
     }
 

@@ -15,11 +15,11 @@ use crate::config::alertmanager::WebhookOutputConfig;
 use crate::net::{ClientOptions, HttpClient};
 
 /// How many events may wait for a server.
-const MOST: usize = 1024;
+const QUEUE_CAPACITY: usize = 1024;
 /// The longest pause between two attempts.
-const LONGEST_PAUSE: Duration = Duration::from_secs(30);
+const MAX_BACKOFF: Duration = Duration::from_secs(30);
 /// For how long events are still sent to a server that the configuration does not name any more.
-const LAST: Duration = Duration::from_secs(30);
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(30);
 
 pub(super) struct Webhook {
     events: mpsc::Sender<Bytes>,
@@ -40,13 +40,13 @@ impl Webhook {
         let client = HttpClient::new(&http, ClientOptions::default())?;
         let server =
             Server { client, url: Url::parse(config.url.expose())?, config: config.clone() };
-        let (events, waiting) = mpsc::channel(MOST);
-        let sending = AbortOnDropHandle::new(tokio::spawn(run(Arc::new(server), waiting)));
+        let (events, queue) = mpsc::channel(QUEUE_CAPACITY);
+        let sending = AbortOnDropHandle::new(tokio::spawn(run(Arc::new(server), queue)));
         Ok(Self { events, drops, sending })
     }
 
     /// The URL without what may be secret in it.
-    pub(super) fn shown(config: &WebhookOutputConfig) -> String {
+    pub(super) fn display_url(config: &WebhookOutputConfig) -> String {
         let Ok(mut url) = Url::parse(config.url.expose()) else { return "<invalid>".to_owned() };
         // A URL that has a host can have these.
         let _cleared = (url.set_username(""), url.set_password(None));
@@ -65,7 +65,7 @@ impl Webhook {
     pub(super) fn close(self) -> JoinHandle<()> {
         let Self { events, sending, .. } = self;
         drop(events);
-        tokio::spawn(async move { drop(tokio::time::timeout(LAST, sending).await) })
+        tokio::spawn(async move { drop(tokio::time::timeout(DRAIN_TIMEOUT, sending).await) })
     }
 }
 
@@ -73,7 +73,7 @@ impl Webhook {
 async fn run(server: Arc<Server>, mut events: mpsc::Receiver<Bytes>) {
     let workers = server.config.workers.unwrap_or(4);
     let mut requests = JoinSet::new();
-    while let Some(body) = next(&server.config, &mut events).await {
+    while let Some(body) = next_body(&server.config, &mut events).await {
         if requests.len() as u64 >= workers {
             requests.join_next().await;
         }
@@ -84,7 +84,10 @@ async fn run(server: Arc<Server>, mut events: mpsc::Receiver<Bytes>) {
 }
 
 /// The next event; or, as a JSON array, those that come soon after one another.
-async fn next(config: &WebhookOutputConfig, events: &mut mpsc::Receiver<Bytes>) -> Option<Bytes> {
+async fn next_body(
+    config: &WebhookOutputConfig,
+    events: &mut mpsc::Receiver<Bytes>,
+) -> Option<Bytes> {
     let first = events.recv().await?;
     if !config.batch {
         return Some(first);
@@ -109,13 +112,13 @@ impl Server {
     async fn post(&self, body: Bytes) {
         let timeout = self.config.timeout.unwrap_or(Duration::from_secs(10));
         let attempts = self.config.max_retries.unwrap_or(3);
-        let mut pause = self.config.retry_backoff.unwrap_or(Duration::from_millis(500));
+        let mut backoff = self.config.retry_backoff.unwrap_or(Duration::from_millis(500));
         for attempt in 1..=attempts {
-            let answer =
+            let response =
                 self.client.post(&self.url, body.clone(), "application/json", timeout).await;
-            let err = match answer {
-                Ok(answer) if answer.status.is_success() => return,
-                Ok(answer) => answer.status_text(),
+            let err = match response {
+                Ok(response) if response.status.is_success() => return,
+                Ok(response) => response.status_text(),
                 Err(error) => error.to_string(),
             };
             tracing::warn!(
@@ -125,8 +128,8 @@ impl Server {
                 "Events were not taken by the server"
             );
             if attempt < attempts {
-                tokio::time::sleep(pause.min(LONGEST_PAUSE)).await;
-                pause = pause.saturating_mul(2);
+                tokio::time::sleep(backoff.min(MAX_BACKOFF)).await;
+                backoff = backoff.saturating_mul(2);
             }
         }
         tracing::error!(

@@ -10,7 +10,7 @@ pub use super::listen::{
     activated,
 };
 pub use super::peer_tls::PeerTls;
-pub use super::redact::Hidden;
+pub use super::redact::Redactor;
 pub(crate) use super::sigv4::element as xml_element;
 #[cfg(feature = "internals")]
 pub use super::smtp::deliver_over;

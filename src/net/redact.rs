@@ -10,19 +10,19 @@ use super::client::credentials::{self, encode_basic};
 use crate::config::{Authentication, Grant, HeaderValue, HttpClientConfig, ProxyAddress, Secret};
 
 /// The shortest secret that is looked for: what is shorter would hide half of the text.
-const LEAST_SECRET: usize = 4;
+const MIN_SECRET_BYTES: usize = 4;
 /// The shortest piece of a secret URL that is looked for by itself. What is shorter may be a word that the answer needs.
-const LEAST_TOKEN: usize = 8;
+const MIN_TOKEN_BYTES: usize = 8;
 /// So long is no word.
-const LONGER_THAN_WORDS: usize = 20;
+const MIN_LETTERS_ONLY_TOKEN_BYTES: usize = 20;
 
 #[derive(Debug, Default)]
-pub struct Hidden {
+pub struct Redactor {
     secrets: Vec<Secret>,
     urls: Vec<Secret>,
 }
 
-impl Hidden {
+impl Redactor {
     pub fn add(&mut self, secret: &Secret) {
         self.secrets.push(secret.clone());
     }
@@ -69,7 +69,7 @@ impl Hidden {
         if let Some(ProxyAddress::Url { proxy_url, .. }) =
             config.proxy.as_ref().map(|proxy| &proxy.address)
         {
-            self.secrets.extend(login_of(proxy_url.parsed()));
+            self.secrets.extend(login_secrets(proxy_url.parsed()));
         }
     }
 
@@ -79,49 +79,49 @@ impl Hidden {
 
     /// The text with `<redacted>` in place of each secret, or of several that overlap.
     pub fn redact(&self, text: String) -> String {
-        if text.len() < LEAST_SECRET || self.secrets.is_empty() {
+        if text.len() < MIN_SECRET_BYTES || self.secrets.is_empty() {
             return text;
         }
-        let parts: Vec<Secret> = self.urls.iter().flat_map(parts_of).collect();
+        let parts: Vec<Secret> = self.urls.iter().flat_map(url_secrets).collect();
         let (plain, mut is_secret) = (Unescaped::of(&text), vec![false; text.len()]);
         for secret in self.secrets.iter().chain(&parts).map(Secret::expose) {
-            for (from, to) in places(text.as_bytes(), secret.as_bytes()) {
+            for (from, to) in match_ranges(text.as_bytes(), secret.as_bytes()) {
                 is_secret[from..to].fill(true);
             }
-            for (from, to) in places(&plain.bytes, &Unescaped::of(secret).bytes) {
+            for (from, to) in match_ranges(&plain.bytes, &Unescaped::of(secret).bytes) {
                 is_secret[plain.starts[from]..plain.starts.get(to).copied().unwrap_or(text.len())]
                     .fill(true);
             }
         }
-        let mut shown = String::with_capacity(text.len());
+        let mut redacted = String::with_capacity(text.len());
         for (at, character) in text.char_indices() {
             if !is_secret[at] {
-                shown.push(character);
+                redacted.push(character);
             } else if at == 0 || !is_secret[at - 1] {
-                shown.push_str("<redacted>");
+                redacted.push_str("<redacted>");
             }
         }
-        shown
+        redacted
     }
 }
 
 /// From where to where the secret stands in the text.
-fn places<'a>(text: &'a [u8], secret: &'a [u8]) -> impl Iterator<Item = (usize, usize)> + 'a {
-    let found = (secret.len() >= LEAST_SECRET).then(|| memmem::find_iter(text, secret));
+fn match_ranges<'a>(text: &'a [u8], secret: &'a [u8]) -> impl Iterator<Item = (usize, usize)> + 'a {
+    let found = (secret.len() >= MIN_SECRET_BYTES).then(|| memmem::find_iter(text, secret));
     found.into_iter().flatten().map(|at| (at, at + secret.len()))
 }
 
 /// What a service may repeat of a URL.
-fn parts_of(url: &Secret) -> Vec<Secret> {
+fn url_secrets(url: &Secret) -> Vec<Secret> {
     let Ok(url) = Url::parse(url.expose()) else { return Vec::new() };
     let target = &url[Position::BeforePath..Position::AfterQuery];
     let mut parts = [url.as_str(), target, url.path()].map(Secret::new).to_vec();
-    parts.extend(login_of(&url));
-    let values = url.query_pairs().filter(|(_, value)| value.len() >= LEAST_TOKEN);
+    parts.extend(login_secrets(&url));
+    let values = url.query_pairs().filter(|(_, value)| value.len() >= MIN_TOKEN_BYTES);
     parts.extend(values.map(|(_, value)| Secret::new(&value)));
     let is_token = |piece: &&str| {
-        piece.len() >= LONGER_THAN_WORDS
-            || (piece.len() >= LEAST_TOKEN
+        piece.len() >= MIN_LETTERS_ONLY_TOKEN_BYTES
+            || (piece.len() >= MIN_TOKEN_BYTES
                 && piece.contains(|character: char| character.is_ascii_digit()))
     };
     parts.extend(target.split(['/', '?', '&', '=']).filter(is_token).map(Secret::new));
@@ -129,7 +129,7 @@ fn parts_of(url: &Secret) -> Vec<Secret> {
 }
 
 /// The password of a URL, or the user if that is all, and both as they are sent.
-fn login_of(url: &Url) -> Vec<Secret> {
+fn login_secrets(url: &Url) -> Vec<Secret> {
     // A login keeps its plus signs.
     let decoded = |text: &str| -> String {
         let text = text.replace('+', "%2B");
@@ -159,12 +159,12 @@ impl Unescaped {
         let mut plain = Self::default();
         for (at, byte) in text.bytes().enumerate() {
             plain.push(&[byte], at);
-            while let Some((length, meant)) = last_escape(&plain.bytes) {
+            while let Some((length, decoded)) = last_escape(&plain.bytes) {
                 let before = plain.bytes.len() - length;
                 let start = plain.starts[before];
                 plain.bytes.truncate(before);
                 plain.starts.truncate(before);
-                plain.push(&meant, start);
+                plain.push(&decoded, start);
             }
         }
         plain.without_backslashes()
@@ -214,7 +214,7 @@ fn last_escape(text: &[u8]) -> Option<(usize, Vec<u8>)> {
         [.., b';'] => {
             let length =
                 1 + text.iter().rev().take("&#x10ffff;".len()).position(|byte| *byte == b'&')?;
-            let meant = match &text[text.len() - length + 1..text.len() - 1] {
+            let decoded = match &text[text.len() - length + 1..text.len() - 1] {
                 b"amp" => b"&".to_vec(),
                 b"lt" => b"<".to_vec(),
                 b"gt" => b">".to_vec(),
@@ -223,7 +223,7 @@ fn last_escape(text: &[u8]) -> Option<(usize, Vec<u8>)> {
                 [b'#', digits @ ..] => character(digits, 10)?,
                 _ => return None,
             };
-            Some((length, meant))
+            Some((length, decoded))
         }
         _ => None,
     }
@@ -235,14 +235,14 @@ mod tests {
 
     use super::*;
 
-    fn without_url(url: &str, text: &str) -> String {
-        let mut hidden = Hidden::default();
-        hidden.add_url(&Secret::new(url));
-        hidden.redact(text.to_owned())
+    fn redact_url(url: &str, text: &str) -> String {
+        let mut redactor = Redactor::default();
+        redactor.add_url(&Secret::new(url));
+        redactor.redact(text.to_owned())
     }
 
     #[test]
-    fn a_url_is_found_however_a_service_writes_it() {
+    fn urls_are_redacted_in_any_encoding() {
         for written in [
             "/hook/a%20b%C3%A9?k=x&l=y",
             "/hook/a bé?k=x&l=y",
@@ -251,30 +251,30 @@ mod tests {
             "%2Fhook%2Fa%2520b%25C3%25A9%3Fk%3Dx%26l%3Dy",
             "&#x2F;hook&#47;a+b&#233;?k=x&amp;l=y",
         ] {
-            let shown = without_url(
+            let redacted = redact_url(
                 "http://chat/hook/a%20b%C3%A9?k=x&l=y",
                 &format!("100% ☃ \"{written}\" ☃"),
             );
-            assert_eq!(shown, "100% ☃ \"<redacted>\" ☃", "{written}");
+            assert_eq!(redacted, "100% ☃ \"<redacted>\" ☃", "{written}");
         }
     }
 
     #[test]
-    fn a_password_is_found_however_a_service_writes_it() {
-        let mut hidden = Hidden::default();
-        hidden.add(&Secret::new("a\"\t\\é😀"));
+    fn passwords_are_redacted_in_any_encoding() {
+        let mut redactor = Redactor::default();
+        redactor.add(&Secret::new("a\"\t\\é😀"));
         for written in [r#"a\"\t\\\u00e9\ud83d\ude00"#, r#"a"\t\\\xc3\xa9\xf0\x9f\x98\x80"#] {
-            assert_eq!(hidden.redact(format!("not {written}!")), "not <redacted>!");
+            assert_eq!(redactor.redact(format!("not {written}!")), "not <redacted>!");
         }
     }
 
     #[test]
-    fn tokens_of_a_url_are_found_alone_and_its_words_stay() {
+    fn url_tokens_are_redacted_but_words_are_kept() {
         let url =
             "http://token@chat/webhooks/T0123ABCD/abcdefghijklmnopqrstuvwx?key=password&9f8e7d6c";
         let text = "webhooks: T0123ABCD, abcdefghijklmnopqrstuvwx, key password, 9f8e7d6c, token";
         assert_eq!(
-            without_url(url, text),
+            redact_url(url, text),
             "webhooks: <redacted>, <redacted>, key <redacted>, <redacted>, <redacted>"
         );
     }
@@ -282,15 +282,15 @@ mod tests {
     proptest! {
         /// Also where its neighbours make an escape of its beginning or its end.
         #[test]
-        fn no_secret_is_left_as_it_is_written(
+        fn a_literal_secret_is_always_redacted(
             before in r"[%&#;\\u4 é]{0,6}",
             secret in r"[%&#;\\u41+/é]{2,4}SECRET[%&#;\\u4é]{0,4}",
             after in r"[%&#;\\u41 é]{0,6}",
         ) {
-            let mut hidden = Hidden::default();
-            hidden.add(&Secret::new(&secret));
-            let shown = hidden.redact(format!("{before}{secret}{after}"));
-            prop_assert!(!shown.contains("SECRET"), "{shown}");
+            let mut redactor = Redactor::default();
+            redactor.add(&Secret::new(&secret));
+            let redacted = redactor.redact(format!("{before}{secret}{after}"));
+            prop_assert!(!redacted.contains("SECRET"), "{redacted}");
         }
     }
 }

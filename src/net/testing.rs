@@ -56,39 +56,39 @@ impl Drop for Server {
 }
 
 impl Server {
-    pub(crate) async fn start(answer: impl Fn(&Seen) -> Answer + Send + Sync + 'static) -> Self {
-        Self::on(listener("127.0.0.1:0").await, None, answer)
+    pub(crate) async fn start(handler: impl Fn(&Seen) -> Answer + Send + Sync + 'static) -> Self {
+        Self::on(listener("127.0.0.1:0").await, None, handler)
     }
 
     pub(crate) async fn start_tls(
         tls: TlsServer,
-        answer: impl Fn(&Seen) -> Answer + Send + Sync + 'static,
+        handler: impl Fn(&Seen) -> Answer + Send + Sync + 'static,
     ) -> Self {
-        Self::on(listener("127.0.0.1:0").await, Some(tls), answer)
+        Self::on(listener("127.0.0.1:0").await, Some(tls), handler)
     }
 
     pub(crate) async fn start_unix(
         path: &Path,
-        answer: impl Fn(&Seen) -> Answer + Send + Sync + 'static,
+        handler: impl Fn(&Seen) -> Answer + Send + Sync + 'static,
     ) -> Self {
-        Self::on(listener(&format!("unix:{}", path.display())).await, None, answer)
+        Self::on(listener(&format!("unix:{}", path.display())).await, None, handler)
     }
 
     fn on(
         mut listener: Listener,
         tls: Option<TlsServer>,
-        answer: impl Fn(&Seen) -> Answer + Send + Sync + 'static,
+        handler: impl Fn(&Seen) -> Answer + Send + Sync + 'static,
     ) -> Self {
         let address =
             listener.local_addr().unwrap_or_else(|| SocketAddr::from(([127, 0, 0, 1], 0)));
         let seen = Arc::new(Mutex::new(Vec::new()));
-        let (log, answer): (_, Arc<Handler>) = (Arc::clone(&seen), Arc::new(answer));
+        let (log, handler): (_, Arc<Handler>) = (Arc::clone(&seen), Arc::new(handler));
         let task = tokio::spawn(async move {
             loop {
                 let connection = listener.accept().await;
                 let tls = tls.clone();
                 let log = Arc::clone(&log);
-                let answer = Arc::clone(&answer);
+                let handler = Arc::clone(&handler);
                 tokio::spawn(async move {
                     let connection = match tls {
                         Some(tls) => match tls.handshake(connection).await {
@@ -97,8 +97,9 @@ impl Server {
                         },
                         None => connection,
                     };
-                    let service =
-                        service_fn(|request| serve(request, Arc::clone(&log), Arc::clone(&answer)));
+                    let service = service_fn(|request| {
+                        serve(request, Arc::clone(&log), Arc::clone(&handler))
+                    });
                     let builder = auto::Builder::new(TokioExecutor::new());
                     let _ = builder.serve_connection(TokioIo::new(connection), service).await;
                 });
@@ -119,7 +120,7 @@ impl Server {
 async fn serve(
     request: hyper::Request<hyper::body::Incoming>,
     log: Arc<Mutex<Vec<Seen>>>,
-    answer: Arc<Handler>,
+    handler: Arc<Handler>,
 ) -> Result<Response<Full<Bytes>>, hyper::Error> {
     let (head, body) = request.into_parts();
     let body = body.collect().await?.to_bytes();
@@ -131,7 +132,7 @@ async fn serve(
         version: head.version,
     };
     log.lock().unwrap().push(seen.clone());
-    let (status, headers, body) = answer(&seen);
+    let (status, headers, body) = handler(&seen);
     let mut response = Response::builder().status(status);
     for (name, value) in headers {
         response = response.header(name, value);

@@ -9,16 +9,16 @@ use tokio::time::Instant;
 use super::context::Context;
 use super::data::{self, key_hash};
 use super::failure::Failure;
-use super::field::{Field, SecretField, TemplateFault};
+use super::field::{Field, SecretField, TemplateError};
 use super::plain;
 use super::truncate;
 use crate::config::{HttpClientConfig, Secret};
 use crate::model::{Notification, Timestamp};
-use crate::net::Hidden;
+use crate::net::Redactor;
 use crate::template::{Data, Environment};
 
 /// How many characters of an error are shown.
-const MOST_ERROR: usize = 1024;
+const MAX_ERROR_CHARS: usize = 1024;
 
 /// When the attempts of a notification must be over.
 pub(super) fn deadline(notification: &Notification, context: &Context) -> Instant {
@@ -33,27 +33,27 @@ pub struct Attempt {
     data: Arc<Data>,
     environment: Environment,
     deadline: Instant,
-    faults: Vec<TemplateFault>,
-    hidden: Hidden,
+    template_errors: Vec<TemplateError>,
+    redactor: Redactor,
 }
 
 impl Attempt {
     /// Prepares an attempt that shows at most `most` alerts (0: all) and ends by `deadline`.
     pub(super) fn new(
         notification: Notification,
-        most: usize,
+        max_alerts: usize,
         deadline: Instant,
         context: &Context,
     ) -> Self {
         let environment = context.environment();
-        let data = data::data(&notification, most, context, &environment);
+        let data = data::data(&notification, max_alerts, context, &environment);
         Self {
             notification,
             data,
             environment,
             deadline,
-            faults: Vec::new(),
-            hidden: Hidden::default(),
+            template_errors: Vec::new(),
+            redactor: Redactor::default(),
         }
     }
 
@@ -97,105 +97,108 @@ impl Attempt {
     }
 
     /// How much time is left.
-    pub(super) fn left(&self) -> Duration {
+    pub(super) fn time_left(&self) -> Duration {
         self.deadline.saturating_duration_since(Instant::now())
     }
 
     /// The templates that have failed so far.
-    pub(super) fn faults(&self) -> &[TemplateFault] {
-        &self.faults
+    pub(super) fn template_errors(&self) -> &[TemplateError] {
+        &self.template_errors
     }
 
     /// Renders a text that the message can do without: empty if its template fails.
-    pub(super) fn field(&mut self, field: &Field) -> String {
-        self.try_field(field).unwrap_or_default()
+    pub(super) fn render(&mut self, field: &Field) -> String {
+        self.try_render(field).unwrap_or_default()
     }
 
     /// Renders a text; `None`, and the fault is noted, if its template fails.
-    pub(super) fn try_field(&mut self, field: &Field) -> Option<String> {
+    pub(super) fn try_render(&mut self, field: &Field) -> Option<String> {
         let error = match field.render(&self.data, &self.environment) {
             Ok(text) => return Some(text),
             Err(error) => error.to_string(),
         };
-        self.faults.push(TemplateFault { field: Arc::clone(&field.key), error });
+        self.template_errors.push(TemplateError { field: Arc::clone(&field.key), error });
         None
     }
 
     /// Renders a title: if its template fails, how many alerts fire and by what they are grouped.
-    pub(super) fn headline(&mut self, field: &Field) -> String {
-        let text = self.try_field(field);
-        text.unwrap_or_else(|| self.markup(field, plain::headline(&self.data)))
+    pub(super) fn render_title(&mut self, field: &Field) -> String {
+        let text = self.try_render(field);
+        text.unwrap_or_else(|| self.escape_for(field, plain::headline(&self.data)))
     }
 
     /// Renders the text that carries the message, to be called after all others: if its template fails, the alerts
     /// in plain words, and what failed. If only another failed, a line below says so.
-    pub(super) fn message(&mut self, field: &Field) -> String {
-        let text = self.try_field(field);
-        if self.faults.is_empty() {
+    pub(super) fn render_message(&mut self, field: &Field) -> String {
+        let text = self.try_render(field);
+        if self.template_errors.is_empty() {
             return text.unwrap_or_default();
         }
         match text.filter(|text| !text.trim().is_empty()) {
-            Some(text) => format!("{text}\n\n{}", self.markup(field, plain::faults(&self.faults))),
-            None => self.markup(field, self.plain()),
+            Some(text) => format!(
+                "{text}\n\n{}",
+                self.escape_for(field, plain::template_errors(&self.template_errors))
+            ),
+            None => self.escape_for(field, self.plain_message()),
         }
     }
 
     /// The alerts in plain words, and which templates failed.
-    pub(super) fn plain(&self) -> String {
-        plain::message(&self.data, &self.faults)
+    pub(super) fn plain_message(&self) -> String {
+        plain::message(&self.data, &self.template_errors)
     }
 
     /// Notes that the template of a secret at `key` failed; `error` holds no part of it.
-    pub(super) fn note(&mut self, key: &str, error: String) {
-        self.faults.push(TemplateFault { field: Arc::from(key), error });
+    pub(super) fn record_template_error(&mut self, key: &str, error: String) {
+        self.template_errors.push(TemplateError { field: Arc::from(key), error });
     }
 
     /// Renders a text without which there is nothing to send, such as a room.
-    pub(super) fn needed(&self, field: &Field) -> Result<String, Failure> {
-        let fault = match field.render(&self.data, &self.environment) {
+    pub(super) fn render_required(&self, field: &Field) -> Result<String, Failure> {
+        let error = match field.render(&self.data, &self.environment) {
             Ok(text) => return Ok(text),
             Err(error) => error,
         };
-        Err(Failure::lasting(format!("{}: {fault}", field.key)))
+        Err(Failure::permanent(format!("{}: {error}", field.key)))
     }
 
     /// Reveals a secret for a request, and keeps it out of whatever this attempt says from now on.
     pub(super) async fn secret(&mut self, field: &SecretField) -> Result<Secret, Failure> {
         let secret = field.reveal(&self.data, &self.environment).await?;
-        self.hide(&secret);
+        self.add_secret(&secret);
         Ok(secret)
     }
 
     /// Reveals a URL that is a secret; its path alone is kept out as well.
     pub(super) async fn secret_url(&mut self, field: &SecretField) -> Result<Secret, Failure> {
         let secret = field.reveal(&self.data, &self.environment).await?;
-        self.hidden.add_url(&secret);
+        self.redactor.add_url(&secret);
         Ok(secret)
     }
 
     /// Keeps a text out of whatever this attempt says from now on.
-    pub(super) fn hide(&mut self, secret: &Secret) {
-        self.hidden.add(secret);
+    pub(super) fn add_secret(&mut self, secret: &Secret) {
+        self.redactor.add(secret);
     }
 
     /// The same for what the HTTP client adds to its requests.
-    pub(super) async fn hide_credentials(&mut self, config: Option<&HttpClientConfig>) {
+    pub(super) async fn add_client_secrets(&mut self, config: Option<&HttpClientConfig>) {
         if let Some(config) = config {
-            self.hidden.add_config(config).await;
+            self.redactor.add_config(config).await;
         }
     }
 
     /// A text for people, without secrets.
     pub(super) fn redact(&self, text: String) -> String {
-        self.hidden.redact(text)
+        self.redactor.redact(text)
     }
 
     /// An error for people: without secrets, and only then cut, so that no half of one is left.
     pub(super) fn error_text(&self, error: String) -> String {
-        truncate::runes(&self.redact(error), MOST_ERROR)
+        truncate::chars(&self.redact(error), MAX_ERROR_CHARS)
     }
 
-    fn markup(&self, field: &Field, text: String) -> String {
+    fn escape_for(&self, field: &Field, text: String) -> String {
         if field.is_html { plain::escape_html(&text) } else { text }
     }
 }

@@ -24,7 +24,7 @@ pub struct Context {
 impl Context {
     /// What a template learns of the outside now.
     pub(super) fn environment(&self) -> Environment {
-        Environment::new(time((self.clock)()), self.zone.clone())
+        Environment::new(template_time((self.clock)()), self.zone.clone())
     }
 }
 
@@ -35,6 +35,6 @@ impl fmt::Debug for Context {
 }
 
 /// A moment as templates show it, in UTC.
-pub(super) fn time(moment: Timestamp) -> Time {
+pub(super) fn template_time(moment: Timestamp) -> Time {
     Time::new(moment.unix_seconds(), moment.subsec_nanos(), Zone::Utc)
 }

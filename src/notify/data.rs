@@ -6,29 +6,29 @@ use std::sync::Arc;
 use aws_lc_rs::digest;
 use smol_str::SmolStr;
 
-use super::context::{Context, time};
+use super::context::{Context, template_time};
 use crate::model::{Alert, LONGEST_ESCAPE, LabelSet, Notification, Timestamp, escaped_len};
 use crate::template::{self, Data, Environment, Kv, Text};
 
 /// How notifications call the reason while route labels are rendered: they have to be the same whatever it is.
-const REASON_OF_ROUTE_LABELS: &str = "unknown";
+const ROUTE_LABEL_REASON: &str = "unknown";
 
 /// What the alerts of a notification may take as JSON, in bytes: 50,000 of the usual size. No service takes as much.
-const MOST_BYTES: usize = 64 << 20;
+const MAX_JSON_BYTES: usize = 64 << 20;
 /// What one takes there beside its texts.
-const FRAME: usize = 250;
+const ALERT_OVERHEAD_BYTES: usize = 250;
 
 /// The data of a notification with the first `most` of its alerts (0: all).
 pub(super) fn data(
     notification: &Notification,
-    most: usize,
+    max_alerts: usize,
     context: &Context,
     environment: &Environment,
 ) -> Arc<Data> {
     let receiver = &notification.integration.receiver;
     let group_labels = Kv::from(&notification.group_labels);
-    let fitting = fitting(notification);
-    let all = fitting.iter().map(|alert| shown(notification, alert));
+    let included = alerts_within_limit(notification);
+    let all = included.iter().map(|alert| notified_alert(notification, alert));
     let route = GroupRoute {
         id: &notification.route_id,
         labels: &notification.route_labels,
@@ -36,7 +36,7 @@ pub(super) fn data(
         group_labels: &notification.group_labels,
     };
     let route_labels = route_labels(&route, all.clone(), context, environment);
-    let alerts = all.take(if most > 0 { most } else { usize::MAX }).collect();
+    let alerts = all.take(if max_alerts > 0 { max_alerts } else { usize::MAX }).collect();
     Arc::new(Data::new(
         receiver,
         notification.reason.as_str(),
@@ -49,15 +49,18 @@ pub(super) fn data(
 
 /// The alerts in their order. Where all are too much, those that fire and are short: whoever writes long texts keeps nobody else
 /// out.
-fn fitting(notification: &Notification) -> Vec<&Alert> {
+fn alerts_within_limit(notification: &Notification) -> Vec<&Alert> {
     let alerts = notification.alerts.iter().map(Arc::as_ref);
-    if alerts.clone().map(|alert| FRAME + alert.text_bytes() * LONGEST_ESCAPE).sum::<usize>()
-        <= MOST_BYTES
+    if alerts
+        .clone()
+        .map(|alert| ALERT_OVERHEAD_BYTES + alert.text_bytes() * LONGEST_ESCAPE)
+        .sum::<usize>()
+        <= MAX_JSON_BYTES
     {
         return alerts.collect();
     }
     let bytes = |alert: &Alert| {
-        FRAME
+        ALERT_OVERHEAD_BYTES
             + [alert.labels.as_packed(), alert.annotations.as_packed(), &alert.generator_url]
                 .map(escaped_len)
                 .iter()
@@ -65,15 +68,15 @@ fn fitting(notification: &Notification) -> Vec<&Alert> {
     };
     let mut ranked: Vec<_> = alerts
         .enumerate()
-        .map(|(place, alert)| (notification.is_resolved(alert), bytes(alert), place))
+        .map(|(index, alert)| (notification.is_resolved(alert), bytes(alert), index))
         .collect();
     ranked.sort_unstable();
     let mut all = 0;
     ranked.retain(|(_, bytes, _)| {
         all += bytes;
-        all <= MOST_BYTES
+        all <= MAX_JSON_BYTES
     });
-    if all > MOST_BYTES {
+    if all > MAX_JSON_BYTES {
         let receiver = &*notification.integration.receiver;
         let left_out = notification.alerts.len() - ranked.len();
         tracing::warn!(
@@ -83,8 +86,8 @@ fn fitting(notification: &Notification) -> Vec<&Alert> {
             "A notification is too large for all of its alerts: group by more labels"
         );
     }
-    ranked.sort_unstable_by_key(|(.., place)| *place);
-    ranked.into_iter().map(|(.., place)| &*notification.alerts[place]).collect()
+    ranked.sort_unstable_by_key(|(.., index)| *index);
+    ranked.into_iter().map(|(.., index)| &*notification.alerts[index]).collect()
 }
 
 /// The route of a group, as far as its labels need it.
@@ -114,7 +117,7 @@ fn route_labels(
         route.labels.iter().map(|(name, source)| (name.as_str(), source.as_str())).collect();
     let data = Data::new(
         route.receiver,
-        REASON_OF_ROUTE_LABELS,
+        ROUTE_LABEL_REASON,
         &context.external_url,
         Kv::from(route.group_labels),
         Kv::default(),
@@ -152,15 +155,15 @@ pub fn rendered_route_labels<'a>(
         return BTreeMap::new();
     }
     let now = (context.clock)();
-    let shown = alerts.map(|alert| {
+    let alerts = alerts.map(|alert| {
         let resolved = alert.is_resolved_at(now);
         template_alert(alert, resolved, if resolved { alert.ends_at } else { Timestamp::ZERO })
     });
-    let rendered = route_labels(route, shown, context, &context.environment());
+    let rendered = route_labels(route, alerts, context, &context.environment());
     rendered.pairs().map(|(name, value)| (name.to_string(), value.to_string())).collect()
 }
 
-fn shown(notification: &Notification, alert: &Alert) -> template::Alert {
+fn notified_alert(notification: &Notification, alert: &Alert) -> template::Alert {
     template_alert(alert, notification.is_resolved(alert), notification.shown_end(alert))
 }
 
@@ -169,8 +172,8 @@ fn template_alert(alert: &Alert, resolved: bool, ends_at: Timestamp) -> template
         status: Text::from_static(if resolved { "resolved" } else { "firing" }),
         labels: Kv::from(&alert.labels),
         annotations: Kv::from(&alert.annotations),
-        starts_at: time(alert.starts_at),
-        ends_at: time(ends_at),
+        starts_at: template_time(alert.starts_at),
+        ends_at: template_time(ends_at),
         generator_url: alert.generator_url.as_ref().into(),
         fingerprint: alert.fingerprint().to_string().into(),
     }

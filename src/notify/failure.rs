@@ -24,7 +24,7 @@ pub struct Failure {
 
 impl Failure {
     /// A failure that another attempt may mend, such as a refused connection.
-    pub(super) fn retry(error: impl Into<String>) -> Self {
+    pub(super) fn retryable(error: impl Into<String>) -> Self {
         Self {
             retry: true,
             reason: FailureReason::Other,
@@ -35,12 +35,12 @@ impl Failure {
     }
 
     /// A failure that stays one until the configuration changes.
-    pub(super) fn lasting(error: impl Into<String>) -> Self {
-        Self { retry: false, ..Self::retry(error) }
+    pub(super) fn permanent(error: impl Into<String>) -> Self {
+        Self { retry: false, ..Self::retryable(error) }
     }
 
     /// The failure under another reason.
-    pub(super) fn because(self, reason: FailureReason) -> Self {
+    pub(super) fn with_reason(self, reason: FailureReason) -> Self {
         Self { reason, ..self }
     }
 
@@ -68,46 +68,53 @@ impl From<Failure> for DeliveryOutcome {
 
 /// How an integration judges the status of an answer. 2xx is success; 429 and 5xx are tried again everywhere.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Verdict {
+pub(super) struct StatusPolicy {
     /// Other codes that are tried again.
     pub(super) retried: &'static [u16],
     /// What of an answer stands in the error.
     pub(super) details: fn(&Response) -> String,
 }
 
-impl Default for Verdict {
+impl Default for StatusPolicy {
     /// Nothing else is tried again; the error holds the whole body.
     fn default() -> Self {
         Self { retried: &[], details: body_text }
     }
 }
 
-impl Verdict {
+impl StatusPolicy {
     /// Judges an answer.
-    pub(super) fn check(&self, answer: &Response) -> Result<(), Failure> {
-        if answer.status.is_success() {
+    pub(super) fn check(&self, response: &Response) -> Result<(), Failure> {
+        if response.status.is_success() {
             return Ok(());
         }
-        let code = answer.status.as_u16();
+        let code = response.status.as_u16();
         let mut error = format!("unexpected status code {code}");
-        let details = (self.details)(answer);
+        let details = (self.details)(response);
         if !details.is_empty() {
             error.push_str(": ");
             error.push_str(&details);
         }
-        let retry = code == 429 || answer.status.is_server_error() || self.retried.contains(&code);
+        let retry =
+            code == 429 || response.status.is_server_error() || self.retried.contains(&code);
         // The proxy that answered has passed the request on.
-        let unconfirmed = answer.status == StatusCode::GATEWAY_TIMEOUT;
-        Err(Failure { retry, reason: reason_of(answer.status), unconfirmed, error, after: None })
+        let unconfirmed = response.status == StatusCode::GATEWAY_TIMEOUT;
+        Err(Failure {
+            retry,
+            reason: failure_reason(response.status),
+            unconfirmed,
+            error,
+            after: None,
+        })
     }
 }
 
-pub(super) fn body_text(answer: &Response) -> String {
-    String::from_utf8_lossy(&answer.body).into_owned()
+pub(super) fn body_text(response: &Response) -> String {
+    String::from_utf8_lossy(&response.body).into_owned()
 }
 
 /// What the metrics call a failure with this status.
-pub(super) fn reason_of(status: StatusCode) -> FailureReason {
+pub(super) fn failure_reason(status: StatusCode) -> FailureReason {
     match status.as_u16() {
         401 | 403 => FailureReason::AuthError,
         429 => FailureReason::RateLimited,
@@ -122,20 +129,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn statuses_have_verdicts() {
-        let verdict = |status: u16, retried: &'static [u16]| {
-            let answer = Response {
+    fn statuses_are_classified() {
+        let policy = |status: u16, retried: &'static [u16]| {
+            let response = Response {
                 status: StatusCode::from_u16(status).unwrap(),
                 headers: ::http::HeaderMap::new(),
                 body: "why".into(),
                 truncated: false,
             };
-            let result = Verdict { retried, ..Verdict::default() }.check(&answer);
+            let result = StatusPolicy { retried, ..StatusPolicy::default() }.check(&response);
             result.map_err(|failure| (failure.retry, failure.reason, failure.error))
         };
         use FailureReason::{AuthError, ClientError, Other, RateLimited, ServerError};
-        assert_eq!(verdict(200, &[]), Ok(()));
-        assert_eq!(verdict(299, &[]), Ok(()));
+        assert_eq!(policy(200, &[]), Ok(()));
+        assert_eq!(policy(299, &[]), Ok(()));
         for (status, retried, retry, reason) in [
             (301, &[][..], false, Other),
             (400, &[], false, ClientError),
@@ -146,7 +153,7 @@ mod tests {
             (599, &[], true, ServerError),
         ] {
             let error = format!("unexpected status code {status}: why");
-            assert_eq!(verdict(status, retried), Err((retry, reason, error)));
+            assert_eq!(policy(status, retried), Err((retry, reason, error)));
         }
     }
 }

@@ -10,7 +10,7 @@ use crate::template::{Data, Environment, Error, Template, TemplateSet};
 
 /// A template that failed on a notification.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct TemplateFault {
+pub struct TemplateError {
     /// The key in the integration's configuration.
     pub field: Arc<str>,
     /// What the template engine says.
@@ -180,7 +180,7 @@ impl SecretField {
             Self::File { key, path, templates } => {
                 let content = tokio::fs::read_to_string(path).await;
                 let content = content.map_err(|error| {
-                    Failure::retry(format!("{key}: could not read {}: {error}", path.display()))
+                    Failure::retryable(format!("{key}: could not read {}: {error}", path.display()))
                 })?;
                 match templates {
                     Some(templates) => Field::text(templates, key, content.trim())
@@ -194,7 +194,7 @@ impl SecretField {
         match rendered {
             Ok(text) => Ok(Secret::new(&text)),
             Err((key, error)) => {
-                Err(Failure::lasting(format!("{key}: {}", without_content(&error))))
+                Err(Failure::permanent(format!("{key}: {}", without_content(&error))))
             }
         }
     }

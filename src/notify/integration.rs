@@ -8,12 +8,12 @@ use super::attempt::{self, Attempt};
 use super::context::Context;
 use super::data::data;
 use super::failure::Failure;
-use super::field::{Field, TemplateFault};
+use super::field::{Field, TemplateError};
 use super::integrations::KINDS;
 use super::metrics::Metrics;
 use super::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier};
 use super::sample::Sample;
-use super::start_limiter::Beginning;
+use super::start_limiter::StartLimiter;
 use crate::config::Position;
 #[cfg(test)]
 use crate::config::alertmanager::Integration as Settings;
@@ -30,7 +30,7 @@ pub struct Integration {
     notifier: Box<dyn Notifier>,
     broken: Option<Arc<str>>,
     fields: Vec<Field>,
-    pub(super) beginning: Beginning,
+    pub(super) start_limiter: StartLimiter,
 }
 
 impl Integration {
@@ -50,18 +50,18 @@ impl Integration {
         let reason: Arc<str> = match notifier {
             Ok(notifier) => return Ok(Self::assemble(receiver, build, notifier)),
             Err(
-                BuildError::Useless(reason)
+                BuildError::Unusable(reason)
                 | BuildError::Net(NetError::Aws { message: reason, .. }),
             ) => reason.into(),
             Err(error) => return Err(error),
         };
-        let built = Self::assemble(receiver, build, Box::new(Useless(Arc::clone(&reason))));
+        let built = Self::assemble(receiver, build, Box::new(BrokenNotifier(Arc::clone(&reason))));
         Ok(Self { broken: Some(reason), ..built })
     }
 
     /// Builds an integration with a notifier made by a test.
     #[cfg(test)]
-    pub(super) fn made(
+    pub(super) fn with_notifier(
         receiver: &str,
         config: &IntegrationConfig,
         context: &Arc<Context>,
@@ -84,7 +84,7 @@ impl Integration {
             context: Arc::clone(context),
             notifier,
             broken: None,
-            beginning: Beginning::new(),
+            start_limiter: StartLimiter::new(),
             fields,
         }
     }
@@ -108,7 +108,7 @@ impl Integration {
     }
 
     /// Whether it notifies the same service in the same way.
-    pub(super) fn is_like(&self, other: &Self) -> bool {
+    pub(super) fn has_same_settings(&self, other: &Self) -> bool {
         (&self.config.http_config, &self.config.settings)
             == (&other.config.http_config, &other.config.settings)
     }
@@ -121,14 +121,14 @@ impl Integration {
 
     /// The texts that are no templates: a notification says so in place of them.
     #[must_use]
-    pub fn broken_templates(&self) -> Vec<TemplateFault> {
+    pub fn broken_templates(&self) -> Vec<TemplateError> {
         let broken = self.fields.iter().filter_map(|field| Some((field, field.broken()?)));
-        broken.map(|(field, error)| fault(field, &error)).collect()
+        broken.map(|(field, error)| template_error(field, &error)).collect()
     }
 
     /// The texts whose templates fail on any [`Sample`], those that are none included; each once.
     #[must_use]
-    pub fn failing_templates(&self) -> Vec<TemplateFault> {
+    pub fn failing_templates(&self) -> Vec<TemplateError> {
         let environment = self.context.environment();
         let samples = Sample::ALL.map(|sample| {
             let notification = sample.notification(self.id.clone(), (self.context.clock)());
@@ -138,7 +138,7 @@ impl Integration {
             samples
                 .iter()
                 .find_map(|sample| field.render(sample, &environment).err())
-                .map(|error| fault(field, &error))
+                .map(|error| template_error(field, &error))
         };
         self.fields.iter().filter_map(fails).collect()
     }
@@ -150,15 +150,15 @@ impl Integration {
         metrics: &Metrics,
     ) -> Result<Delivered, Failure> {
         let deadline = attempt::deadline(&notification, &self.context);
-        let most = self.notifier.max_alerts();
-        let mut attempt = Attempt::new(notification, most, deadline, &self.context);
+        let max_alerts = self.notifier.max_alerts();
+        let mut attempt = Attempt::new(notification, max_alerts, deadline, &self.context);
         // Before, for what is sent now; and after, for files that are written anew meanwhile.
-        attempt.hide_credentials(self.config.http_config.as_ref()).await;
+        attempt.add_client_secrets(self.config.http_config.as_ref()).await;
         let timer = metrics.latency(&self.id).start_timer();
         let notified =
             tokio::time::timeout_at(attempt.deadline(), self.notifier.notify(&mut attempt)).await;
         timer.observe_duration();
-        attempt.hide_credentials(self.config.http_config.as_ref()).await;
+        attempt.add_client_secrets(self.config.http_config.as_ref()).await;
         self.report(&attempt, metrics);
         match notified {
             Ok(Ok(delivered)) => {
@@ -167,8 +167,8 @@ impl Integration {
             Ok(Err(failure)) => {
                 Err(Failure { error: attempt.error_text(failure.error), ..failure })
             }
-            Err(_elapsed) => Err(Failure::retry("no answer in time")
-                .because(FailureReason::ContextDeadlineExceeded)
+            Err(_elapsed) => Err(Failure::retryable("no answer in time")
+                .with_reason(FailureReason::ContextDeadlineExceeded)
                 .unconfirmed()),
         }
     }
@@ -179,18 +179,18 @@ impl Integration {
         notification: Notification,
         metrics: &Metrics,
     ) -> (DeliveryOutcome, Receipt) {
-        let began = Instant::now();
+        let started = Instant::now();
         match self.attempt(notification, metrics).await {
             Ok(delivered) => {
-                let receipt = Receipt::new(delivered.answer(), began.elapsed());
+                let receipt = Receipt::new(delivered.answer(), started.elapsed());
                 (DeliveryOutcome::Delivered(delivered.receiver_data.map(Arc::new)), receipt)
             }
-            Err(failure) => (failure.into(), Receipt::new(String::new(), began.elapsed())),
+            Err(failure) => (failure.into(), Receipt::new(String::new(), started.elapsed())),
         }
     }
 
     fn report(&self, attempt: &Attempt, metrics: &Metrics) {
-        for TemplateFault { field, error } in attempt.faults() {
+        for TemplateError { field, error } in attempt.template_errors() {
             metrics.template_failed(&self.id.kind);
             let err = attempt.redact(error.clone());
             tracing::error!(
@@ -206,20 +206,20 @@ impl Integration {
     }
 }
 
-fn fault(field: &Field, error: &crate::template::Error) -> TemplateFault {
-    TemplateFault { field: Arc::clone(&field.key), error: field.shown(error) }
+fn template_error(field: &Field, error: &crate::template::Error) -> TemplateError {
+    TemplateError { field: Arc::clone(&field.key), error: field.shown(error) }
 }
 
 /// In place of a notifier that cannot be built.
 #[derive(Debug)]
-struct Useless(Arc<str>);
+struct BrokenNotifier(Arc<str>);
 
-impl Notifier for Useless {
+impl Notifier for BrokenNotifier {
     fn notify<'a>(
         &'a self,
         _attempt: &'a mut Attempt,
     ) -> BoxFuture<'a, Result<Delivered, Failure>> {
-        Box::pin(async { Err(Failure::lasting(self.0.as_ref())) })
+        Box::pin(async { Err(Failure::permanent(self.0.as_ref())) })
     }
 }
 

@@ -101,7 +101,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_receiver_is_named_where_asked_for() {
+    fn receiver_name_label_is_optional() {
         let id = IntegrationId { receiver: "team".into(), kind: "slack".into(), index: 1 };
         let labels = |labels: SeriesLabels| (labels.names(&["reason"]), labels.values(&id));
         assert_eq!(

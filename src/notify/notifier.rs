@@ -10,7 +10,7 @@ use url::Url;
 
 use super::attempt::Attempt;
 use super::context::Context;
-use super::failure::{Failure, Verdict};
+use super::failure::{Failure, StatusPolicy};
 use super::field::{Field, SecretField};
 use super::service::{Service, USER_AGENT};
 use crate::config::alertmanager::IntegrationConfig;
@@ -75,7 +75,7 @@ pub enum BuildError {
     Net(#[from] NetError),
     /// It can never notify anybody. Alertmanager loads it, so [`Integration::new`] makes one of it that says so each time.
     #[error("{0}")]
-    Useless(String),
+    Unusable(String),
     /// No integration of this kind exists here.
     #[error("{position}: notifications by {kind} are not supported")]
     Unsupported {
@@ -116,7 +116,7 @@ impl Build<'_> {
 
     /// The URL of the service at `key`.
     pub(super) fn url(&self, key: &str, url: &ServiceUrl) -> Result<Url, BuildError> {
-        url.parse().map_err(|error| no_url(key, error))
+        url.parse().map_err(|error| invalid_url(key, error))
     }
 
     /// The URL of the service at `key` or in the file at `key_file`, a secret.
@@ -126,27 +126,27 @@ impl Build<'_> {
         url: &Source<SecretUrl>,
     ) -> Result<SecretField, BuildError> {
         if let Source::Inline(url) = url {
-            Url::parse(url.expose()).map_err(|error| no_url(key, error))?;
+            Url::parse(url.expose()).map_err(|error| invalid_url(key, error))?;
         }
         Ok(SecretField::url(key, url))
     }
 
     /// The service with the client of the integration's `http_config`.
-    pub(super) fn service(&self, verdict: Verdict) -> Result<Service, NetError> {
-        self.service_with(verdict, Duration::ZERO)
+    pub(super) fn service(&self, policy: StatusPolicy) -> Result<Service, NetError> {
+        self.service_with(policy, Duration::ZERO)
     }
 
     /// The service whose requests take at most `timeout`; zero for as long as an attempt may.
     pub(super) fn service_with(
         &self,
-        verdict: Verdict,
+        policy: StatusPolicy,
         timeout: Duration,
     ) -> Result<Service, NetError> {
         let client = self.client(ClientOptions {
             user_agent: USER_AGENT.to_owned(),
             ..ClientOptions::default()
         })?;
-        Ok(Service { client, verdict, name: self.config.kind, timeout })
+        Ok(Service { client, policy, name: self.config.kind, timeout })
     }
 
     /// The client of the integration's `http_config`.
@@ -164,6 +164,6 @@ impl Build<'_> {
 }
 
 /// A URL that Go takes for one, and no request can be sent to. It is not repeated: it may hold a secret.
-pub(super) fn no_url(key: &str, error: url::ParseError) -> BuildError {
-    BuildError::Useless(format!("{key}: not a URL: {error}"))
+pub(super) fn invalid_url(key: &str, error: url::ParseError) -> BuildError {
+    BuildError::Unusable(format!("{key}: not a URL: {error}"))
 }

@@ -2,16 +2,16 @@
 
 use std::fmt::Write as _;
 
-use super::field::TemplateFault;
+use super::field::TemplateError;
 use super::truncate;
 use crate::template::{Alert, Data, Kv};
 
 /// How many alerts are listed; the others are counted.
-const MOST_ALERTS: usize = 20;
+const MAX_ALERTS: usize = 20;
 /// How many characters of a label's or annotation's value are shown.
-const MOST_VALUE: usize = 300;
+const MAX_VALUE_CHARS: usize = 300;
 /// How many characters of an error are shown.
-const MOST_ERROR: usize = 500;
+const MAX_ERROR_CHARS: usize = 500;
 
 /// One line: how many alerts fire, and the values of the labels by which they are grouped.
 pub(super) fn headline(data: &Data) -> String {
@@ -25,26 +25,26 @@ pub(super) fn headline(data: &Data) -> String {
 }
 
 /// The alerts, and which templates failed.
-pub(super) fn message(data: &Data, faults: &[TemplateFault]) -> String {
+pub(super) fn message(data: &Data, template_errors: &[TemplateError]) -> String {
     let mut text = headline(data);
     text.push('\n');
-    for alert in data.alerts.iter().take(MOST_ALERTS) {
+    for alert in data.alerts.iter().take(MAX_ALERTS) {
         push_alert(&mut text, alert);
     }
-    let more = data.alerts.len().saturating_sub(MOST_ALERTS);
+    let more = data.alerts.len().saturating_sub(MAX_ALERTS);
     if more > 0 {
         push_line(&mut text, format_args!("\nand {more} more"));
     }
     text.push('\n');
-    text.push_str(&self::faults(faults));
+    text.push_str(&self::template_errors(template_errors));
     text
 }
 
 /// Which templates failed, and why.
-pub(super) fn faults(faults: &[TemplateFault]) -> String {
+pub(super) fn template_errors(template_errors: &[TemplateError]) -> String {
     let mut text = String::new();
-    for TemplateFault { field, error } in faults {
-        let error = truncate::runes(error, MOST_ERROR);
+    for TemplateError { field, error } in template_errors {
+        let error = truncate::chars(error, MAX_ERROR_CHARS);
         push_line(&mut text, format_args!("The template of {field} failed: {error}"));
     }
     text
@@ -62,7 +62,10 @@ pub(super) fn escape_html(text: &str) -> String {
 fn push_alert(text: &mut String, alert: &Alert) {
     push_line(text, format_args!("\n{}: {}", alert.status, pairs(&alert.labels)));
     for (name, value) in alert.annotations.pairs() {
-        push_line(text, format_args!("  {name}: {}", truncate::runes(&value.lossy(), MOST_VALUE)));
+        push_line(
+            text,
+            format_args!("  {name}: {}", truncate::chars(&value.lossy(), MAX_VALUE_CHARS)),
+        );
     }
     if !alert.generator_url.is_empty() {
         push_line(text, format_args!("  {}", alert.generator_url));
@@ -71,7 +74,7 @@ fn push_alert(text: &mut String, alert: &Alert) {
 
 fn pairs(labels: &Kv) -> String {
     let shown = labels.pairs().map(|(name, value)| {
-        let value = truncate::runes(&value.lossy(), MOST_VALUE);
+        let value = truncate::chars(&value.lossy(), MAX_VALUE_CHARS);
         format!("{name}={value}")
     });
     shown.collect::<Vec<_>>().join(", ")

@@ -16,11 +16,11 @@ use crate::model::{
 };
 
 /// How long an attempt may still take after a reload has changed its receiver. The engine makes it again.
-const CHANGED: Duration = Duration::from_secs(5);
+const RELOAD_GRACE: Duration = Duration::from_secs(5);
 /// How much text large notifications together are written from, in KiB: each integration makes several copies of it.
-const TEXT_AT_ONCE: usize = 64 << 10;
+const TEXT_BUDGET_KIB: usize = 64 << 10;
 /// How long a large one waits for others, which may hang.
-const PATIENCE: Duration = Duration::from_secs(2);
+const TEXT_BUDGET_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// An attempt that has ended: whose, how, and what the service said.
 pub type Ended = (DeliveryId, DeliveryOutcome, Receipt);
@@ -34,9 +34,9 @@ pub struct Runner {
     running: JoinSet<Ended>,
     handles: HashMap<DeliveryId, (AbortHandle, Arc<Integration>)>,
     /// What ended without ever running.
-    refused: Vec<Ended>,
+    unstarted: Vec<Ended>,
     /// What is left of [`TEXT_AT_ONCE`].
-    text: Arc<Semaphore>,
+    text_budget: Arc<Semaphore>,
 }
 
 impl Runner {
@@ -48,8 +48,8 @@ impl Runner {
             metrics,
             running: JoinSet::new(),
             handles: HashMap::new(),
-            refused: Vec::new(),
-            text: Arc::new(Semaphore::new(TEXT_AT_ONCE)),
+            unstarted: Vec::new(),
+            text_budget: Arc::new(Semaphore::new(TEXT_BUDGET_KIB)),
         }
     }
 
@@ -67,7 +67,7 @@ impl Runner {
             if self.is_replaced(old) {
                 let handle = handle.clone();
                 tokio::spawn(async move {
-                    sleep(CHANGED).await;
+                    sleep(RELOAD_GRACE).await;
                     handle.abort();
                 });
             }
@@ -80,7 +80,7 @@ impl Runner {
     fn is_replaced(&self, old: &Arc<Integration>) -> bool {
         self.integrations
             .get(old.id())
-            .is_some_and(|new| !Arc::ptr_eq(new, old) && !new.is_like(old))
+            .is_some_and(|new| !Arc::ptr_eq(new, old) && !new.has_same_settings(old))
     }
 
     /// Starts an attempt, which is made once it is `recorded` that it is. How it ends comes from [`Self::next`], always and
@@ -92,19 +92,19 @@ impl Runner {
             let error = format!("there is no integration {}", notification.integration);
             let outcome =
                 DeliveryOutcome::Failed { error, reason: FailureReason::Other, unconfirmed: false };
-            self.refused.push((delivery, outcome, Receipt::default()));
+            self.unstarted.push((delivery, outcome, Receipt::default()));
             return;
         };
         let metrics = Arc::clone(&self.metrics);
         let sender = Arc::clone(&integration);
         let bytes = notification.alerts.iter().map(|alert| alert.text_bytes()).sum();
-        let text = Arc::clone(&self.text);
+        let text_budget = Arc::clone(&self.text_budget);
         let attempt = async move {
             recorded.await;
-            let _room = room_for(text, bytes).await;
+            let _permit = reserve_text(text_budget, bytes).await;
             let notify =
                 || Box::pin(in_place_if_large(bytes, sender.notify(notification, &metrics)));
-            let (outcome, receipt) = sender.beginning.in_turn(notify).await;
+            let (outcome, receipt) = sender.start_limiter.run(notify).await;
             (delivery, outcome, receipt)
         };
         self.handles.insert(delivery, (self.running.spawn(attempt), integration));
@@ -120,7 +120,7 @@ impl Runner {
     /// How many attempts run.
     #[must_use]
     pub fn len(&self) -> usize {
-        self.running.len() + self.refused.len()
+        self.running.len() + self.unstarted.len()
     }
 
     /// Whether no attempt runs.
@@ -131,8 +131,8 @@ impl Runner {
 
     /// Waits for the end of an attempt; `None` if none runs. Safe to cancel.
     pub async fn next(&mut self) -> Option<Ended> {
-        if let Some(refused) = self.refused.pop() {
-            return Some(refused);
+        if let Some(unstarted) = self.unstarted.pop() {
+            return Some(unstarted);
         }
         let ended = self.running.join_next().await?;
         self.ended(ended)
@@ -177,12 +177,12 @@ impl Runner {
 }
 
 /// Waits until a notification about so many `bytes` of text may be written.
-async fn room_for(text: Arc<Semaphore>, bytes: usize) -> Option<OwnedSemaphorePermit> {
+async fn reserve_text(text_budget: Arc<Semaphore>, bytes: usize) -> Option<OwnedSemaphorePermit> {
     if bytes < LARGE {
         return None;
     }
-    let share = (bytes >> 10).min(TEXT_AT_ONCE) as u32;
-    timeout(PATIENCE, text.acquire_many_owned(share)).await.ok()?.ok()
+    let share = (bytes >> 10).min(TEXT_BUDGET_KIB) as u32;
+    timeout(TEXT_BUDGET_TIMEOUT, text_budget.acquire_many_owned(share)).await.ok()?.ok()
 }
 
 #[cfg(test)]

@@ -14,7 +14,7 @@ const NAME: &str = "TocsinTestNotification";
 const SUMMARY: &str =
     "This is a test. Somebody tries out whether notifications arrive; nothing is wrong.";
 /// How long an attempt may take.
-const TIME: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// What a sample is about.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -56,13 +56,13 @@ impl Sample {
             at: now,
             alerts: alerts.into(),
             receiver_data: None,
-            deadline: now + TIME,
+            deadline: now + TIMEOUT,
             fallback: false,
         }
     }
 }
 
-fn alert(instance: &str, now: Timestamp, ended: bool) -> Arc<Alert> {
+fn alert(instance: &str, now: Timestamp, is_resolved: bool) -> Arc<Alert> {
     let labels =
         [("alertname", NAME), ("instance", instance), ("job", "tocsin"), ("severity", "info")];
     let annotations = [("summary", SUMMARY), ("description", SUMMARY)];
@@ -70,7 +70,7 @@ fn alert(instance: &str, now: Timestamp, ended: bool) -> Arc<Alert> {
         labels: LabelSet::from_pairs(&mut labels.to_vec()),
         annotations: LabelSet::from_pairs(&mut annotations.to_vec()),
         starts_at: now - Duration::from_secs(60),
-        ends_at: if ended { now } else { now + Duration::from_secs(300) },
+        ends_at: if is_resolved { now } else { now + Duration::from_secs(300) },
         updated_at: now,
         generator_url: "https://example.org/graph?g0.expr=vector%281%29".into(),
         timeout: false,
@@ -83,12 +83,12 @@ mod tests {
     use crate::notify::testing::{NOW, integration};
 
     #[test]
-    fn faults_of_templates_show_before_any_alert_fires() {
+    fn samples_reveal_template_errors() {
         let yaml = "webhook_configs: [{url: 'http://x/', payload: {good: '{{ .Status }}', broken: '{{ .Status ', \
                     late: '{{ if eq .Status \"resolved\" }}{{ .Nope }}{{ end }}', always: '{{ .No }}'}}]";
         let integration = integration(yaml);
-        let fields = |faults: Vec<crate::notify::field::TemplateFault>| -> Vec<String> {
-            faults.into_iter().map(|fault| fault.field.to_string()).collect()
+        let fields = |template_errors: Vec<crate::notify::field::TemplateError>| -> Vec<String> {
+            template_errors.into_iter().map(|error| error.field.to_string()).collect()
         };
         assert_eq!(fields(integration.broken_templates()), ["payload.broken"]);
         let failing = fields(integration.failing_templates());

@@ -9,7 +9,7 @@ use serde::Serialize;
 use url::Url;
 
 use super::attempt::Attempt;
-use super::failure::{Failure, Verdict};
+use super::failure::{Failure, StatusPolicy};
 use crate::config::Secret;
 use crate::model::{FailureReason, format_duration, write_json};
 use crate::net::{HttpClient, Request, Response, SendError, authority};
@@ -21,7 +21,7 @@ pub(super) const USER_AGENT: &str = "Alertmanager/0.34.0";
 #[derive(Debug)]
 pub(super) struct Service {
     pub(super) client: HttpClient,
-    pub(super) verdict: Verdict,
+    pub(super) policy: StatusPolicy,
     /// The integration's name in timeout errors.
     pub(super) name: &'static str,
     /// The configured `timeout`, or zero for none.
@@ -46,15 +46,19 @@ impl Service {
         attempt: &Attempt,
         request: Request,
     ) -> Result<Response, Failure> {
-        let answer = self.exchange(attempt, request).await?;
-        self.judge(attempt, &answer)?;
-        Ok(answer)
+        let response = self.exchange(attempt, request).await?;
+        self.check_status(attempt, &response)?;
+        Ok(response)
     }
 
     /// Judges the status of an answer.
-    pub(super) fn judge(&self, attempt: &Attempt, answer: &Response) -> Result<(), Failure> {
-        let judged = self.verdict.check(answer);
-        judged.map_err(|failure| Failure { after: answer.retry_after(attempt.now()), ..failure })
+    pub(super) fn check_status(
+        &self,
+        attempt: &Attempt,
+        response: &Response,
+    ) -> Result<(), Failure> {
+        let checked = self.policy.check(response);
+        checked.map_err(|failure| Failure { after: response.retry_after(attempt.now()), ..failure })
     }
 
     /// Sends a request within the time of the attempt and of the integration's own `timeout`. An answer may have any
@@ -65,28 +69,28 @@ impl Service {
         mut request: Request,
     ) -> Result<Response, Failure> {
         let Self { name, timeout, .. } = *self;
-        let left = attempt.left();
-        let own = !timeout.is_zero() && timeout < left;
-        request.timeout = if own { timeout } else { left };
+        let left = attempt.time_left();
+        let uses_own_timeout = !timeout.is_zero() && timeout < left;
+        request.timeout = if uses_own_timeout { timeout } else { left };
         request.headers.entry(header::USER_AGENT).or_insert(HeaderValue::from_static(USER_AGENT));
         // Some repeat the message, more than once and escaped anew.
         request.max_answer += 4 * request.body.len();
         // The rest of the URL may be a secret.
-        let method = title(&request.method);
+        let method = title_case(&request.method);
         let host = authority(&request.url);
         self.client.send(request).await.map_err(|error| {
             let timed_out = matches!(error, SendError::Timeout(_));
             let text = format!("{method} \"<redacted>\": {host}: {error}");
             let unconfirmed = timed_out || matches!(error, SendError::Closed(_));
-            let failure = if timed_out && own {
-                Failure::retry(format!(
+            let failure = if timed_out && uses_own_timeout {
+                Failure::retryable(format!(
                     "{text}: configured {name} timeout reached ({})",
                     format_duration(timeout)
                 ))
             } else if timed_out {
-                Failure::retry(text).because(FailureReason::ContextDeadlineExceeded)
+                Failure::retryable(text).with_reason(FailureReason::ContextDeadlineExceeded)
             } else {
-                Failure::retry(text)
+                Failure::retryable(text)
             };
             if unconfirmed { failure.unconfirmed() } else { failure }
         })
@@ -96,7 +100,7 @@ impl Service {
 /// A value as the JSON body of a request, which ends with a line break as Go's encoder leaves it.
 pub(super) fn json_body<T: Serialize + ?Sized>(value: &T) -> Result<Vec<u8>, Failure> {
     let mut json = Vec::with_capacity(4096);
-    write_json(value, &mut json).map_err(|error| Failure::lasting(format!("json: {error}")))?;
+    write_json(value, &mut json).map_err(|error| Failure::permanent(format!("json: {error}")))?;
     json.push(b'\n');
     Ok(json)
 }
@@ -131,21 +135,21 @@ pub(super) fn request_to(method: Method, url: Url, body: impl Into<Bytes>) -> Re
 pub(super) fn parse(method: &Method, url: &str) -> Result<Url, Failure> {
     Url::parse(url).map_err(|error| {
         // A file may be written anew before the next attempt.
-        Failure::retry(format!("{} \"<redacted>\": not a URL: {error}", title(method)))
+        Failure::retryable(format!("{} \"<redacted>\": not a URL: {error}", title_case(method)))
     })
 }
 
 /// The value of a header that holds a secret from `key`.
 pub(super) fn secret_header(secret: &Secret, key: &str) -> Result<HeaderValue, Failure> {
     let mut value = HeaderValue::from_str(secret.expose()).map_err(|_error| {
-        Failure::lasting(format!("{key}: holds a character that no header may"))
+        Failure::permanent(format!("{key}: holds a character that no header may"))
     })?;
     value.set_sensitive(true);
     Ok(value)
 }
 
 /// The URL with `path`, which may have a query, after its own path.
-pub(super) fn below(base: &Url, path: &str) -> Url {
+pub(super) fn append_path(base: &Url, path: &str) -> Url {
     let (path, query) =
         path.split_once('?').map_or((path, None), |(path, query)| (path, Some(query)));
     let mut url = base.clone();
@@ -174,7 +178,7 @@ pub(super) fn query_escape(text: &str) -> String {
 }
 
 /// `Post`, as errors of Go's client begin.
-fn title(method: &Method) -> String {
+fn title_case(method: &Method) -> String {
     let (first, rest) = method.as_str().split_at(1);
     format!("{first}{}", rest.to_ascii_lowercase())
 }

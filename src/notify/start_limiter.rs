@@ -6,39 +6,39 @@ use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
 /// How many attempts of an integration may just have begun, and for how long that is: 6,400 begin in a second at least.
-const AT_ONCE: usize = 64;
-const BEGINNING: Duration = Duration::from_millis(10);
+const MAX_STARTING: usize = 64;
+const START_WINDOW: Duration = Duration::from_millis(10);
 
 /// So many more need no turn. A timer for each would wake another thread for every single page, which is 4 % of its cost.
-const FEW: usize = 8;
+const MAX_UNPACED: usize = 8;
 
 /// The attempts of one integration that have begun.
 #[derive(Debug)]
-pub(super) struct Beginning {
+pub(super) struct StartLimiter {
     /// What is left of [`FEW`].
-    few: Semaphore,
+    unpaced: Semaphore,
     /// What is left of [`AT_ONCE`].
-    turns: Semaphore,
+    starting: Semaphore,
 }
 
-impl Beginning {
+impl StartLimiter {
     pub(super) fn new() -> Self {
-        Self { few: Semaphore::new(FEW), turns: Semaphore::new(AT_ONCE) }
+        Self { unpaced: Semaphore::new(MAX_UNPACED), starting: Semaphore::new(MAX_STARTING) }
     }
 
     /// Begins an attempt when few others have just begun. In a storm a service that answers quickly is then sent everything
     /// over some connections instead of thousands, with a third less memory. One that hangs holds up nobody: it has just
     /// begun for [`BEGINNING`] only.
-    pub(super) async fn in_turn<F: Future + Unpin>(&self, begin: impl FnOnce() -> F) -> F::Output {
-        if let Ok(_one) = self.few.try_acquire() {
-            return begin().await;
+    pub(super) async fn run<F: Future + Unpin>(&self, start: impl FnOnce() -> F) -> F::Output {
+        if let Ok(_permit) = self.unpaced.try_acquire() {
+            return start().await;
         }
-        let turn = self.turns.acquire().await;
-        let mut attempt = begin();
-        if let Ok(ended) = timeout(BEGINNING, &mut attempt).await {
+        let permit = self.starting.acquire().await;
+        let mut attempt = start();
+        if let Ok(ended) = timeout(START_WINDOW, &mut attempt).await {
             return ended;
         }
-        drop(turn);
+        drop(permit);
         attempt.await
     }
 }
@@ -53,20 +53,20 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn thousands_that_hang_hold_up_the_next_for_less_than_a_second() {
-        let beginning = Arc::new(Beginning::new());
-        let began = tokio::time::Instant::now();
+    async fn thousands_of_hung_attempts_delay_the_next_by_under_a_second() {
+        let start_limiter = Arc::new(StartLimiter::new());
+        let started = tokio::time::Instant::now();
         let mut attempts = JoinSet::new();
         for number in 0..=5000 {
-            let beginning = Arc::clone(&beginning);
+            let start_limiter = Arc::clone(&start_limiter);
             let takes = Duration::from_secs(5000 - number);
-            attempts.spawn(async move { beginning.in_turn(|| Box::pin(sleep(takes))).await });
+            attempts.spawn(async move { start_limiter.run(|| Box::pin(sleep(takes))).await });
         }
         attempts.join_next().await;
         assert!(
-            (BEGINNING..Duration::from_secs(1)).contains(&began.elapsed()),
+            (START_WINDOW..Duration::from_secs(1)).contains(&started.elapsed()),
             "{:?}",
-            began.elapsed()
+            started.elapsed()
         );
     }
 }

@@ -31,16 +31,16 @@ impl Structured {
                 let items = items.iter().enumerate();
                 Self::List(
                     items
-                        .map(|(at, item)| Self::new(build, &format!("{key}[{at}]"), item))
+                        .map(|(index, item)| Self::new(build, &format!("{key}[{index}]"), item))
                         .collect(),
                 )
             }
-            Value::Object(members) => {
-                let members = members.iter().map(|(name, value)| {
+            Value::Object(fields) => {
+                let fields = fields.iter().map(|(name, value)| {
                     let path = format!("{key}.{name}");
                     (build.text(&path, name), Self::new(build, &path, value))
                 });
-                Self::Map(members.collect())
+                Self::Map(fields.collect())
             }
             Value::Null | Value::Bool(_) | Value::Number(_) => Self::Plain(value.clone()),
         }
@@ -53,22 +53,23 @@ impl Structured {
             Value::String(text) => Self::Verbatim(build.text(key, text)),
             Value::Array(items) => {
                 let items = items.iter().enumerate();
-                let items = items
-                    .map(|(at, item)| Self::verbatim(build, &format!("{key}[{at}]"), item, html));
+                let items = items.map(|(index, item)| {
+                    Self::verbatim(build, &format!("{key}[{index}]"), item, html)
+                });
                 Self::List(items.collect())
             }
-            Value::Object(members) => {
-                let members = members.iter().map(|(name, value)| {
+            Value::Object(fields) => {
+                let fields = fields.iter().map(|(name, value)| {
                     let path = format!("{key}.{name}");
-                    let member = match value {
+                    let nested = match value {
                         Value::String(text) if html.contains(&name.as_str()) => {
                             Self::Verbatim(build.html(&path, text))
                         }
                         _ => Self::verbatim(build, &path, value, html),
                     };
-                    (Field::literal(&path, name), member)
+                    (Field::literal(&path, name), nested)
                 });
-                Self::Map(members.collect())
+                Self::Map(fields.collect())
             }
             Value::Null | Value::Bool(_) | Value::Number(_) => Self::Plain(value.clone()),
         }
@@ -77,22 +78,22 @@ impl Structured {
     /// The value for a notification. A text whose template fails is the message in plain words.
     pub(super) fn render(&self, attempt: &mut Attempt) -> Value {
         match self {
-            Self::Text(field) => match attempt.try_field(field) {
+            Self::Text(field) => match attempt.try_render(field) {
                 Some(text) => reinterpret(text),
-                None => Value::String(attempt.plain()),
+                None => Value::String(attempt.plain_message()),
             },
             Self::Verbatim(field) => {
-                let text = attempt.try_field(field);
-                Value::String(text.unwrap_or_else(|| attempt.plain()))
+                let text = attempt.try_render(field);
+                Value::String(text.unwrap_or_else(|| attempt.plain_message()))
             }
             Self::List(items) => items.iter().map(|item| item.render(attempt)).collect(),
-            Self::Map(members) => {
-                let members = members.iter().map(|(name, value)| {
+            Self::Map(fields) => {
+                let fields = fields.iter().map(|(name, value)| {
                     let name =
-                        attempt.try_field(name).unwrap_or_else(|| name.key.as_ref().to_owned());
+                        attempt.try_render(name).unwrap_or_else(|| name.key.as_ref().to_owned());
                     (name, value.render(attempt))
                 });
-                Value::Object(members.collect::<Vec<_>>().into_iter().collect())
+                Value::Object(fields.collect::<Vec<_>>().into_iter().collect())
             }
             Self::Plain(value) => value.clone(),
         }
@@ -105,7 +106,7 @@ mod tests {
 
     /// Seen at Alertmanager 0.33.1, but for those that say otherwise.
     #[test]
-    fn rendered_texts_are_yaml() {
+    fn rendered_strings_are_parsed_as_yaml() {
         for (text, json) in [
             ("plain", r#""plain""#),
             ("1e3", "1000"),

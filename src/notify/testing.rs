@@ -86,7 +86,7 @@ pub(crate) fn mixed() -> Notification {
 }
 
 /// An alert whose annotation `text` is long and not ASCII.
-pub(crate) fn wordy(characters: usize) -> Notification {
+pub(crate) fn with_long_text(characters: usize) -> Notification {
     let text = "汉".repeat(characters);
     notification(vec![alert(&FIRING, &[("text", &text)], Duration::ZERO)])
 }
@@ -117,11 +117,11 @@ pub(crate) fn integration(yaml: &str) -> Integration {
 }
 
 /// An integration that notifies by `make`, for services whose address is fixed.
-pub(crate) fn integration_of(
+pub(crate) fn integration_with(
     yaml: &str,
     make: impl FnOnce(&Settings, &mut Build<'_>) -> Box<dyn Notifier>,
 ) -> Integration {
-    Integration::made("team", &receiver(yaml).integrations[0], &context(), make)
+    Integration::with_notifier("team", &receiver(yaml).integrations[0], &context(), make)
 }
 
 pub(crate) async fn attempt(
@@ -132,18 +132,18 @@ pub(crate) async fn attempt(
     integration.attempt(notification, &Metrics::new(SeriesLabels::default()).unwrap()).await
 }
 
-pub(crate) struct Bench(Server);
+pub(crate) struct MockService(Server);
 
-impl Bench {
+impl MockService {
     /// One that says `ok` to everything.
     pub(crate) async fn start() -> Self {
-        Self::answering(|_| ok("ok")).await
+        Self::with_handler(|_| ok("ok")).await
     }
 
-    pub(crate) async fn answering(
-        answer: impl Fn(&Seen) -> Answer + Send + Sync + 'static,
+    pub(crate) async fn with_handler(
+        handler: impl Fn(&Seen) -> Answer + Send + Sync + 'static,
     ) -> Self {
-        Self(Server::start(answer).await)
+        Self(Server::start(handler).await)
     }
 
     /// Its address, without a slash at the end.
@@ -197,33 +197,33 @@ impl Sent {
 
 /// Makes one attempt at a service that says `ok`.
 pub(crate) async fn send(yaml: &str, notification: Notification) -> Sent {
-    send_answered(yaml, notification, |_| ok("ok")).await
+    send_with_handler(yaml, notification, |_| ok("ok")).await
 }
 
 /// Makes one attempt at a service that answers so.
-pub(crate) async fn send_answered(
+pub(crate) async fn send_with_handler(
     yaml: &str,
     notification: Notification,
-    answer: impl Fn(&Seen) -> Answer + Send + Sync + 'static,
+    handler: impl Fn(&Seen) -> Answer + Send + Sync + 'static,
 ) -> Sent {
-    let bench = Bench::answering(answer).await;
-    let result = bench.send(yaml, notification).await;
-    Sent { result, seen: bench.seen() }
+    let service = MockService::with_handler(handler).await;
+    let result = service.send(yaml, notification).await;
+    Sent { result, seen: service.seen() }
 }
 
 /// Makes one attempt at a service that takes the request and never answers. Under paused time.
-pub(crate) async fn send_to_silence(
+pub(crate) async fn send_to_unresponsive(
     yaml: &str,
     notification: Notification,
 ) -> Result<Delivered, Failure> {
-    let silence = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let url = format!("http://{}", silence.local_addr().unwrap());
+    let unresponsive = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let url = format!("http://{}", unresponsive.local_addr().unwrap());
     attempt(&integration(&yaml.replace("$URL", &url)), notification).await
 }
 
 /// Checks the verdict on statuses: 429, 5xx and `retried` are tried again, the rest is not; and, where `has_reason`, the
 /// reason in the metrics. A refused connection is tried again.
-pub(crate) async fn verdicts(yaml: &str, retried: &[u16]) {
+pub(crate) async fn assert_status_handling(yaml: &str, retried: &[u16]) {
     use FailureReason::{AuthError, ClientError, Other, RateLimited, ServerError};
     for (status, reason) in [
         (300, Other),
@@ -237,80 +237,88 @@ pub(crate) async fn verdicts(yaml: &str, retried: &[u16]) {
         (503, ServerError),
     ] {
         let headers = vec![("retry-after", "7".to_owned())];
-        let sent =
-            send_answered(yaml, firing(), move |_| (status, headers.clone(), "broken".to_owned()))
-                .await;
+        let sent = send_with_handler(yaml, firing(), move |_| {
+            (status, headers.clone(), "broken".to_owned())
+        })
+        .await;
         let failure = sent.result.expect_err("the service refuses");
         let retry = status == 429 || status >= 500 || retried.contains(&status);
         assert_eq!(failure.retry, retry, "{status}: {failure:?}");
         assert_eq!(failure.reason, reason, "{status}: {failure:?}");
-        let wanted = format!("unexpected status code {status}");
-        assert!(failure.error.contains(&wanted), "{failure:?}");
+        let expected = format!("unexpected status code {status}");
+        assert!(failure.error.contains(&expected), "{failure:?}");
         assert_eq!(failure.after, Some(Duration::from_secs(7)));
     }
-    let failure = refused(yaml).await;
+    let failure = send_to_closed_port(yaml).await;
     assert!(failure.retry && failure.reason == Other, "{failure:?}");
 }
 
 /// An attempt at a service where nobody listens.
-async fn refused(yaml: &str) -> Failure {
-    let nobody = Nobody::new();
-    attempt(&integration(&yaml.replace("$URL", &nobody.url())), firing())
+async fn send_to_closed_port(yaml: &str) -> Failure {
+    let closed_port = Nobody::new();
+    attempt(&integration(&yaml.replace("$URL", &closed_port.url())), firing())
         .await
         .expect_err("nobody listens")
 }
 
 /// Checks that no secret is part of an error, even if the service repeats all that it was sent, or of what the
 /// integration prints; and that no half of one stands where a long error is cut.
-pub(crate) async fn redacts(yaml: &str, secrets: &[&str]) {
+pub(crate) async fn assert_redacts(yaml: &str, secrets: &[&str]) {
     let echo = |seen: &Seen| {
         let body = String::from_utf8_lossy(&seen.body);
         (400, Vec::new(), format!("{} {:?} {body}", seen.uri, seen.headers))
     };
-    let sent = send_answered(yaml, firing(), echo).await;
+    let sent = send_with_handler(yaml, firing(), echo).await;
     assert!(!sent.seen.is_empty(), "{:?}", sent.result);
     let integration = format!("{:?}", integration(&yaml.replace("$URL", "http://127.0.0.1:1")));
-    let texts =
-        [sent.result.expect_err("it is refused").error, refused(yaml).await.error, integration];
+    let texts = [
+        sent.result.expect_err("it is refused").error,
+        send_to_closed_port(yaml).await.error,
+        integration,
+    ];
     for text in &texts {
         for secret in secrets {
             assert!(!text.contains(secret), "{secret} in {text}");
         }
     }
     for secret in secrets {
-        redacts_at_the_cut(yaml, secret).await;
+        assert_redacted_before_truncation(yaml, secret).await;
     }
 }
 
 /// Characters of an error before what the service says, at most.
-const PREFIX: usize = 64;
+const MAX_PREFIX_CHARS: usize = 64;
 
 /// The service repeats what it was sent, a little further right each time: so the cut of the error goes through the
 /// secret at one place and another, were it not taken out before.
-async fn redacts_at_the_cut(yaml: &str, secret: &str) {
-    let asked = AtomicUsize::new(0);
-    let wanted = secret.to_owned();
-    let answer = move |seen: &Seen| {
-        let turn = asked.fetch_add(1, Ordering::Relaxed);
+async fn assert_redacted_before_truncation(yaml: &str, secret: &str) {
+    let requests = AtomicUsize::new(0);
+    let expected = secret.to_owned();
+    let handler = move |seen: &Seen| {
+        let index = requests.fetch_add(1, Ordering::Relaxed);
         let echo =
             format!("{} {:?} {}", seen.uri, seen.headers, String::from_utf8_lossy(&seen.body));
-        let at = echo.find(&wanted).unwrap_or_default();
+        let at = echo.find(&expected).unwrap_or_default();
         let start = (0..=at.saturating_sub(300))
             .rfind(|start| echo.is_char_boundary(*start))
             .unwrap_or_default();
         let before = echo[start..at].chars().count();
-        let text = format!("{}{}", "_".repeat(1024 - PREFIX + turn * 2 - before), &echo[start..]);
+        let text = format!(
+            "{}{}",
+            "_".repeat(1024 - MAX_PREFIX_CHARS + index * 2 - before),
+            &echo[start..]
+        );
         // A status, or what the services say that refuse with 200.
-        let refusal = serde_json::json!({
+        let rejection = serde_json::json!({
             "ok": false, "success": false, "error": text, "description": text, "error_code": 400,
             "errcode": 1, "errmsg": text, "code": 1, "msg": text,
         });
         let json = vec![("content-type", "application/json".to_owned())];
-        if turn % 2 == 0 { (400, Vec::new(), text) } else { (200, json, refusal.to_string()) }
+        if index % 2 == 0 { (400, Vec::new(), text) } else { (200, json, rejection.to_string()) }
     };
-    let bench = Bench::answering(answer).await;
-    let integration = integration(&yaml.replace("$URL", &bench.url()));
-    for _ in 0..PREFIX / 2 {
+    let service = MockService::with_handler(handler).await;
+    let integration = integration(&yaml.replace("$URL", &service.url()));
+    for _ in 0..MAX_PREFIX_CHARS / 2 {
         let Err(Failure { error, .. }) = attempt(&integration, firing()).await else { continue };
         let end = error.trim_end_matches('…');
         let half =

@@ -4,7 +4,7 @@
 const ELLIPSIS: &str = "…";
 
 /// At most `limit` characters; the last of a text that is cut is `…`, unless there is no room for it.
-pub(super) fn runes(text: &str, limit: usize) -> String {
+pub(super) fn chars(text: &str, limit: usize) -> String {
     if text.chars().count() <= limit {
         return text.to_owned();
     }
@@ -43,7 +43,7 @@ mod tests {
             ("", 0, "", ""),
             ("x", 0, "", ""),
         ] {
-            assert_eq!(runes(text, limit), by_runes, "{text} {limit}");
+            assert_eq!(chars(text, limit), by_runes, "{text} {limit}");
             assert_eq!(bytes(text, limit), by_bytes, "{text} {limit}");
         }
         // Fewer characters than the limit has bytes.

@@ -13,27 +13,27 @@ use tower_layer::Layer;
 use tower_service::Service;
 
 /// How long a request waits for a connection that another one, just answered, is about to give back.
-const RETURN: Duration = Duration::from_millis(20);
+const POOL_RETURN_DELAY: Duration = Duration::from_millis(20);
 
 tokio::task_local! {
-    static KEEPS_TO_OPEN_CONNECTIONS: ();
+    static REUSE_ONLY: ();
 }
 
 /// No connection is open, and the request may not open one.
 #[derive(Debug, Clone, Copy, thiserror::Error)]
 #[error("no connection is open")]
-pub(super) struct NoneOpen;
+pub(super) struct NoOpenConnection;
 
 /// Runs a request, without leave to open a connection unless `opens`.
-pub(super) async fn run<T>(opens: bool, request: impl Future<Output = T>) -> T {
-    if opens { request.await } else { KEEPS_TO_OPEN_CONNECTIONS.scope((), request).await }
+pub(super) async fn run<T>(may_connect: bool, request: impl Future<Output = T>) -> T {
+    if may_connect { request.await } else { REUSE_ONLY.scope((), request).await }
 }
 
 /// Stands before what opens connections.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Opening;
+pub(super) struct ConnectGuard;
 
-impl<S> Layer<S> for Opening {
+impl<S> Layer<S> for ConnectGuard {
     type Service = Guarded<S>;
 
     fn layer(&self, inner: S) -> Guarded<S> {
@@ -59,12 +59,12 @@ where
     }
 
     fn call(&mut self, request: R) -> Self::Future {
-        if KEEPS_TO_OPEN_CONNECTIONS.try_with(|()| ()).is_err() {
+        if REUSE_ONLY.try_with(|()| ()).is_err() {
             return Box::pin(self.0.call(request));
         }
         Box::pin(async {
-            tokio::time::sleep(RETURN).await;
-            Err(NoneOpen.into())
+            tokio::time::sleep(POOL_RETURN_DELAY).await;
+            Err(NoOpenConnection.into())
         })
     }
 }

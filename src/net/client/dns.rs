@@ -12,23 +12,23 @@ use reqwest::dns::{Addrs, Name, Resolve, Resolving};
 use tokio::sync::watch;
 
 /// What the system says, or its error; `None` while it has not.
-type Found = Option<Result<Vec<SocketAddr>, (io::ErrorKind, String)>>;
+type LookupResult = Option<Result<Vec<SocketAddr>, (io::ErrorKind, String)>>;
 
 /// Asks the system, as `getaddrinfo` does.
 #[derive(Debug, Default)]
-pub(super) struct Lookup {
+pub(super) struct Resolver {
     /// The host whose addresses every name has; `None`: its own.
     host: Option<String>,
-    under_way: Mutex<HashMap<String, watch::Receiver<Found>>>,
+    in_flight: Mutex<HashMap<String, watch::Receiver<LookupResult>>>,
 }
 
-impl Lookup {
+impl Resolver {
     /// Gives every name the addresses of one host.
-    pub(super) fn of(host: &str) -> Self {
+    pub(super) fn pinned_to(host: &str) -> Self {
         Self { host: Some(host.to_owned()), ..Self::default() }
     }
 
-    fn start(host: &str) -> watch::Receiver<Found> {
+    fn start(host: &str) -> watch::Receiver<LookupResult> {
         let (publish, found) = watch::channel(None);
         let host = host.to_owned();
         tokio::spawn(async move {
@@ -41,15 +41,15 @@ impl Lookup {
     }
 }
 
-impl Resolve for Lookup {
+impl Resolve for Resolver {
     fn resolve(&self, name: Name) -> Resolving {
         let host = self.host.as_deref().unwrap_or_else(|| name.as_str());
-        let mut under_way = self.under_way.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut in_flight = self.in_flight.lock().unwrap_or_else(PoisonError::into_inner);
         // Those that have ended say nothing of now.
-        under_way.retain(|_, found| found.has_changed().is_ok());
+        in_flight.retain(|_, found| found.has_changed().is_ok());
         let mut found =
-            under_way.entry(host.to_owned()).or_insert_with(|| Self::start(host)).clone();
-        drop(under_way);
+            in_flight.entry(host.to_owned()).or_insert_with(|| Self::start(host)).clone();
+        drop(in_flight);
         Box::pin(async move {
             let found = found.wait_for(Option::is_some).await?.clone();
             match found {
@@ -65,12 +65,12 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn those_who_ask_at_the_same_time_share_a_lookup() {
-        let lookup = Lookup::default();
-        let asked: Vec<Resolving> =
+    async fn concurrent_lookups_are_shared() {
+        let lookup = Resolver::default();
+        let lookups: Vec<Resolving> =
             (0..3).map(|_| lookup.resolve("localhost".parse().expect("a name"))).collect();
         assert_eq!(tokio::runtime::Handle::current().metrics().num_alive_tasks(), 1);
-        for found in asked {
+        for found in lookups {
             assert!(found.await.expect("addresses").all(|address| address.ip().is_loopback()));
         }
         let mut again =

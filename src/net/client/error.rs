@@ -5,13 +5,13 @@ use std::io;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use super::connect_guard::NoneOpen;
+use super::connect_guard::NoOpenConnection;
 
 /// Why there is no answer. The texts name no URL: the caller, who logs it, does.
 #[derive(Debug, thiserror::Error)]
 pub enum SendError {
     /// Not finished within the request's timeout.
-    #[error("no answer within {}", crate::model::format_duration(rounded(*.0)))]
+    #[error("no answer within {}", crate::model::format_duration(round_timeout(*.0)))]
     Timeout(Duration),
     /// The peer's machine refused the connection: nobody listens there.
     #[error("connection refused")]
@@ -70,7 +70,7 @@ impl SendError {
         let mut resolving = false;
         for cause in causes(&error) {
             resolving = resolving || cause.to_string().contains("dns error");
-            if cause.is::<NoneOpen>() {
+            if cause.is::<NoOpenConnection>() {
                 return Self::NoConnection;
             }
             if cause.is::<rustls::Error>() {
@@ -96,7 +96,7 @@ impl SendError {
 }
 
 /// What is left of ten seconds counts as ten: the same is said of every attempt.
-fn rounded(timeout: Duration) -> Duration {
+fn round_timeout(timeout: Duration) -> Duration {
     if timeout < Duration::from_secs(1) {
         timeout
     } else {

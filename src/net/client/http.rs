@@ -12,15 +12,15 @@ use super::credentials;
 use super::error::SendError;
 use super::oauth2::TokenSource;
 use super::redirect;
-use super::request::{MAX_ANSWER, Request, Response};
+use super::request::{DEFAULT_MAX_BODY_BYTES, Request, Response};
 use super::transmit::{read, read_within, transmit};
 use super::transport::Transport;
 use crate::config::{Authentication, HttpClientConfig, SigV4Config};
 use crate::net::sigv4::Signer;
-use crate::net::{Hidden, NetError};
+use crate::net::{NetError, Redactor};
 
 /// How long a body is waited for where the status suffices.
-const BODY_TIME: Duration = Duration::from_secs(2);
+const OPTIONAL_BODY_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// What an [`HttpClient`] needs beside its configuration.
 #[derive(Debug, Clone)]
@@ -128,23 +128,27 @@ impl HttpClient {
     pub async fn send(&self, request: Request) -> Result<Response, SendError> {
         let timeout = request.timeout;
         let max = request.max_answer;
-        let status_suffices = request.status_suffices;
-        let whole = async {
-            let began = Instant::now();
-            let answer = self.0.follow(request).await?;
-            let answer = if status_suffices {
-                read_within(answer, max, BODY_TIME.min(timeout.saturating_sub(began.elapsed()) / 2))
-                    .await
+        let body_is_optional = request.body_is_optional;
+        let exchange = async {
+            let started = Instant::now();
+            let response = self.0.follow_redirects(request).await?;
+            let response = if body_is_optional {
+                read_within(
+                    response,
+                    max,
+                    OPTIONAL_BODY_TIMEOUT.min(timeout.saturating_sub(started.elapsed()) / 2),
+                )
+                .await
             } else {
-                read(answer, max).await?
+                read(response, max).await?
             };
-            Ok(if answer.status.is_success() {
-                answer
+            Ok(if response.status.is_success() {
+                response
             } else {
-                Box::pin(self.0.without_secrets(answer)).await
+                Box::pin(self.0.redact_body(response)).await
             })
         };
-        tokio::time::timeout(timeout, whole)
+        tokio::time::timeout(timeout, exchange)
             .await
             .map_err(|_elapsed| SendError::Timeout(timeout))?
     }
@@ -158,9 +162,9 @@ impl HttpClient {
     pub async fn stream(&self, request: Request) -> Result<Streamed, SendError> {
         let timeout = request.timeout;
         let max = request.max_answer;
-        let answer = tokio::time::timeout(timeout, self.0.follow(request)).await;
+        let response = tokio::time::timeout(timeout, self.0.follow_redirects(request)).await;
         Ok(Streamed {
-            answer: answer.map_err(|_elapsed| SendError::Timeout(timeout))??,
+            response: response.map_err(|_elapsed| SendError::Timeout(timeout))??,
             timeout,
             max,
         })
@@ -170,7 +174,7 @@ impl HttpClient {
 /// An answer whose body is read as it comes.
 #[derive(Debug)]
 pub struct Streamed {
-    answer: reqwest::Response,
+    response: reqwest::Response,
     timeout: Duration,
     max: usize,
 }
@@ -178,7 +182,7 @@ pub struct Streamed {
 impl Streamed {
     #[must_use]
     pub fn status(&self) -> StatusCode {
-        self.answer.status()
+        self.response.status()
     }
 
     /// The next bytes; `None` at the end. Can be cancelled.
@@ -187,7 +191,7 @@ impl Streamed {
     ///
     /// The connection ended before the answer did.
     pub async fn chunk(&mut self) -> Result<Option<Bytes>, SendError> {
-        self.answer.chunk().await.map_err(SendError::from_reqwest)
+        self.response.chunk().await.map_err(SendError::from_reqwest)
     }
 
     /// Reads the rest as [`HttpClient::send`] does, within the request's timeout: for an answer that turned out to be
@@ -197,25 +201,30 @@ impl Streamed {
     ///
     /// The answer does not end in time, or the connection ended before it.
     pub async fn whole(self) -> Result<Response, SendError> {
-        let whole = tokio::time::timeout(self.timeout, read(self.answer, self.max)).await;
+        let whole = tokio::time::timeout(self.timeout, read(self.response, self.max)).await;
         whole.map_err(|_elapsed| SendError::Timeout(self.timeout))?
     }
 }
 
 impl Inner {
     /// The head of the final answer.
-    async fn follow(&self, mut request: Request) -> Result<reqwest::Response, SendError> {
+    async fn follow_redirects(&self, mut request: Request) -> Result<reqwest::Response, SendError> {
         let origin = request.url.clone();
         // Once a hop has left the host, the credentials stay away for the rest of the chain.
         let mut trusted = true;
         for _hop in 0..redirect::MAX_HOPS {
-            let answer = self.exchange(&mut request, trusted).await?;
+            let response = self.exchange(&mut request, trusted).await?;
             let target = if self.config.follow_redirects {
-                redirect::target(&request.method, &request.url, answer.status(), answer.headers())?
+                redirect::target(
+                    &request.method,
+                    &request.url,
+                    response.status(),
+                    response.headers(),
+                )?
             } else {
                 None
             };
-            let Some(target) = target else { return Ok(answer) };
+            let Some(target) = target else { return Ok(response) };
             trusted = trusted && redirect::is_trusted(&target, &origin);
             if !trusted {
                 redirect::strip_credentials(&mut request.headers);
@@ -225,12 +234,12 @@ impl Inner {
         Err(SendError::TooManyRedirects)
     }
 
-    async fn without_secrets(&self, answer: Response) -> Response {
-        let mut hidden = Hidden::default();
-        hidden.add_config(&self.config).await;
-        let (said, rest) = answer.body.split_at(answer.body.len().min(MAX_ANSWER));
-        let body = hidden.redact(String::from_utf8_lossy(said).into_owned()).into();
-        Response { truncated: answer.truncated || !rest.is_empty(), body, ..answer }
+    async fn redact_body(&self, response: Response) -> Response {
+        let mut redactor = Redactor::default();
+        redactor.add_config(&self.config).await;
+        let (head, rest) = response.body.split_at(response.body.len().min(DEFAULT_MAX_BODY_BYTES));
+        let body = redactor.redact(String::from_utf8_lossy(head).into_owned()).into();
+        Response { truncated: response.truncated || !rest.is_empty(), body, ..response }
     }
 
     /// One request and the head of its answer.
@@ -260,14 +269,14 @@ impl Inner {
         }
         let sent =
             transmit(&self.transport, &request.method, &request.url, headers, request.body.clone());
-        let answer = connect_guard::run(request.opens, sent).await?;
-        if answer.status() == StatusCode::UNAUTHORIZED
+        let response = connect_guard::run(request.opens, sent).await?;
+        if response.status() == StatusCode::UNAUTHORIZED
             && let (Some(tokens), Some(token)) = (&self.tokens, &token)
         {
             // The server has revoked it: the next request fetches another.
             tokens.forget(token);
         }
-        Ok(answer)
+        Ok(response)
     }
 
     /// Adds the `Authorization` header; returns the token in it when that was fetched.

@@ -30,7 +30,7 @@ mod verify;
 pub use self::error::SendError;
 pub use self::http::{ClientOptions, HttpClient, Streamed};
 pub use self::request::{Request, Response};
-pub(super) use self::tls::{Material, client_config};
+pub(super) use self::tls::{TlsMaterial, client_config};
 pub(super) use self::tls_client::TlsClient;
 pub(super) use self::transmit::{read, transmit};
 pub(super) use self::transport::Transport;

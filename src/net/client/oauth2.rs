@@ -14,13 +14,13 @@ use super::request::Response;
 use super::transmit::{read, transmit};
 use super::transport::Transport;
 use crate::config::{Grant, OAuth2, Secret};
-use crate::net::token_cache::Fetched;
-use crate::net::{Hidden, NetError, clock};
+use crate::net::token_cache::TokenCache;
+use crate::net::{NetError, Redactor, clock};
 
 /// A token is not used in its last seconds (golang.org/x/oauth2 `expiryDelta`).
-const EXPIRES_EARLY: Duration = Duration::from_secs(10);
+const EXPIRY_MARGIN: Duration = Duration::from_secs(10);
 /// The largest answer of a token server that is read.
-const MAX_TOKEN: usize = 1 << 20;
+const MAX_RESPONSE_BYTES: usize = 1 << 20;
 
 /// Fetches and keeps the access token of one `oauth2` block. A changed secret file gives a new token.
 #[derive(Debug)]
@@ -28,7 +28,7 @@ pub(super) struct TokenSource {
     config: OAuth2,
     transport: Transport,
     user_agent: HeaderValue,
-    token: Fetched<Token>,
+    token: TokenCache<Token>,
     /// Whether the server wants id and secret in the form instead of a header. Found out by trying, as
     /// golang.org/x/oauth2 does.
     in_form: AtomicBool,
@@ -42,7 +42,7 @@ struct Token {
 
 /// The fields of a token server's answer (RFC 6749 5.1 and 5.2) that matter.
 #[derive(Debug, Deserialize)]
-struct Granted {
+struct TokenResponse {
     #[serde(default)]
     access_token: String,
     #[serde(default)]
@@ -71,7 +71,7 @@ impl TokenSource {
             config: config.clone(),
             transport,
             user_agent,
-            token: Fetched::new(),
+            token: TokenCache::new(),
             in_form: AtomicBool::new(false),
         })
     }
@@ -98,55 +98,56 @@ impl TokenSource {
                 let assertion = jwt::assertion(&self.config, jwt, secret, clock::now())
                     .map_err(SendError::Token)?;
                 let fields = [("grant_type", jwt::GRANT_TYPE), ("assertion", assertion.as_str())];
-                self.ask(&fields, None).await.and_then(granted)
+                self.request_token(&fields, None).await.and_then(parse_response)
             }
             Grant::ClientCredentials { .. } => self.client_credentials(secret).await,
         };
         let granted = granted.map_err(|error| {
             let text = if let SendError::Token(text) = error { text } else { error.to_string() };
-            let mut hidden = Hidden::default();
-            hidden.add_login(&self.config.client_id, secret);
-            SendError::Token(hidden.redact(text).chars().take(500).collect())
+            let mut redactor = Redactor::default();
+            redactor.add_login(&self.config.client_id, secret);
+            SendError::Token(redactor.redact(text).chars().take(500).collect())
         })?;
         let lifetime = granted
             .expires_in
             .as_ref()
-            .and_then(seconds)
-            .map(|lifetime| lifetime.saturating_sub(EXPIRES_EARLY));
+            .and_then(parse_expires_in)
+            .map(|lifetime| lifetime.saturating_sub(EXPIRY_MARGIN));
         let header = credentials::header_value(&format!(
             "{} {}",
-            kind(&granted.token_type),
+            auth_scheme(&granted.token_type),
             granted.access_token
         ))?;
         Ok((Token { header, secret: secret.clone() }, lifetime))
     }
 
-    async fn client_credentials(&self, secret: &Secret) -> Result<Granted, SendError> {
+    async fn client_credentials(&self, secret: &Secret) -> Result<TokenResponse, SendError> {
         let id = self.config.client_id.as_str();
         let grant = ("grant_type", "client_credentials");
         let in_form = [grant, ("client_id", id), ("client_secret", secret.expose())];
         if self.in_form.load(Ordering::Relaxed) {
-            return self.ask(&in_form, None).await.and_then(granted);
+            return self.request_token(&in_form, None).await.and_then(parse_response);
         }
         let escaped =
             |text: &str| form_urlencoded::byte_serialize(text.as_bytes()).collect::<String>();
         let header =
             credentials::basic_header(&escaped(id), &Secret::new(&escaped(secret.expose())))?;
-        let refused = match self.ask(&[grant], Some(header)).await.map(granted)? {
-            Ok(granted) => return Ok(granted),
-            Err(refused) => refused,
-        };
+        let first_error =
+            match self.request_token(&[grant], Some(header)).await.map(parse_response)? {
+                Ok(granted) => return Ok(granted),
+                Err(first_error) => first_error,
+            };
         // Many servers read only one of the two forms that RFC 6749 2.3.1 allows.
-        match self.ask(&in_form, None).await.and_then(granted) {
+        match self.request_token(&in_form, None).await.and_then(parse_response) {
             Ok(granted) => {
                 self.in_form.store(true, Ordering::Relaxed);
                 Ok(granted)
             }
-            Err(_) => Err(refused),
+            Err(_) => Err(first_error),
         }
     }
 
-    async fn ask(
+    async fn request_token(
         &self,
         fields: &[(&str, &str)],
         authorization: Option<HeaderValue>,
@@ -162,8 +163,8 @@ impl TokenSource {
             headers.insert(header::AUTHORIZATION, authorization);
         }
         let url = self.config.token_url.parsed();
-        let answer = transmit(&self.transport, &Method::POST, url, headers, body).await?;
-        read(answer, MAX_TOKEN).await
+        let response = transmit(&self.transport, &Method::POST, url, headers, body).await?;
+        read(response, MAX_RESPONSE_BYTES).await
     }
 
     /// The fields with the scope and the configured parameters, which may replace `grant_type`, in sorted order.
@@ -181,21 +182,21 @@ impl TokenSource {
 }
 
 /// Reads an answer of the token server, JSON or a form.
-fn granted(answer: Response) -> Result<Granted, SendError> {
-    let text = String::from_utf8_lossy(&answer.body);
-    if !answer.status.is_success() {
-        return Err(SendError::Token(format!("{}: {}", answer.status_text(), text.trim())));
+fn parse_response(response: Response) -> Result<TokenResponse, SendError> {
+    let text = String::from_utf8_lossy(&response.body);
+    if !response.status.is_success() {
+        return Err(SendError::Token(format!("{}: {}", response.status_text(), text.trim())));
     }
-    let content_type = answer
+    let content_type = response
         .headers
         .get(header::CONTENT_TYPE)
         .and_then(|value| value.to_str().ok())
         .unwrap_or("");
     let kind = content_type.split(';').next().unwrap_or_default().trim();
     let granted = if matches!(kind, "application/x-www-form-urlencoded" | "text/plain") {
-        let fields: BTreeMap<_, _> = form_urlencoded::parse(&answer.body).into_owned().collect();
+        let fields: BTreeMap<_, _> = form_urlencoded::parse(&response.body).into_owned().collect();
         let field = |name: &str| fields.get(name).cloned().unwrap_or_default();
-        Granted {
+        TokenResponse {
             access_token: field("access_token"),
             token_type: field("token_type"),
             expires_in: fields.get("expires_in").map(|text| text.as_str().into()),
@@ -203,7 +204,7 @@ fn granted(answer: Response) -> Result<Granted, SendError> {
             error_description: field("error_description"),
         }
     } else {
-        serde_json::from_slice(&answer.body)
+        serde_json::from_slice(&response.body)
             .map_err(|error| SendError::Token(format!("cannot parse the answer: {error}")))?
     };
     if !granted.error.is_empty() {
@@ -218,7 +219,7 @@ fn granted(answer: Response) -> Result<Granted, SendError> {
 }
 
 /// `expires_in`: a number, or, from some servers, a text with one. 0 means that the token does not expire.
-fn seconds(value: &serde_json::Value) -> Option<Duration> {
+fn parse_expires_in(value: &serde_json::Value) -> Option<Duration> {
     let seconds = match value {
         serde_json::Value::String(text) => text.parse().ok(),
         other => other.as_u64(),
@@ -230,7 +231,7 @@ fn seconds(value: &serde_json::Value) -> Option<Duration> {
 }
 
 /// The scheme that a token is sent with.
-fn kind(token_type: &str) -> &str {
+fn auth_scheme(token_type: &str) -> &str {
     if token_type.is_empty() || token_type.eq_ignore_ascii_case("bearer") {
         "Bearer"
     } else {

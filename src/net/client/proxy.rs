@@ -12,13 +12,13 @@ pub(super) struct ProxyRule {
     https: Option<Url>,
     /// Whether the list of exceptions applies. A plain `proxy_url` without `no_proxy` takes everything, loopback
     /// included.
-    exceptions: Option<Exceptions>,
+    exceptions: Option<NoProxy>,
     connect_header: HeaderMap,
 }
 
 /// A parsed `no_proxy`.
 #[derive(Debug, Clone, Default)]
-struct Exceptions {
+struct NoProxy {
     everything: bool,
     hosts: Vec<(Pattern, Option<u16>)>,
 }
@@ -40,9 +40,9 @@ impl ProxyRule {
         let connect_header = connect_header(config)?;
         match &config.address {
             ProxyAddress::Url { proxy_url, no_proxy } => {
-                let proxy = checked(proxy_url.parsed().clone())
+                let proxy = check_scheme(proxy_url.parsed().clone())
                     .map_err(|error| format!("proxy_url: {error}"))?;
-                let exceptions = (!no_proxy.is_empty()).then(|| Exceptions::parse(no_proxy));
+                let exceptions = (!no_proxy.is_empty()).then(|| NoProxy::parse(no_proxy));
                 Ok(Self {
                     http: Some(proxy.clone()),
                     https: Some(proxy),
@@ -58,11 +58,13 @@ impl ProxyRule {
                 };
                 let proxy = |name: &str| {
                     any(name)
-                        .map(|text| from_text(&text).map_err(|error| format!("{name}: {error}")))
+                        .map(|text| {
+                            parse_env_proxy(&text).map_err(|error| format!("{name}: {error}"))
+                        })
                         .transpose()
                 };
                 let exceptions =
-                    any("NO_PROXY").map(|text| Exceptions::parse(&text)).unwrap_or_default();
+                    any("NO_PROXY").map(|text| NoProxy::parse(&text)).unwrap_or_default();
                 Ok(Self {
                     http: proxy("HTTP_PROXY")?,
                     https: proxy("HTTPS_PROXY")?,
@@ -88,17 +90,17 @@ impl ProxyRule {
 }
 
 /// A proxy as the environment writes it: `http://` may be left out.
-fn from_text(text: &str) -> Result<Url, String> {
+fn parse_env_proxy(text: &str) -> Result<Url, String> {
     let known = |url: &Url| matches!(url.scheme(), "http" | "https" | "socks5" | "socks5h");
     let url = match Url::parse(text) {
         Ok(url) if known(&url) => url,
         _ => Url::parse(&format!("http://{text}"))
             .map_err(|error| format!("invalid proxy address: {error}"))?,
     };
-    checked(url)
+    check_scheme(url)
 }
 
-fn checked(url: Url) -> Result<Url, String> {
+fn check_scheme(url: Url) -> Result<Url, String> {
     match url.scheme() {
         "http" | "https" | "socks5" | "socks5h" => Ok(url),
         other => Err(format!(
@@ -124,7 +126,7 @@ fn connect_header(config: &Proxy) -> Result<HeaderMap, String> {
     Ok(headers)
 }
 
-impl Exceptions {
+impl NoProxy {
     fn parse(text: &str) -> Self {
         let mut exceptions = Self::default();
         for item in
@@ -155,10 +157,10 @@ impl Exceptions {
                 continue;
             }
             let host = host.strip_prefix('*').filter(|rest| rest.starts_with('.')).unwrap_or(host);
-            let (domain, itself) =
+            let (domain, matches_apex) =
                 host.strip_prefix('.').map_or((host, true), |domain| (domain, false));
             if !domain.is_empty() {
-                exceptions.hosts.push((Pattern::Domain(domain.to_owned(), itself), port));
+                exceptions.hosts.push((Pattern::Domain(domain.to_owned(), matches_apex), port));
             }
         }
         exceptions
@@ -189,10 +191,10 @@ impl Pattern {
         match self {
             Self::Ip(wanted) => ip.is_some_and(|ip| ip.to_canonical() == wanted.to_canonical()),
             Self::Network(network, bits) => ip.is_some_and(|ip| contains(*network, *bits, ip)),
-            Self::Domain(domain, itself) => name.is_some_and(|name| {
-                let below =
+            Self::Domain(domain, matches_apex) => name.is_some_and(|name| {
+                let is_subdomain =
                     name.strip_suffix(domain.as_str()).is_some_and(|rest| rest.ends_with('.'));
-                below || (*itself && name == domain)
+                is_subdomain || (*matches_apex && name == domain)
             }),
         }
     }
@@ -219,7 +221,7 @@ mod tests {
     use super::*;
     use crate::config;
 
-    fn through(no_proxy: &str, url: &str) -> bool {
+    fn uses_proxy(no_proxy: &str, url: &str) -> bool {
         let config = Proxy {
             address: ProxyAddress::Url {
                 proxy_url: config::Url::parse("http://proxy:3128").unwrap(),
@@ -232,7 +234,7 @@ mod tests {
     }
 
     #[test]
-    fn no_proxy_names_what_is_reached_directly() {
+    fn no_proxy_entries_bypass_the_proxy() {
         for (no_proxy, url, expected) in [
             ("", "http://127.0.0.1:9093", true),
             ("x", "http://127.0.0.1:9093", false),
@@ -256,12 +258,12 @@ mod tests {
             (" a , *", "http://anything", false),
             ("a, b", "http://b", false),
         ] {
-            assert_eq!(through(no_proxy, url), expected, "no_proxy {no_proxy:?}, {url}");
+            assert_eq!(uses_proxy(no_proxy, url), expected, "no_proxy {no_proxy:?}, {url}");
         }
     }
 
     #[test]
-    fn the_environment_counts_by_scheme_and_case() {
+    fn environment_proxy_is_chosen_by_scheme() {
         let env = |name: &str| match name {
             "HTTP_PROXY" => Some("proxy:3128".to_owned()),
             "https_proxy" => Some("https://secure:3129".to_owned()),
@@ -280,7 +282,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unknown_kind_of_proxy_is_refused() {
+    fn unknown_proxy_scheme_is_rejected() {
         let config = Proxy {
             address: ProxyAddress::Url {
                 proxy_url: config::Url::parse("ftp://proxy").unwrap(),

@@ -70,7 +70,7 @@ mod tests {
     }
 
     #[test]
-    fn credentials_stay_with_the_host_and_those_below_it() {
+    fn only_the_same_host_and_subdomains_are_trusted() {
         assert!(trusted("http://am.example.com:81", "http://AM.example.com"));
         assert!(trusted("http://a.example.com", "http://example.com"));
         assert!(!trusted("http://example.com", "http://a.example.com"));

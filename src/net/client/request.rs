@@ -7,7 +7,7 @@ use url::Url;
 use crate::model::Timestamp;
 
 /// How much of an answer is kept where the caller does not say.
-pub(super) const MAX_ANSWER: usize = 64 * 1024;
+pub(super) const DEFAULT_MAX_BODY_BYTES: usize = 64 * 1024;
 
 /// A request to send with an [`HttpClient`](super::HttpClient).
 #[derive(Debug, Clone)]
@@ -29,7 +29,7 @@ pub struct Request {
     /// open. True by default.
     pub opens: bool,
     /// Whether the status says all that counts: a body that breaks off or is late is no error then, and comes back empty.
-    pub status_suffices: bool,
+    pub body_is_optional: bool,
 }
 
 impl Request {
@@ -42,9 +42,9 @@ impl Request {
             headers: HeaderMap::new(),
             body: Bytes::new(),
             timeout,
-            max_answer: MAX_ANSWER,
+            max_answer: DEFAULT_MAX_BODY_BYTES,
             opens: true,
-            status_suffices: false,
+            body_is_optional: false,
         }
     }
 }

@@ -8,26 +8,26 @@ use rustls::pki_types::ServerName;
 
 use super::verify::Verifier;
 use crate::config::{Position, Secret, Source, TlsConfig};
-use crate::net::tls_versions::{self, Unsupported};
+use crate::net::tls_versions::{self, VersionError};
 use crate::net::{NetError, pem};
 
 /// The bytes that a client's TLS is made of. When one of the files changes, these compare unequal and the
 /// transport is made anew.
 #[derive(Clone, PartialEq, Eq, Default)]
-pub(in crate::net) struct Material {
+pub(in crate::net) struct TlsMaterial {
     ca: Option<Vec<u8>>,
     certificate: Option<(Vec<u8>, Vec<u8>)>,
 }
 
 /// A file of the TLS configuration that cannot be read.
 #[derive(Debug)]
-pub(in crate::net) struct Unreadable {
+pub(in crate::net) struct ReadError {
     pub(in crate::net) what: &'static str,
     pub(in crate::net) path: PathBuf,
     pub(in crate::net) source: io::Error,
 }
 
-impl Unreadable {
+impl ReadError {
     pub(super) fn at(self, position: &Position) -> NetError {
         NetError::File {
             position: position.clone(),
@@ -42,16 +42,16 @@ const CA: &str = "CA cert";
 const CERT: &str = "client cert";
 const KEY: &str = "client key";
 
-impl std::fmt::Debug for Material {
+impl std::fmt::Debug for TlsMaterial {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str("Material(<secret>)")
     }
 }
 
-impl Material {
+impl TlsMaterial {
     /// Reads what `config` names. Blocking: small files, called when a client is built and otherwise on a thread
     /// for blocking work.
-    pub(in crate::net) fn read(config: &TlsConfig) -> Result<Self, Unreadable> {
+    pub(in crate::net) fn read(config: &TlsConfig) -> Result<Self, ReadError> {
         let ca = config.ca.as_ref().map(|ca| read(CA, ca, |text| text.as_bytes())).transpose()?;
         let certificate = match &config.certificate {
             Some(pair) => {
@@ -69,11 +69,11 @@ fn read<T>(
     what: &'static str,
     source: &Source<T>,
     inline: impl Fn(&T) -> &[u8],
-) -> Result<Vec<u8>, Unreadable> {
+) -> Result<Vec<u8>, ReadError> {
     match source {
         Source::Inline(text) => Ok(inline(text).to_vec()),
         Source::File(path) => {
-            std::fs::read(path).map_err(|source| Unreadable { what, path: path.clone(), source })
+            std::fs::read(path).map_err(|source| ReadError { what, path: path.clone(), source })
         }
     }
 }
@@ -90,15 +90,15 @@ pub(super) fn has_files(config: &TlsConfig) -> bool {
 /// rustls' form of a `tls_config` with the material at hand.
 pub(in crate::net) fn client_config(
     config: &TlsConfig,
-    material: &Material,
+    material: &TlsMaterial,
     http2: bool,
 ) -> Result<ClientConfig, String> {
     let provider = Arc::new(default_provider());
     let versions = tls_versions::range(config.min_version, config.max_version).map_err(|error| match error {
-        Unsupported::Old(key, version) => {
+        VersionError::TooOld(key, version) => {
             format!("tls_config: {key} {version} is not supported: TLS 1.2 and 1.3 are; write TLS12 or TLS13")
         }
-        Unsupported::Crossed => "tls_config.max_version must be greater than or equal to tls_config.min_version if both are specified".to_owned(),
+        VersionError::MaxBelowMin => "tls_config.max_version must be greater than or equal to tls_config.min_version if both are specified".to_owned(),
     })?;
     let name = config.server_name.as_deref().map(server_name).transpose()?;
     let verifier = match (&material.ca, config.insecure_skip_verify) {
@@ -106,14 +106,14 @@ pub(in crate::net) fn client_config(
             let bad = |error| {
                 format!(
                     "unable to use specified CA cert {}: {error}",
-                    described(config.ca.as_ref())
+                    source_name(config.ca.as_ref())
                 )
             };
             let roots = pem::certificates(ca).map_err(bad)?;
-            let verifier = Verifier::given(Arc::clone(&provider), name, roots).map_err(bad)?;
-            if skip { Verifier::anybody(Arc::clone(&provider)) } else { verifier }
+            let verifier = Verifier::configured(Arc::clone(&provider), name, roots).map_err(bad)?;
+            if skip { Verifier::insecure(Arc::clone(&provider)) } else { verifier }
         }
-        (None, true) => Verifier::anybody(Arc::clone(&provider)),
+        (None, true) => Verifier::insecure(Arc::clone(&provider)),
         (None, false) => Verifier::system(Arc::clone(&provider), name),
     };
     let builder = ClientConfig::builder_with_provider(provider)
@@ -125,8 +125,8 @@ pub(in crate::net) fn client_config(
         None => builder.with_no_client_auth(),
         Some((cert, key)) => {
             let pair = config.certificate.as_ref();
-            let cert_name = described(pair.map(|pair| &pair.cert));
-            let key_name = described(pair.map(|pair| &pair.key));
+            let cert_name = source_name(pair.map(|pair| &pair.cert));
+            let key_name = source_name(pair.map(|pair| &pair.key));
             let chain = pem::certificates(cert).map_err(|error| {
                 format!("unable to use specified client cert ({cert_name}): {error}")
             })?;
@@ -155,7 +155,7 @@ pub(super) fn server_name(name: &str) -> Result<ServerName<'static>, String> {
 }
 
 /// The file of a source for messages; an inline value has no name.
-fn described<T>(source: Option<&Source<T>>) -> String {
+fn source_name<T>(source: Option<&Source<T>>) -> String {
     match source {
         Some(Source::File(path)) => Path::display(path).to_string(),
         Some(Source::Inline(_)) | None => "inline".to_owned(),

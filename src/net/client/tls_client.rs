@@ -8,7 +8,7 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
-use super::tls::{self, Material};
+use super::tls::{self, TlsMaterial};
 use crate::config::TlsConfig;
 use crate::net::NetError;
 
@@ -24,21 +24,21 @@ pub(in crate::net) struct TlsClient {
 
 #[derive(Debug)]
 struct Current {
-    material: Material,
+    material: TlsMaterial,
     client: Arc<ClientConfig>,
     /// The last fault of the files, so that it is logged once and not per connection.
-    fault: Option<String>,
+    last_error: Option<String>,
 }
 
 impl TlsClient {
     pub(in crate::net) fn new(config: &TlsConfig) -> Result<Self, NetError> {
         let setup = |message| NetError::Setup { position: config.position.clone(), message };
         let material =
-            Material::read(config).map_err(|unreadable| unreadable.at(&config.position))?;
+            TlsMaterial::read(config).map_err(|unreadable| unreadable.at(&config.position))?;
         let client = client_config(config, &material).map_err(setup)?;
         let server_name =
             config.server_name.as_deref().map(tls::server_name).transpose().map_err(setup)?;
-        let current = Mutex::new(Current { material, client, fault: None });
+        let current = Mutex::new(Current { material, client, last_error: None });
         Ok(Self { config: config.clone(), server_name, current })
     }
 
@@ -56,9 +56,9 @@ impl TlsClient {
 
     async fn current(&self) -> Arc<ClientConfig> {
         let config = self.config.clone();
-        let read = tokio::task::spawn_blocking(move || Material::read(&config)).await;
+        let read = tokio::task::spawn_blocking(move || TlsMaterial::read(&config)).await;
         let mut current = self.current.lock().unwrap_or_else(PoisonError::into_inner);
-        let fault = match read {
+        let last_error = match read {
             Ok(Ok(material)) if material == current.material => None,
             Ok(Ok(material)) => match client_config(&self.config, &material) {
                 Ok(client) => {
@@ -66,7 +66,7 @@ impl TlsClient {
                         component = "tls",
                         "TLS files changed: new connections use them"
                     );
-                    *current = Current { material, client, fault: None };
+                    *current = Current { material, client, last_error: None };
                     None
                 }
                 Err(error) => Some(error),
@@ -74,17 +74,17 @@ impl TlsClient {
             Ok(Err(unreadable)) => Some(unreadable.at(&self.config.position).to_string()),
             Err(error) => Some(error.to_string()),
         };
-        if current.fault != fault {
-            if let Some(error) = &fault {
+        if current.last_error != last_error {
+            if let Some(error) = &last_error {
                 tracing::error!(component = "tls", err = %error, "TLS files cannot be used, going on with the last good ones");
             }
-            current.fault = fault;
+            current.last_error = last_error;
         }
         Arc::clone(&current.client)
     }
 }
 
-fn client_config(config: &TlsConfig, material: &Material) -> Result<Arc<ClientConfig>, String> {
+fn client_config(config: &TlsConfig, material: &TlsMaterial) -> Result<Arc<ClientConfig>, String> {
     let mut client = tls::client_config(config, material, false)?;
     client.alpn_protocols.clear();
     Ok(Arc::new(client))

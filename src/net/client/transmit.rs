@@ -11,7 +11,7 @@ use super::request::Response;
 use super::transport::Transport;
 
 /// How much of an answer is read and thrown away to keep its connection; beyond it the connection is closed.
-const DISCARDED_MAX: usize = 1 << 20;
+const MAX_DISCARDED_BYTES: usize = 1 << 20;
 
 /// Sends one request over `transport`.
 pub(in crate::net) async fn transmit(
@@ -40,27 +40,32 @@ pub(in crate::net) async fn transmit(
 
 /// Reads an answer: `max` bytes are kept, the rest is passed over.
 pub(in crate::net) async fn read(
-    mut answer: reqwest::Response,
+    mut response: reqwest::Response,
     max: usize,
 ) -> Result<Response, SendError> {
-    let status = answer.status();
-    let headers = std::mem::take(answer.headers_mut());
+    let status = response.status();
+    let headers = std::mem::take(response.headers_mut());
     let mut body = BytesMut::new();
-    let mut beyond = 0_usize;
-    while beyond <= DISCARDED_MAX {
-        let Some(chunk) = answer.chunk().await.map_err(SendError::from_reqwest)? else { break };
+    let mut discarded = 0_usize;
+    while discarded <= MAX_DISCARDED_BYTES {
+        let Some(chunk) = response.chunk().await.map_err(SendError::from_reqwest)? else { break };
         let kept = chunk.len().min(max.saturating_sub(body.len()));
         body.extend_from_slice(chunk.get(..kept).unwrap_or_default());
-        beyond = beyond.saturating_add(chunk.len() - kept);
+        discarded = discarded.saturating_add(chunk.len() - kept);
     }
-    Ok(Response { status, headers, body: body.freeze(), truncated: beyond > 0 })
+    Ok(Response { status, headers, body: body.freeze(), truncated: discarded > 0 })
 }
 
 /// The same as [`read`], but without a body if that does not come whole and in time.
-pub(super) async fn read_within(answer: reqwest::Response, max: usize, time: Duration) -> Response {
-    let status = answer.status();
-    let whole = tokio::time::timeout(time, read(answer, max)).await.ok().and_then(Result::ok);
-    whole.unwrap_or_else(|| Response {
+pub(super) async fn read_within(
+    response: reqwest::Response,
+    max: usize,
+    timeout: Duration,
+) -> Response {
+    let status = response.status();
+    let complete =
+        tokio::time::timeout(timeout, read(response, max)).await.ok().and_then(Result::ok);
+    complete.unwrap_or_else(|| Response {
         status,
         headers: HeaderMap::new(),
         body: Bytes::new(),

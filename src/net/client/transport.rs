@@ -6,21 +6,21 @@ use std::time::Duration;
 use ::http::HeaderValue;
 use url::{Host, Url};
 
-use super::connect_guard::Opening;
-use super::dns::Lookup;
+use super::connect_guard::ConnectGuard;
+use super::dns::Resolver;
 use super::error::{SendError, describe};
 use super::proxy::ProxyRule;
-use super::tls::{self, Material};
+use super::tls::{self, TlsMaterial};
 use crate::config::{Proxy, TlsConfig};
 use crate::net::NetError;
 
 /// Transport constants of Prometheus (reference: prometheus/common `http_config.go`).
 const IDLE_TIMEOUT: Duration = Duration::from_secs(300);
 /// An HTTP/2 connection that is silent this long is pinged, and given up after [`PING_TIMEOUT`].
-const PING_AFTER: Duration = Duration::from_secs(60);
+const PING_INTERVAL: Duration = Duration::from_secs(60);
 const PING_TIMEOUT: Duration = Duration::from_secs(15);
 /// How many clients for single hosts a transport with a `server_name` keeps.
-const HOST_CLIENTS_MAX: usize = 256;
+const MAX_HOST_CLIENTS: usize = 256;
 
 /// Connections with one TLS and proxy setting. Holds the reqwest client for the current content of the
 /// certificate files and makes a new one when the content changes; the old one's idle connections then close.
@@ -37,7 +37,7 @@ pub(in crate::net) struct Transport {
 
 #[derive(Debug)]
 struct Current {
-    material: Material,
+    material: TlsMaterial,
     rustls: rustls::ClientConfig,
     client: reqwest::Client,
     /// With a `server_name` that SNI must carry: a client for each host dialled under that name.
@@ -71,7 +71,7 @@ impl Transport {
             .transpose()
             .map_err(setup)?
             .map(Arc::new);
-        let material = Material::read(tls).map_err(|unreadable| unreadable.at(&tls.position))?;
+        let material = TlsMaterial::read(tls).map_err(|unreadable| unreadable.at(&tls.position))?;
         let current = Current::new(tls, material, http2, proxy.as_ref(), unix_socket.as_ref())
             .map_err(setup)?;
         let has_files = tls::has_files(tls);
@@ -91,7 +91,7 @@ impl Transport {
             self.refresh().await?;
         }
         let mut current = self.current.lock().unwrap_or_else(PoisonError::into_inner);
-        match self.dialled_under_another_name(url) {
+        match self.sni_override(url) {
             None => Ok(Route { client: current.client.clone(), url: url.clone(), host: None }),
             Some((host, name)) => {
                 let renamed = with_host(url, &name)
@@ -107,7 +107,7 @@ impl Transport {
     /// SNI carries the host of the URL. For it to carry `server_name` the request goes to that name, which a
     /// resolver of its own maps to the real host. A proxy would see the name, so there only the verification uses
     /// it; the same with an IP address, which SNI never carries.
-    fn dialled_under_another_name(&self, url: &Url) -> Option<(String, String)> {
+    fn sni_override(&self, url: &Url) -> Option<(String, String)> {
         let name = self.tls.server_name.as_deref()?;
         let host = url.host_str()?;
         let direct = self.unix_socket.is_none()
@@ -119,7 +119,7 @@ impl Transport {
 
     async fn refresh(&self) -> Result<(), SendError> {
         let tls = self.tls.clone();
-        let read = tokio::task::spawn_blocking(move || Material::read(&tls)).await;
+        let read = tokio::task::spawn_blocking(move || TlsMaterial::read(&tls)).await;
         let material =
             read.map_err(|error| SendError::Request(error.to_string()))?.map_err(|file| {
                 SendError::AuthFile { what: file.what, path: file.path, source: file.source }
@@ -145,7 +145,7 @@ impl Transport {
 impl Current {
     fn new(
         tls: &TlsConfig,
-        material: Material,
+        material: TlsMaterial,
         http2: bool,
         proxy: Option<&Arc<ProxyRule>>,
         unix_socket: Option<&PathBuf>,
@@ -168,11 +168,11 @@ impl Current {
         if let Some(client) = self.by_host.get(host) {
             return Ok(client.clone());
         }
-        if self.by_host.len() >= HOST_CLIENTS_MAX {
+        if self.by_host.len() >= MAX_HOST_CLIENTS {
             self.by_host.clear();
         }
         let client = builder(self.rustls.clone(), http2)
-            .dns_resolver(Arc::new(Lookup::of(host.trim_matches(['[', ']']))))
+            .dns_resolver(Arc::new(Resolver::pinned_to(host.trim_matches(['[', ']']))))
             .build()
             .map_err(|error| SendError::Request(describe(&error)))?;
         self.by_host.insert(host.to_owned(), client.clone());
@@ -194,10 +194,10 @@ fn builder(rustls: rustls::ClientConfig, http2: bool) -> reqwest::ClientBuilder 
         .http1_allow_obsolete_multiline_headers_in_responses(true)
         .http1_allow_spaces_after_header_name_in_responses(true)
         .http1_ignore_invalid_headers_in_responses(true)
-        .dns_resolver(Arc::new(Lookup::default()))
-        .connector_layer(Opening);
+        .dns_resolver(Arc::new(Resolver::default()))
+        .connector_layer(ConnectGuard);
     if http2 {
-        builder.http2_keep_alive_interval(PING_AFTER).http2_keep_alive_timeout(PING_TIMEOUT)
+        builder.http2_keep_alive_interval(PING_INTERVAL).http2_keep_alive_timeout(PING_TIMEOUT)
     } else {
         builder.http1_only()
     }

@@ -19,9 +19,9 @@ pub(super) struct Verifier {
 #[derive(Debug)]
 enum Trust {
     /// `insecure_skip_verify`.
-    Anybody,
+    Insecure,
     /// Exactly the configured certificates.
-    Given { verifier: Arc<WebPkiServerVerifier>, roots: Vec<CertificateDer<'static>> },
+    Configured { verifier: Arc<WebPkiServerVerifier>, roots: Vec<CertificateDer<'static>> },
     /// The system's, loaded when the first handshake needs them: a client of plain HTTP never pays for them.
     System,
 }
@@ -30,15 +30,15 @@ enum Trust {
 static SYSTEM: OnceLock<Result<rustls_platform_verifier::Verifier, String>> = OnceLock::new();
 
 impl Verifier {
-    pub(super) fn anybody(provider: Arc<CryptoProvider>) -> Self {
-        Self { trust: Trust::Anybody, name: None, provider }
+    pub(super) fn insecure(provider: Arc<CryptoProvider>) -> Self {
+        Self { trust: Trust::Insecure, name: None, provider }
     }
 
     pub(super) fn system(provider: Arc<CryptoProvider>, name: Option<ServerName<'static>>) -> Self {
         Self { trust: Trust::System, name, provider }
     }
 
-    pub(super) fn given(
+    pub(super) fn configured(
         provider: Arc<CryptoProvider>,
         name: Option<ServerName<'static>>,
         certificates: Vec<CertificateDer<'static>>,
@@ -51,7 +51,7 @@ impl Verifier {
             WebPkiServerVerifier::builder_with_provider(Arc::new(roots), Arc::clone(&provider))
                 .build()
                 .map_err(|error| error.to_string())?;
-        Ok(Self { trust: Trust::Given { verifier, roots: certificates }, name, provider })
+        Ok(Self { trust: Trust::Configured { verifier, roots: certificates }, name, provider })
     }
 
     fn system_roots(&self) -> Result<&'static rustls_platform_verifier::Verifier, Error> {
@@ -76,11 +76,11 @@ impl ServerCertVerifier for Verifier {
     ) -> Result<ServerCertVerified, Error> {
         let name = self.name.as_ref().unwrap_or(dialled);
         match &self.trust {
-            Trust::Anybody => Ok(ServerCertVerified::assertion()),
+            Trust::Insecure => Ok(ServerCertVerified::assertion()),
             Trust::System => {
                 self.system_roots()?.verify_server_cert(end_entity, intermediates, name, ocsp, now)
             }
-            Trust::Given { verifier, roots } => {
+            Trust::Configured { verifier, roots } => {
                 let verified =
                     verifier.verify_server_cert(end_entity, intermediates, name, ocsp, now);
                 match verified {

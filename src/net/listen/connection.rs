@@ -8,7 +8,7 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::{TcpStream, UnixStream};
 use tokio_rustls::server::TlsStream;
 
-use super::limit::{Activity, Place};
+use super::limit::{Activity, Slot};
 
 /// Who is at the other end of a [`Connection`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -42,7 +42,7 @@ impl fmt::Display for Peer {
 pub struct Connection {
     pub(in crate::net) stream: Stream,
     pub(in crate::net) peer: Peer,
-    pub(in crate::net) place: Place,
+    pub(in crate::net) slot: Slot,
 }
 
 /// The transports below HTTP.
@@ -63,7 +63,7 @@ impl Connection {
     /// Where to tell what happens on it.
     #[must_use]
     pub fn activity(&self) -> Activity {
-        self.place.activity()
+        self.slot.activity()
     }
 
     /// Waits until the client sends something. Until then it is the first to give way.
@@ -73,7 +73,7 @@ impl Connection {
             Stream::Unix(stream) => stream.readable().await?,
             Stream::Tls(_) => {}
         }
-        self.place.first_bytes();
+        self.slot.first_bytes();
         Ok(())
     }
 

@@ -13,21 +13,21 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 
 /// A request that takes longer has no client any more that waits for it.
-const LONGEST_WORK: Duration = Duration::from_secs(10);
+const MAX_HANDLING_TIME: Duration = Duration::from_secs(10);
 
 /// Where no place has become free by itself for so long, others have to make room: a crowd is served quickly. From then on
 /// they make it at once, until nobody has had to for a while.
-const PATIENCE: Duration = Duration::from_millis(50);
-const SIEGE: Duration = Duration::from_secs(10);
+const EVICTION_DELAY: Duration = Duration::from_millis(50);
+const OVERLOAD_WINDOW: Duration = Duration::from_secs(10);
 
 /// Who has kept us waiting for less is no slower than a good client on a long line: for its first byte, which comes right
 /// behind the connection, for its first request, and for another.
-const MUTE: Duration = Duration::from_millis(40);
-const SILENT: Duration = Duration::from_millis(250);
-const TARDY: Duration = Duration::from_secs(1);
+const FIRST_BYTE_GRACE: Duration = Duration::from_millis(40);
+const FIRST_REQUEST_GRACE: Duration = Duration::from_millis(250);
+const IDLE_GRACE: Duration = Duration::from_secs(1);
 
 /// What is to give way has so long to show a request that is on its way.
-const LAST_CHANCE: Duration = Duration::from_millis(5);
+const EVICTION_GRACE: Duration = Duration::from_millis(5);
 
 /// How often at most the log says that the limit is reached.
 const WARNING_INTERVAL: Duration = Duration::from_secs(600);
@@ -38,7 +38,7 @@ pub struct ConnectionLimit(Arc<Shared>);
 
 #[derive(Debug)]
 struct Shared {
-    most: usize,
+    max: usize,
     /// Held for a look or a change.
     state: Mutex<State>,
 }
@@ -46,12 +46,12 @@ struct Shared {
 #[derive(Debug, Default)]
 struct State {
     /// In the order in which they came.
-    connections: BTreeMap<u64, Open>,
+    connections: BTreeMap<u64, ConnectionState>,
     listeners: Vec<Share>,
     next: u64,
     /// When connections last had to make room.
-    displaced: Option<Instant>,
-    warned: Option<Instant>,
+    last_eviction: Option<Instant>,
+    last_warning: Option<Instant>,
 }
 
 /// A listener's part.
@@ -63,21 +63,21 @@ struct Share {
 }
 
 #[derive(Debug)]
-struct Open {
+struct ConnectionState {
     listener: usize,
     /// How many of its requests have arrived whole and are not answered yet.
-    working: usize,
-    heard: Heard,
+    active_requests: usize,
+    received: Received,
     /// When it last did something: came, sent the head or the end of a request, was answered.
-    since: Instant,
+    last_activity: Instant,
     /// It is to give way if nothing has happened on it since this time.
-    unwanted: Option<Instant>,
+    evict_if_idle_since: Option<Instant>,
     wake: Arc<Notify>,
 }
 
 /// What has come over a connection so far.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Heard {
+enum Received {
     Nothing,
     Bytes,
     Request,
@@ -87,7 +87,7 @@ impl ConnectionLimit {
     /// At most `connections` at once (`--web.max-connections`).
     #[must_use]
     pub fn new(connections: usize) -> Self {
-        Self(Arc::new(Shared { most: connections.max(1), state: Mutex::default() }))
+        Self(Arc::new(Shared { max: connections.max(1), state: Mutex::default() }))
     }
 
     /// The part of one more listener.
@@ -105,9 +105,9 @@ impl Shared {
     }
 
     /// Changes what is known of a connection; what has left already is not there any more.
-    fn change(&self, id: u64, change: impl FnOnce(&mut Open)) {
+    fn change(&self, id: u64, change: impl FnOnce(&mut ConnectionState)) {
         if let Some(open) = self.lock().connections.get_mut(&id) {
-            open.since = Instant::now();
+            open.last_activity = Instant::now();
             change(open);
         }
     }
@@ -115,36 +115,37 @@ impl Shared {
 
 impl State {
     /// What each listener has to itself.
-    fn reserved(&self, most: usize) -> usize {
-        most / (4 * self.listeners.len().max(1))
+    fn reserved(&self, max: usize) -> usize {
+        max / (4 * self.listeners.len().max(1))
     }
 
-    fn has_room(&self, listener: usize, most: usize) -> bool {
-        let reserved = self.reserved(most);
-        let beyond: usize =
+    fn has_capacity(&self, listener: usize, max: usize) -> bool {
+        let reserved = self.reserved(max);
+        let shared_in_use: usize =
             self.listeners.iter().map(|share| share.open.saturating_sub(reserved)).sum();
-        self.listeners[listener].open < reserved || beyond < most - reserved * self.listeners.len()
+        self.listeners[listener].open < reserved
+            || shared_in_use < max - reserved * self.listeners.len()
     }
 
     /// Tells the connections that have kept us waiting the longest to give way, some at once. Those of listeners that have
     /// no more than their own part stay.
-    fn displace(&mut self, most: usize, now: Instant) {
-        self.displaced = Some(now);
-        let reserved = self.reserved(most);
+    fn evict(&mut self, max: usize, now: Instant) {
+        self.last_eviction = Some(now);
+        let reserved = self.reserved(max);
         let crowded: Vec<bool> = self.listeners.iter().map(|share| share.open > reserved).collect();
         let candidates = self.connections.values_mut().filter(|open| {
-            let allowed = match (open.working, open.heard) {
-                (0, Heard::Nothing) => MUTE,
-                (0, Heard::Bytes) => SILENT,
-                (0, Heard::Request) => TARDY,
-                _ => LONGEST_WORK,
+            let allowed = match (open.active_requests, open.received) {
+                (0, Received::Nothing) => FIRST_BYTE_GRACE,
+                (0, Received::Bytes) => FIRST_REQUEST_GRACE,
+                (0, Received::Request) => IDLE_GRACE,
+                _ => MAX_HANDLING_TIME,
             };
-            crowded[open.listener] && now.duration_since(open.since) > allowed
+            crowded[open.listener] && now.duration_since(open.last_activity) > allowed
         });
         let mut candidates: Vec<_> = candidates.collect();
-        candidates.sort_unstable_by_key(|open| (open.working > 0, open.since));
-        for open in candidates.into_iter().take((most / 16).max(1)) {
-            open.unwanted = Some(open.since);
+        candidates.sort_unstable_by_key(|open| (open.active_requests > 0, open.last_activity));
+        for open in candidates.into_iter().take((max / 16).max(1)) {
+            open.evict_if_idle_since = Some(open.last_activity);
             open.wake.notify_one();
         }
     }
@@ -160,31 +161,36 @@ pub(super) struct ListenerShare {
 
 impl ListenerShare {
     /// A place for one more connection. Waits for one while the limit is reached.
-    pub(super) async fn enter(&self, address: &str) -> Place {
+    pub(super) async fn acquire(&self, address: &str) -> Slot {
         let mut has_waited = false;
         loop {
-            if let Some(place) = self.try_enter(address, has_waited) {
-                return place;
+            if let Some(slot) = self.try_acquire(address, has_waited) {
+                return slot;
             }
-            has_waited = tokio::time::timeout(PATIENCE, self.freed.notified()).await.is_err();
+            has_waited = tokio::time::timeout(EVICTION_DELAY, self.freed.notified()).await.is_err();
         }
     }
 
-    fn try_enter(&self, address: &str, displaces: bool) -> Option<Place> {
+    fn try_acquire(&self, address: &str, may_evict: bool) -> Option<Slot> {
         let now = Instant::now();
-        let most = self.shared.most;
+        let max = self.shared.max;
         let mut state = self.shared.lock();
-        if !state.has_room(self.listener, most) {
-            if !displaces && state.displaced.is_none_or(|at| now.duration_since(at) > SIEGE) {
+        if !state.has_capacity(self.listener, max) {
+            if !may_evict
+                && state.last_eviction.is_none_or(|at| now.duration_since(at) > OVERLOAD_WINDOW)
+            {
                 return None;
             }
-            state.displace(most, now);
-            if state.warned.is_none_or(|warned| now.duration_since(warned) > WARNING_INTERVAL) {
-                state.warned = Some(now);
+            state.evict(max, now);
+            if state
+                .last_warning
+                .is_none_or(|last_warning| now.duration_since(last_warning) > WARNING_INTERVAL)
+            {
+                state.last_warning = Some(now);
                 tracing::warn!(
                     component = "web",
                     address,
-                    limit = most,
+                    limit = max,
                     "As many connections as may be open: those that keep us waiting the longest are closed for new ones"
                 );
             }
@@ -194,26 +200,26 @@ impl ListenerShare {
         state.next += 1;
         state.listeners[self.listener].open += 1;
         let wake = Arc::<Notify>::default();
-        let open = Open {
+        let open = ConnectionState {
             listener: self.listener,
-            working: 0,
-            heard: Heard::Nothing,
-            since: now,
-            unwanted: None,
+            active_requests: 0,
+            received: Received::Nothing,
+            last_activity: now,
+            evict_if_idle_since: None,
             wake: Arc::clone(&wake),
         };
         state.connections.insert(id, open);
-        Some(Place(Activity { shared: Arc::clone(&self.shared), id, wake }))
+        Some(Slot(Activity { shared: Arc::clone(&self.shared), id, wake }))
     }
 }
 
 /// The place of a connection, free again when this is dropped.
 #[derive(Debug)]
-pub(in crate::net) struct Place(Activity);
+pub(in crate::net) struct Slot(Activity);
 
-impl Place {
+impl Slot {
     pub(super) fn first_bytes(&self) {
-        self.0.shared.change(self.0.id, |open| open.heard = Heard::Bytes);
+        self.0.shared.change(self.0.id, |open| open.received = Received::Bytes);
     }
 
     pub(super) fn activity(&self) -> Activity {
@@ -221,7 +227,7 @@ impl Place {
     }
 }
 
-impl Drop for Place {
+impl Drop for Slot {
     fn drop(&mut self) {
         let mut state = self.0.shared.lock();
         if let Some(open) = state.connections.remove(&self.0.id) {
@@ -245,8 +251,8 @@ impl Activity {
     /// The head of a request is there. The request lasts until what this gives is dropped.
     #[must_use]
     pub fn request(&self) -> Arc<Exchange> {
-        self.shared.change(self.id, |open| open.heard = Heard::Request);
-        Arc::new(Exchange { activity: self.clone(), is_whole: AtomicBool::new(false) })
+        self.shared.change(self.id, |open| open.received = Received::Request);
+        Arc::new(Exchange { activity: self.clone(), is_complete: AtomicBool::new(false) })
     }
 
     /// Whether a request has come at all.
@@ -256,22 +262,25 @@ impl Activity {
             .lock()
             .connections
             .get(&self.id)
-            .is_some_and(|open| open.heard == Heard::Request)
+            .is_some_and(|open| open.received == Received::Request)
     }
 
     /// Whether so many connections are open that none should be kept for later.
     #[must_use]
     pub fn is_crowded(&self) -> bool {
-        self.shared.lock().connections.len() > self.shared.most / 4 * 3
+        self.shared.lock().connections.len() > self.shared.max / 4 * 3
     }
 
     /// Returns when the connection has to give way to another.
     pub async fn displaced(&self) {
         loop {
             self.wake.notified().await;
-            tokio::time::sleep(LAST_CHANCE).await;
+            tokio::time::sleep(EVICTION_GRACE).await;
             let state = self.shared.lock();
-            if state.connections.get(&self.id).is_none_or(|open| open.unwanted == Some(open.since))
+            if state
+                .connections
+                .get(&self.id)
+                .is_none_or(|open| open.evict_if_idle_since == Some(open.last_activity))
             {
                 return;
             }
@@ -283,21 +292,21 @@ impl Activity {
 #[derive(Debug)]
 pub struct Exchange {
     activity: Activity,
-    is_whole: AtomicBool,
+    is_complete: AtomicBool,
 }
 
 impl Exchange {
     /// The request is there as a whole: from now on the client waits for us.
     pub fn is_whole(&self) {
-        if !self.is_whole.swap(true, Ordering::Relaxed) {
-            self.activity.shared.change(self.activity.id, |open| open.working += 1);
+        if !self.is_complete.swap(true, Ordering::Relaxed) {
+            self.activity.shared.change(self.activity.id, |open| open.active_requests += 1);
         }
     }
 }
 
 impl Drop for Exchange {
     fn drop(&mut self) {
-        let worked = usize::from(*self.is_whole.get_mut());
-        self.activity.shared.change(self.activity.id, |open| open.working -= worked);
+        let was_active = usize::from(*self.is_complete.get_mut());
+        self.activity.shared.change(self.activity.id, |open| open.active_requests -= was_active);
     }
 }

@@ -99,9 +99,9 @@ impl Listener {
     pub async fn accept(&mut self) -> Connection {
         loop {
             if self.accepted.is_some() {
-                let place = self.share.enter(&self.address).await;
+                let slot = self.share.acquire(&self.address).await;
                 if let Some((stream, peer)) = self.accepted.take() {
-                    return Connection { stream, peer, place };
+                    return Connection { stream, peer, slot };
                 }
             }
             self.accepted = Some(self.next().await);
@@ -123,12 +123,12 @@ impl Listener {
                         io::ErrorKind::ConnectionAborted | io::ErrorKind::ConnectionReset
                     ) => {}
                 Err(error) => {
-                    let pause = ACCEPT_BACKOFF
+                    let backoff = ACCEPT_BACKOFF
                         .saturating_mul(2_u32.saturating_pow(self.failures))
                         .min(ACCEPT_BACKOFF_MAX);
                     self.failures = self.failures.saturating_add(1);
-                    tracing::warn!(address = %self.address, err = %error, retry_in = ?pause, "Accept failed");
-                    tokio::time::sleep(pause).await;
+                    tracing::warn!(address = %self.address, err = %error, retry_in = ?backoff, "Accept failed");
+                    tokio::time::sleep(backoff).await;
                 }
             }
         }

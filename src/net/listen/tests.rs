@@ -54,7 +54,7 @@ fn groups_by_name() {
 }
 
 #[tokio::test]
-async fn tcp_knows_the_peer() {
+async fn tcp_reports_the_peer_address() {
     let mut listener = bind("127.0.0.1:0").await.unwrap();
     let client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
     let connection = listener.accept().await;
@@ -63,14 +63,14 @@ async fn tcp_knows_the_peer() {
 }
 
 #[tokio::test]
-async fn a_crowd_waits_until_we_come_to_it() {
+async fn the_backlog_holds_a_burst_of_connections() {
     let listener = bind("127.0.0.1:0").await.unwrap();
-    let most = std::fs::read_to_string("/proc/sys/net/core/somaxconn").unwrap();
-    let mut crowd = Vec::new();
-    for _ in 0..most.trim().parse().unwrap_or(300).min(300) {
+    let somaxconn = std::fs::read_to_string("/proc/sys/net/core/somaxconn").unwrap();
+    let mut connections = Vec::new();
+    for _ in 0..somaxconn.trim().parse().unwrap_or(300).min(300) {
         let connection = TcpStream::connect(listener.local_addr().unwrap());
         // The kernel tries a lost one again after a second, and then ever more rarely.
-        crowd.push(
+        connections.push(
             tokio::time::timeout(Duration::from_secs(10), connection).await.unwrap().unwrap(),
         );
     }
@@ -95,7 +95,7 @@ async fn the_limit_holds_further_connections_back() {
 }
 
 #[tokio::test]
-async fn unix_knows_who_connects_and_cleans_up() {
+async fn unix_reports_peer_credentials_and_removes_the_socket() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("t.sock");
     let options = SocketOptions { mode: 0o600, group: None };
@@ -124,13 +124,13 @@ async fn a_stale_socket_is_replaced_and_a_live_one_is_not() {
         format!("cannot listen on {address}: another process is listening there")
     );
     // Neither the knock nor the refusal has harmed the live one.
-    let _knock = live.accept().await;
+    let _probe = live.accept().await;
     let _client = UnixStream::connect(&path).await.unwrap();
     let _connection = live.accept().await;
 }
 
 #[tokio::test]
-async fn what_is_no_socket_is_left_alone() {
+async fn a_regular_file_is_not_replaced() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("precious");
     std::fs::write(&path, "data").unwrap();
@@ -140,7 +140,7 @@ async fn what_is_no_socket_is_left_alone() {
 }
 
 #[tokio::test]
-async fn a_socket_put_in_our_place_stays() {
+async fn a_replaced_socket_file_is_not_removed() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("t.sock");
     let ours = bind(&format!("unix:{}", path.display())).await.unwrap();

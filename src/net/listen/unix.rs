@@ -11,7 +11,7 @@ use crate::net::NetError;
 
 /// How long a process behind an existing socket file has to take a connection before the file counts as live
 /// anyway: a full backlog is a busy process, not a dead one.
-const PROBE: Duration = Duration::from_secs(1);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Who may connect to a Unix socket: connecting needs write permission on its file.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -55,10 +55,10 @@ pub(super) async fn bind(
 ) -> Result<(UnixListener, SocketFile), NetError> {
     let failed = |source| NetError::Listen { address: format!("unix:{}", path.display()), source };
     let group = options.group.as_deref().map(group_id).transpose()?;
-    clear(path).await?;
+    remove_stale(path).await?;
     let listener = UnixListener::bind(path).map_err(failed)?;
-    let made = fs::symlink_metadata(path).map_err(failed)?;
-    let file = SocketFile { path: path.to_owned(), device: made.dev(), inode: made.ino() };
+    let metadata = fs::symlink_metadata(path).map_err(failed)?;
+    let file = SocketFile { path: path.to_owned(), device: metadata.dev(), inode: metadata.ino() };
     // The mode comes last: until the group is set nobody new may connect.
     if group.is_some() {
         chown(path, None, group).map_err(failed)?;
@@ -68,7 +68,7 @@ pub(super) async fn bind(
 }
 
 /// Removes a stale socket file; a live one, or a file that is no socket, is an error.
-async fn clear(path: &Path) -> Result<(), NetError> {
+async fn remove_stale(path: &Path) -> Result<(), NetError> {
     let failed = |source| NetError::Listen { address: format!("unix:{}", path.display()), source };
     match fs::symlink_metadata(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
@@ -78,7 +78,7 @@ async fn clear(path: &Path) -> Result<(), NetError> {
         }
         Ok(_) => {}
     }
-    match timeout(PROBE, UnixStream::connect(path)).await {
+    match timeout(PROBE_TIMEOUT, UnixStream::connect(path)).await {
         Ok(Err(error)) if error.kind() == io::ErrorKind::ConnectionRefused => {
             tracing::info!(file = %path.display(), "Replacing the socket file of a process that is gone");
             fs::remove_file(path).map_err(failed)

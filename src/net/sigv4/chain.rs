@@ -8,7 +8,7 @@ use crate::config::{Secret, SigV4Config};
 
 /// Where keys come from, settled when a client is built.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Origin {
+pub(super) enum CredentialSource {
     /// Keys at hand.
     Fixed(Credentials),
     /// Keys that STS hands out for a token in a file.
@@ -22,7 +22,10 @@ pub(super) enum Origin {
 /// # Errors
 ///
 /// What is missing and where it was looked for.
-pub(super) fn resolve(config: &SigV4Config, env: Env<'_>) -> Result<(String, Origin), String> {
+pub(super) fn resolve(
+    config: &SigV4Config,
+    env: Env<'_>,
+) -> Result<(String, CredentialSource), String> {
     let env = |name: &str| env(name).filter(|value| !value.is_empty());
     let files = SharedFiles::locate(&env);
     let chosen = config.profile.clone().or_else(|| env("AWS_PROFILE"));
@@ -39,11 +42,11 @@ pub(super) fn resolve(config: &SigV4Config, env: Env<'_>) -> Result<(String, Ori
         let secret_key = keys.secret_key.clone();
         return Ok((
             region,
-            Origin::Fixed(Credentials { access_key, secret_key, session_token: None }),
+            CredentialSource::Fixed(Credentials { access_key, secret_key, session_token: None }),
         ));
     }
     if config.profile.is_some() {
-        return Ok((region, Origin::Fixed(files.credentials(&profile)?)));
+        return Ok((region, CredentialSource::Fixed(files.credentials(&profile)?)));
     }
     let first = |names: [&str; 2]| names.iter().find_map(|name| env(name));
     let access_key = first(["AWS_ACCESS_KEY_ID", "AWS_ACCESS_KEY"]);
@@ -51,7 +54,10 @@ pub(super) fn resolve(config: &SigV4Config, env: Env<'_>) -> Result<(String, Ori
     if let (Some(access_key), Some(secret_key)) = (access_key, secret_key) {
         let session_token = env("AWS_SESSION_TOKEN").map(|token| Secret::new(&token));
         let secret_key = Secret::new(&secret_key);
-        return Ok((region, Origin::Fixed(Credentials { access_key, secret_key, session_token })));
+        return Ok((
+            region,
+            CredentialSource::Fixed(Credentials { access_key, secret_key, session_token }),
+        ));
     }
     if let (Some(token_file), Some(role_arn)) =
         (env("AWS_WEB_IDENTITY_TOKEN_FILE"), env("AWS_ROLE_ARN"))
@@ -59,11 +65,15 @@ pub(super) fn resolve(config: &SigV4Config, env: Env<'_>) -> Result<(String, Ori
         let session = env("AWS_ROLE_SESSION_NAME").unwrap_or_else(|| "tocsin".to_owned());
         return Ok((
             region,
-            Origin::WebIdentity { token_file: PathBuf::from(token_file), role_arn, session },
+            CredentialSource::WebIdentity {
+                token_file: PathBuf::from(token_file),
+                role_arn,
+                session,
+            },
         ));
     }
     let missing = match files.credentials(&profile) {
-        Ok(credentials) => return Ok((region, Origin::Fixed(credentials))),
+        Ok(credentials) => return Ok((region, CredentialSource::Fixed(credentials))),
         Err(error) if chosen.is_some() => return Err(error),
         Err(_) => format!(
             "could not get SigV4 credentials: none in sigv4 (access_key, profile), in AWS_ACCESS_KEY_ID and \
@@ -72,7 +82,9 @@ pub(super) fn resolve(config: &SigV4Config, env: Env<'_>) -> Result<(String, Ori
             files.credentials.display()
         ),
     };
-    Metadata::locate(&env)?.map(|metadata| (region, Origin::Metadata(metadata))).ok_or(missing)
+    Metadata::locate(&env)?
+        .map(|metadata| (region, CredentialSource::Metadata(metadata)))
+        .ok_or(missing)
 }
 
 /// The files that the AWS tools share.
@@ -108,13 +120,13 @@ impl SharedFiles {
 
     fn credentials(&self, name: &str) -> Result<Credentials, String> {
         let mut profile = self.profile(name)?;
-        let place = format!(
+        let location = format!(
             "profile {name:?} of {} and {}",
             self.credentials.display(),
             self.config.display()
         );
         if profile.is_empty() {
-            return Err(format!("failed to get shared config profile: {place} does not exist"));
+            return Err(format!("failed to get shared config profile: {location} does not exist"));
         }
         if let (Some(access_key), Some(secret_key)) =
             (profile.remove("aws_access_key_id"), profile.remove("aws_secret_access_key"))
@@ -136,9 +148,9 @@ impl SharedFiles {
         ];
         match unsupported.iter().find(|key| profile.contains_key(**key)) {
             Some(key) => Err(format!(
-                "{place} uses {key}, which is not supported: write role_arn into sigv4, or keys into the profile"
+                "{location} uses {key}, which is not supported: write role_arn into sigv4, or keys into the profile"
             )),
-            None => Err(format!("{place} has no aws_access_key_id and aws_secret_access_key")),
+            None => Err(format!("{location} has no aws_access_key_id and aws_secret_access_key")),
         }
     }
 }

@@ -18,7 +18,7 @@ use crate::net::client::{Transport, credentials, read, transmit};
 /// The service answers at once, or there is none: outside of Amazon's network nobody answers at all.
 const TIMEOUT: Duration = Duration::from_secs(3);
 /// The largest answer that is read.
-const MAX_ANSWER: usize = 64 * 1024;
+const MAX_RESPONSE_BYTES: usize = 64 * 1024;
 
 /// Who hands out the keys.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -32,7 +32,7 @@ pub(super) enum Metadata {
 /// What both services answer.
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
-struct HandedOut {
+struct CredentialsResponse {
     access_key_id: String,
     secret_access_key: String,
     token: String,
@@ -71,12 +71,12 @@ impl Metadata {
     }
 
     /// Asks for keys; gives how long they may be used too.
-    pub(super) async fn ask(
+    pub(super) async fn fetch(
         &self,
         transport: &Transport,
         now: Timestamp,
     ) -> Result<(Credentials, Option<Duration>), String> {
-        let asked = async {
+        let request = async {
             match self {
                 Self::Container { url, authorization } => {
                     let mut headers = HeaderMap::new();
@@ -93,12 +93,12 @@ impl Metadata {
                 Self::Instance { endpoint } => instance(transport, endpoint).await,
             }
         };
-        let answer = tokio::time::timeout(TIMEOUT, asked).await;
-        let answer = answer.unwrap_or_else(|_elapsed| Err("no answer".to_owned()));
-        let answer = answer.map_err(|error| {
+        let response = tokio::time::timeout(TIMEOUT, request).await;
+        let response = response.unwrap_or_else(|_elapsed| Err("no answer".to_owned()));
+        let response = response.map_err(|error| {
             format!("could not get SigV4 credentials: none are configured, and the metadata service at {}: {error}", self.url())
         })?;
-        let keys: HandedOut = serde_json::from_slice(&answer).map_err(|_error| {
+        let keys: CredentialsResponse = serde_json::from_slice(&response).map_err(|_error| {
             format!("the metadata service at {} sent no credentials", self.url())
         })?;
         let credentials = Credentials {
@@ -138,13 +138,13 @@ async fn get(
     url: &Url,
     headers: HeaderMap,
 ) -> Result<Bytes, String> {
-    let answer = transmit(transport, &method, url, headers, Bytes::new()).await;
-    let answer = read(answer.map_err(|error| error.to_string())?, MAX_ANSWER).await;
-    let answer = answer.map_err(|error| error.to_string())?;
-    if answer.status.is_success() {
-        Ok(answer.body)
+    let response = transmit(transport, &method, url, headers, Bytes::new()).await;
+    let response = read(response.map_err(|error| error.to_string())?, MAX_RESPONSE_BYTES).await;
+    let response = response.map_err(|error| error.to_string())?;
+    if response.status.is_success() {
+        Ok(response.body)
     } else {
-        Err(format!("answered {}", answer.status_text()))
+        Err(format!("answered {}", response.status_text()))
     }
 }
 

@@ -18,7 +18,7 @@ pub(in crate::net) struct Credentials {
 }
 
 /// Headers that are never signed: proxies rewrite them, or they are the signature itself.
-const UNSIGNED: [&str; 7] = [
+const UNSIGNED_HEADERS: [&str; 7] = [
     "authorization",
     "user-agent",
     "x-amzn-trace-id",
@@ -33,7 +33,7 @@ const UNSIGNED: [&str; 7] = [
     clippy::too_many_arguments,
     reason = "the parts of a request, its scope and its time: no two belong together"
 )]
-pub(super) fn headers_signed(
+pub(super) fn signed_headers(
     credentials: &Credentials,
     region: &str,
     service: &str,
@@ -157,20 +157,26 @@ fn push_encoded(text: &mut String, byte: u8, plain: bool) {
 }
 
 fn canonical_headers(headers: &HeaderMap) -> (String, String) {
-    let mut names: Vec<&str> =
-        headers.keys().map(|name| name.as_str()).filter(|name| !UNSIGNED.contains(name)).collect();
+    let mut names: Vec<&str> = headers
+        .keys()
+        .map(|name| name.as_str())
+        .filter(|name| !UNSIGNED_HEADERS.contains(name))
+        .collect();
     names.sort_unstable();
     let mut lines = String::new();
     for name in &names {
-        let values: Vec<String> =
-            headers.get_all(*name).iter().map(|value| squeezed(value.as_bytes())).collect();
+        let values: Vec<String> = headers
+            .get_all(*name)
+            .iter()
+            .map(|value| normalize_whitespace(value.as_bytes()))
+            .collect();
         let _ = writeln!(lines, "{name}:{}", values.join(","));
     }
     (names.join(";"), lines)
 }
 
 /// A value without white space at its ends, runs of blanks made one.
-fn squeezed(value: &[u8]) -> String {
+fn normalize_whitespace(value: &[u8]) -> String {
     let text = String::from_utf8_lossy(value);
     let words: Vec<&str> = text.split(' ').filter(|word| !word.is_empty()).collect();
     words.join(" ").trim().to_owned()

@@ -4,12 +4,12 @@ use std::time::Duration;
 use ::http::{HeaderMap, Method};
 use url::Url;
 
-use super::chain::{self, Origin};
+use super::chain::{self, CredentialSource};
 use super::env::Env;
 use super::{Credentials, sign, sts};
 use crate::config::{Position, Proxy, ProxyAddress, SigV4Config, TlsConfig};
 use crate::net::client::Transport;
-use crate::net::token_cache::Fetched;
+use crate::net::token_cache::TokenCache;
 use crate::net::{NetError, SendError, clock};
 
 /// How long an assumed role's keys are asked for (the SDK's default).
@@ -21,12 +21,12 @@ pub(in crate::net) struct Signer {
     region: String,
     service: String,
     endpoint: Url,
-    origin: Origin,
+    source: CredentialSource,
     role: Option<Role>,
     /// Only with a role or a web identity.
     sts: Option<Sts>,
     /// Only where the container's or the machine's role gives the keys.
-    metadata: Option<(Transport, Fetched<Credentials>)>,
+    metadata: Option<(Transport, TokenCache<Credentials>)>,
 }
 
 #[derive(Debug)]
@@ -40,9 +40,9 @@ struct Sts {
     endpoint: Url,
     transport: Transport,
     /// The keys of the web identity, where that is the origin.
-    identity: Fetched<Credentials>,
+    identity: TokenCache<Credentials>,
     /// The keys of the role.
-    role: Fetched<Credentials>,
+    role: TokenCache<Credentials>,
 }
 
 impl Signer {
@@ -56,20 +56,21 @@ impl Signer {
             position: config.position.clone(),
             message: format!("sigv4: {message}"),
         };
-        let (region, origin) = chain::resolve(config, env).map_err(setup)?;
+        let (region, source) = chain::resolve(config, env).map_err(setup)?;
         let role = config
             .role_arn
             .clone()
             .map(|arn| Role { arn, external_id: config.external_id.clone() });
-        let needs_sts = role.is_some() || matches!(origin, Origin::WebIdentity { .. });
+        let needs_sts = role.is_some() || matches!(source, CredentialSource::WebIdentity { .. });
         let sts = needs_sts.then(|| Sts::new(&region, config, env)).transpose().map_err(setup)?;
         let service = config.service_name.clone();
         let endpoint = endpoint(&service, &region, false, env).map_err(setup)?;
         // The service is beside us: no proxy knows the way.
         let transport = || Transport::new(&TlsConfig::default(), None, false, None);
-        let metadata = matches!(origin, Origin::Metadata(_)).then(transport).transpose()?;
-        let metadata = metadata.map(|transport| (transport, Fetched::new()));
-        Ok(Self { region, service, endpoint, origin, role, sts, metadata })
+        let metadata =
+            matches!(source, CredentialSource::Metadata(_)).then(transport).transpose()?;
+        let metadata = metadata.map(|transport| (transport, TokenCache::new()));
+        Ok(Self { region, service, endpoint, source, role, sts, metadata })
     }
 
     /// The service's own address in the region, or what AWS's environment says instead.
@@ -88,7 +89,7 @@ impl Signer {
         let credentials = self.credentials().await.map_err(SendError::Sign)?;
         url.set_path(&sign::clean_path(url.path()));
         let unsigned = std::mem::take(headers);
-        *headers = sign::headers_signed(
+        *headers = sign::signed_headers(
             &credentials,
             &self.region,
             &self.service,
@@ -103,12 +104,12 @@ impl Signer {
     }
 
     async fn credentials(&self) -> Result<Credentials, String> {
-        let own = match (&self.origin, &self.sts, &self.metadata) {
-            (Origin::Fixed(credentials), ..) => credentials.clone(),
-            (Origin::Metadata(metadata), _, Some((transport, keys))) => {
-                keys.get(|_| true, metadata.ask(transport, clock::now())).await?
+        let own = match (&self.source, &self.sts, &self.metadata) {
+            (CredentialSource::Fixed(credentials), ..) => credentials.clone(),
+            (CredentialSource::Metadata(metadata), _, Some((transport, keys))) => {
+                keys.get(|_| true, metadata.fetch(transport, clock::now())).await?
             }
-            (Origin::WebIdentity { token_file, role_arn, session }, Some(sts), _) => {
+            (CredentialSource::WebIdentity { token_file, role_arn, session }, Some(sts), _) => {
                 let fetch = async {
                     let token = tokio::fs::read_to_string(token_file).await;
                     let token = token.map_err(|error| {
@@ -120,11 +121,11 @@ impl Signer {
                         ("RoleSessionName", session.as_str()),
                         ("WebIdentityToken", token.trim()),
                     ];
-                    sts.ask(&self.region, &fields, None).await
+                    sts.fetch(&self.region, &fields, None).await
                 };
                 sts.identity.get(|_| true, fetch).await?
             }
-            (Origin::WebIdentity { .. } | Origin::Metadata(_), ..) => {
+            (CredentialSource::WebIdentity { .. } | CredentialSource::Metadata(_), ..) => {
                 return Err("nobody to ask for keys".to_owned());
             }
         };
@@ -137,7 +138,7 @@ impl Signer {
                     ("RoleSessionName", "tocsin"),
                 ];
                 fields.extend(role.external_id.as_deref().map(|id| ("ExternalId", id)));
-                sts.role.get(|_| true, sts.ask(&self.region, &fields, Some(&own))).await
+                sts.role.get(|_| true, sts.fetch(&self.region, &fields, Some(&own))).await
             }
             _ => Ok(own),
         }
@@ -152,16 +153,16 @@ impl Sts {
         let tls = TlsConfig { position: Position::clone(&config.position), ..TlsConfig::default() };
         let transport =
             Transport::new(&tls, Some(&proxy), true, None).map_err(|error| error.to_string())?;
-        Ok(Self { endpoint, transport, identity: Fetched::new(), role: Fetched::new() })
+        Ok(Self { endpoint, transport, identity: TokenCache::new(), role: TokenCache::new() })
     }
 
-    async fn ask(
+    async fn fetch(
         &self,
         region: &str,
         fields: &[(&str, &str)],
         signed_by: Option<&Credentials>,
     ) -> Result<(Credentials, Option<Duration>), String> {
-        sts::ask(&self.transport, &self.endpoint, region, fields, signed_by, clock::now()).await
+        sts::fetch(&self.transport, &self.endpoint, region, fields, signed_by, clock::now()).await
     }
 }
 

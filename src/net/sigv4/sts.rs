@@ -5,22 +5,22 @@ use bytes::Bytes;
 use url::{Url, form_urlencoded};
 
 use super::Credentials;
-use super::sign::headers_signed;
+use super::sign::signed_headers;
 use crate::config::Secret;
 use crate::model::Timestamp;
 use crate::net::client::{Transport, read, transmit};
 
 /// The largest answer of STS that is read.
-const MAX_ANSWER: usize = 256 * 1024;
+const MAX_RESPONSE_BYTES: usize = 256 * 1024;
 /// Keys are renewed this long before they expire, or they would expire under way.
-const EXPIRES_EARLY: Duration = Duration::from_secs(60);
+const EXPIRY_MARGIN: Duration = Duration::from_secs(60);
 
 /// Asks STS for keys. `signed_by` signs the request; a web identity is asked for unsigned.
 ///
 /// # Errors
 ///
 /// STS did not answer, refused, or sent something else.
-pub(super) async fn ask(
+pub(super) async fn fetch(
     transport: &Transport,
     endpoint: &Url,
     region: &str,
@@ -35,7 +35,7 @@ pub(super) async fn ask(
         HeaderValue::from_static("application/x-www-form-urlencoded"),
     );
     if let Some(credentials) = signed_by {
-        headers = headers_signed(
+        headers = signed_headers(
             credentials,
             region,
             "sts",
@@ -47,19 +47,19 @@ pub(super) async fn ask(
         )?;
     }
     let failed = |error: crate::net::SendError| format!("cannot reach STS at {endpoint}: {error}");
-    let answer =
+    let response =
         transmit(transport, &Method::POST, endpoint, headers, body).await.map_err(failed)?;
-    let answer = read(answer, MAX_ANSWER).await.map_err(failed)?;
-    let text = String::from_utf8_lossy(&answer.body);
-    if !answer.status.is_success() {
+    let response = read(response, MAX_RESPONSE_BYTES).await.map_err(failed)?;
+    let text = String::from_utf8_lossy(&response.body);
+    if !response.status.is_success() {
         let code = element(&text, "Code").unwrap_or_default();
         let message = element(&text, "Message").unwrap_or_default();
         return Err(format!(
             "STS at {endpoint} answered {}: {code} {message}",
-            answer.status_text()
+            response.status_text()
         ));
     }
-    handed_out(&text, now).ok_or_else(|| format!("STS at {endpoint} sent no credentials"))
+    parse_credentials(&text, now).ok_or_else(|| format!("STS at {endpoint} sent no credentials"))
 }
 
 fn form(fields: &[(&str, &str)]) -> Bytes {
@@ -69,7 +69,10 @@ fn form(fields: &[(&str, &str)]) -> Bytes {
 }
 
 /// The keys in an answer, and how long they may be used from `now`.
-pub(super) fn handed_out(text: &str, now: Timestamp) -> Option<(Credentials, Option<Duration>)> {
+pub(super) fn parse_credentials(
+    text: &str,
+    now: Timestamp,
+) -> Option<(Credentials, Option<Duration>)> {
     let credentials = Credentials {
         access_key: element(text, "AccessKeyId")?,
         secret_key: Secret::new(&element(text, "SecretAccessKey")?),
@@ -81,7 +84,7 @@ pub(super) fn handed_out(text: &str, now: Timestamp) -> Option<(Credentials, Opt
 /// How long keys may be used from `now` that expire then.
 pub(super) fn lifetime(expiration: &str, now: Timestamp) -> Option<Duration> {
     let expires = Timestamp::parse(expiration).ok()?;
-    Some(expires.since(now).saturating_sub(EXPIRES_EARLY))
+    Some(expires.since(now).saturating_sub(EXPIRY_MARGIN))
 }
 
 /// The text of the first element of this name: the answers of STS and SNS are flat and known, so no parser of XML is

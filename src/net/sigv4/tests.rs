@@ -5,7 +5,7 @@ use std::time::Duration;
 use ::http::{HeaderMap, HeaderName, HeaderValue, Method};
 use url::Url;
 
-use super::chain::{Origin, resolve};
+use super::chain::{CredentialSource, resolve};
 use super::sign::{amz_date, authorization, clean_path};
 use super::{Credentials, Signer, sts};
 use crate::config::{AwsKeys, Position, Secret, SigV4Config};
@@ -119,14 +119,17 @@ fn config() -> SigV4Config {
     }
 }
 
-fn resolved(config: &SigV4Config, env: &[(&str, &str)]) -> Result<(String, Origin), String> {
+fn resolved(
+    config: &SigV4Config,
+    env: &[(&str, &str)],
+) -> Result<(String, CredentialSource), String> {
     let env: HashMap<String, String> =
         env.iter().map(|(k, v)| ((*k).to_owned(), (*v).to_owned())).collect();
     resolve(config, &|name| env.get(name).cloned())
 }
 
-fn fixed(access_key: &str, secret_key: &str, token: Option<&str>) -> Origin {
-    Origin::Fixed(Credentials {
+fn fixed(access_key: &str, secret_key: &str, token: Option<&str>) -> CredentialSource {
+    CredentialSource::Fixed(Credentials {
         access_key: access_key.to_owned(),
         secret_key: Secret::new(secret_key),
         session_token: token.map(Secret::new),
@@ -184,7 +187,7 @@ fn keys_and_region_come_from_the_shared_files() {
 }
 
 #[test]
-fn what_is_missing_is_said() {
+fn errors_name_the_missing_setting() {
     let error = resolved(&config(), &[("AWS_EC2_METADATA_DISABLED", "true")]).unwrap_err();
     assert!(error.starts_with("could not get SigV4 credentials: none in sigv4"), "{error}");
     let error = resolved(&SigV4Config { region: None, ..config() }, &[]).unwrap_err();
@@ -194,22 +197,22 @@ fn what_is_missing_is_said() {
     );
 }
 
-const HANDED_OUT: &str = "<AssumeRoleResponse><AssumeRoleResult><Credentials><AccessKeyId>ASIA</AccessKeyId>\
+const STS_RESPONSE: &str = "<AssumeRoleResponse><AssumeRoleResult><Credentials><AccessKeyId>ASIA</AccessKeyId>\
     <SecretAccessKey>s&amp;t</SecretAccessKey><SessionToken>tok</SessionToken>\
     <Expiration>2999-01-01T00:00:00Z</Expiration></Credentials></AssumeRoleResult></AssumeRoleResponse>";
 
 #[test]
-fn the_answer_of_sts_is_read() {
+fn parses_the_sts_response() {
     let now = Timestamp::parse("2998-12-31T23:00:00Z").unwrap();
-    let (credentials, lifetime) = sts::handed_out(HANDED_OUT, now).unwrap();
+    let (credentials, lifetime) = sts::parse_credentials(STS_RESPONSE, now).unwrap();
     assert_eq!(credentials.secret_key.expose(), "s&t");
     assert_eq!(lifetime, Some(Duration::from_secs(3540)));
-    assert!(sts::handed_out("<AccessKeyId>", now).is_none());
+    assert!(sts::parse_credentials("<AccessKeyId>", now).is_none());
 }
 
 #[tokio::test]
 async fn a_role_is_assumed_once() {
-    let server = Server::start(|_| ok(HANDED_OUT)).await;
+    let server = Server::start(|_| ok(STS_RESPONSE)).await;
     let endpoint = server.url("/").to_string();
     let env = |name: &str| match name {
         "AWS_ACCESS_KEY_ID" => Some("AKID".to_owned()),
@@ -235,7 +238,7 @@ async fn a_role_is_assumed_once() {
 }
 
 #[tokio::test]
-async fn the_role_of_a_machine_or_a_container_has_keys() {
+async fn fetches_instance_and_container_credentials() {
     let server = Server::start(|seen| {
         let keys = r#"{"Code": "Success", "AccessKeyId": "ASIA", "SecretAccessKey": "s", "Token": "tok",
                        "Expiration": "2999-01-01T00:00:00Z"}"#;
@@ -291,19 +294,20 @@ async fn the_role_of_a_machine_or_a_container_has_keys() {
 }
 
 /// STS's answer to the `number`th request: keys for a quarter of an hour.
-fn handed_out(number: usize) -> String {
+fn sts_response(number: usize) -> String {
     let end = Timestamp::from_unix(clock::now().unix_seconds() + 900, 0);
-    let numbered = HANDED_OUT
+    let numbered = STS_RESPONSE
         .replace("ASIA", &format!("ASIA{number}"))
         .replace("tok", &format!("tok{number}"));
     numbered.replace("2999-01-01T00:00:00Z", &end.to_string())
 }
 
 #[tokio::test]
-async fn a_role_is_assumed_anew_before_its_keys_end() {
-    let asked = AtomicUsize::new(0);
+async fn role_credentials_are_renewed_before_expiry() {
+    let requests = AtomicUsize::new(0);
     let server =
-        Server::start(move |_| ok(&handed_out(asked.fetch_add(1, Ordering::Relaxed) + 1))).await;
+        Server::start(move |_| ok(&sts_response(requests.fetch_add(1, Ordering::Relaxed) + 1)))
+            .await;
     let endpoint = server.url("/").to_string();
     let env = |name: &str| (name == "AWS_ENDPOINT_URL_STS").then(|| endpoint.clone());
     let keys = Some(AwsKeys { access_key: "mine".to_owned(), secret_key: Secret::new("own") });

@@ -61,7 +61,7 @@ impl Mechanism<'_> {
         Ok(format!("AUTH {name} {response}"))
     }
 
-    pub(super) fn answer(&mut self, challenge: &str) -> Result<String, SmtpError> {
+    pub(super) fn respond(&mut self, challenge: &str) -> Result<String, SmtpError> {
         let mechanism = self.name();
         let problem = |problem| SmtpError::Auth { mechanism, problem };
         let challenge = STANDARD
@@ -71,8 +71,8 @@ impl Mechanism<'_> {
             Self::Plain { .. } => return Err(problem("unexpected server challenge")),
             Self::Login { username, password } => match challenge.to_ascii_lowercase() {
                 // `Username:` of most servers, `User Name` of some.
-                asked if asked.starts_with(b"user") => (*username).to_owned(),
-                asked if asked.starts_with(b"pass") => password.expose().to_owned(),
+                prompt if prompt.starts_with(b"user") => (*username).to_owned(),
+                prompt if prompt.starts_with(b"pass") => password.expose().to_owned(),
                 _ => return Err(problem("unexpected server challenge")),
             },
             Self::CramMd5 { username, secret } => {
@@ -88,8 +88,8 @@ fn hmac_md5(key: &[u8], message: &[u8]) -> md5::Digest {
     let mut block = [0_u8; 64];
     let hashed = md5::compute(key);
     let key = if key.len() > block.len() { &hashed[..] } else { key };
-    for (place, byte) in block.iter_mut().zip(key) {
-        *place = *byte;
+    for (slot, byte) in block.iter_mut().zip(key) {
+        *slot = *byte;
     }
     let padded = |pad: u8| block.map(|byte| byte ^ pad);
     let mut inner = padded(0x36).to_vec();
@@ -113,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn the_server_s_order_decides() {
+    fn the_first_usable_offered_mechanism_is_chosen() {
         let chosen = |offered: &str, password, secret| {
             choose(offered, &credentials(password, secret)).map(|mechanism| mechanism.name())
         };
@@ -135,7 +135,7 @@ mod tests {
             Mechanism::CramMd5 { username: "tim", secret: &Secret::new("tanstaaftanstaaf") };
         let challenge = "PDE4OTYuNjk3MTcwOTUyQHBvc3RvZmZpY2UucmVzdG9uLm1jaS5uZXQ+";
         assert_eq!(
-            mechanism.answer(challenge).unwrap(),
+            mechanism.respond(challenge).unwrap(),
             "dGltIGI5MTNhNjAyYzdlZGE3YTQ5NWI0ZTZlNzMzNGQzODkw"
         );
         let digest =
@@ -144,7 +144,7 @@ mod tests {
     }
 
     #[test]
-    fn plain_needs_tls_or_this_machine() {
+    fn plain_needs_tls_or_localhost() {
         let credentials = credentials(true, false);
         let plain = choose("PLAIN", &credentials).unwrap();
         assert_eq!(plain.start("127.0.0.1", false).unwrap(), "AUTH PLAIN aWQAdGltAGh1bnRlcjI=");

@@ -32,7 +32,7 @@ pub enum SmtpError {
     },
     /// The server says no.
     #[error("{command}: {code} {text}")]
-    Refused {
+    Rejected {
         command: &'static str,
         /// The code, such as 550.
         code: u16,
@@ -55,7 +55,7 @@ pub enum SmtpError {
 impl SmtpError {
     /// Whether the next attempt fails too unless the configuration changes.
     #[must_use]
-    pub fn is_lasting(&self) -> bool {
+    pub fn is_permanent(&self) -> bool {
         matches!(self, Self::TlsConfig(_))
     }
 }

@@ -76,29 +76,29 @@ async fn connection(
     if behaviour.implicit_tls {
         let tls = acceptor?.accept(stream).await.ok()?;
         heard.lock().expect("no poison").push("[TLS]".to_owned());
-        return converse(&mut BufReader::new(tls), &behaviour, &heard, true).await.map(|_| ());
+        return run_session(&mut BufReader::new(tls), &behaviour, &heard, true).await.map(|_| ());
     }
     let mut stream = BufReader::new(stream);
-    if converse(&mut stream, &behaviour, &heard, false).await? {
+    if run_session(&mut stream, &behaviour, &heard, false).await? {
         let tls = acceptor?.accept(stream.into_inner()).await.ok()?;
         heard.lock().expect("no poison").push("[TLS]".to_owned());
-        converse(&mut BufReader::new(tls), &behaviour, &heard, true).await?;
+        run_session(&mut BufReader::new(tls), &behaviour, &heard, true).await?;
     }
     Some(())
 }
 
 /// Speaks until QUIT; whether TLS is to begin instead.
-async fn converse<S: AsyncRead + AsyncWrite + Unpin>(
+async fn run_session<S: AsyncRead + AsyncWrite + Unpin>(
     stream: &mut BufReader<S>,
     behaviour: &Behaviour,
     heard: &Mutex<Vec<String>>,
     encrypted: bool,
 ) -> Option<bool> {
-    let answer = |word: &str, default: &str| {
+    let configured = |word: &str, default: &str| {
         behaviour.answers.get(word).copied().unwrap_or(default).to_owned()
     };
     if behaviour.implicit_tls || !encrypted {
-        say(stream, &answer("greeting", "220 mock ESMTP")).await?;
+        write_line(stream, &configured("greeting", "220 mock ESMTP")).await?;
     }
     let mut challenges = behaviour.challenges.iter();
     let mut in_data = false;
@@ -114,7 +114,7 @@ async fn converse<S: AsyncRead + AsyncWrite + Unpin>(
         if in_data {
             if line == "." {
                 in_data = false;
-                say(stream, &answer(".", "250 taken")).await?;
+                write_line(stream, &configured(".", "250 taken")).await?;
             }
             continue;
         }
@@ -127,17 +127,17 @@ async fn converse<S: AsyncRead + AsyncWrite + Unpin>(
                 }
                 None => {
                     in_auth = false;
-                    answer("AUTH", "235 welcome")
+                    configured("AUTH", "235 welcome")
                 }
             },
-            "EHLO" => answer("EHLO", &ehlo(behaviour, encrypted)),
-            "STARTTLS" => answer("STARTTLS", "220 go on"),
-            "DATA" => answer("DATA", "354 go on"),
-            "QUIT" => answer("QUIT", "221 bye"),
-            other => answer(other, "250 fine"),
+            "EHLO" => configured("EHLO", &ehlo(behaviour, encrypted)),
+            "STARTTLS" => configured("STARTTLS", "220 go on"),
+            "DATA" => configured("DATA", "354 go on"),
+            "QUIT" => configured("QUIT", "221 bye"),
+            other => configured(other, "250 fine"),
         };
         in_data = word == "DATA" && reply.starts_with("354");
-        say(stream, &reply).await?;
+        write_line(stream, &reply).await?;
         match word.as_str() {
             "QUIT" => return Some(false),
             "STARTTLS" if reply.starts_with("220") => return Some(true),
@@ -157,7 +157,7 @@ fn ehlo(behaviour: &Behaviour, encrypted: bool) -> String {
     reply
 }
 
-async fn say<S: AsyncRead + AsyncWrite + Unpin>(
+async fn write_line<S: AsyncRead + AsyncWrite + Unpin>(
     stream: &mut BufReader<S>,
     text: &str,
 ) -> Option<()> {

@@ -4,10 +4,10 @@
 //! for ever, since the caller sets the time: dropping the future closes the connection.
 
 mod auth;
-mod dialogue;
 mod error;
 #[cfg(test)]
 pub(crate) mod mock;
+mod session;
 mod stream;
 #[cfg(test)]
 mod tests;
@@ -15,13 +15,13 @@ mod types;
 
 use std::time::Duration;
 
-use self::dialogue::Dialogue;
 pub use self::error::SmtpError;
+use self::session::Session;
 use self::stream::Stream;
 pub use self::types::{Credentials, Envelope, SmtpServer};
 
 /// How long the answer to QUIT is waited for: a mail that is taken must not run out of time there, and be sent again.
-const QUIT_TIME: Duration = Duration::from_secs(2);
+const QUIT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Delivers a mail; the server's last answer. Without credentials, or where the server offers no AUTH, the mail goes
 /// without.
@@ -34,7 +34,7 @@ pub async fn deliver(
     credentials: Option<&Credentials>,
     envelope: Envelope<'_>,
 ) -> Result<String, SmtpError> {
-    converse(Stream::connect(server).await?, server, credentials, envelope).await
+    run_session(Stream::connect(server).await?, server, credentials, envelope).await
 }
 
 /// [`deliver`] over a connection that is there already.
@@ -49,26 +49,26 @@ pub async fn deliver_over(
     credentials: Option<&Credentials>,
     envelope: Envelope<'_>,
 ) -> Result<String, SmtpError> {
-    converse(Stream::over(connection), server, credentials, envelope).await
+    run_session(Stream::over(connection), server, credentials, envelope).await
 }
 
-async fn converse(
+async fn run_session(
     stream: Stream,
     server: &SmtpServer,
     credentials: Option<&Credentials>,
     envelope: Envelope<'_>,
 ) -> Result<String, SmtpError> {
-    let mut dialogue = Dialogue::open(stream, server).await?;
-    match dialogue.talk(server, credentials, envelope).await {
-        Ok(answer) => {
-            if let Ok(Err(err)) = tokio::time::timeout(QUIT_TIME, dialogue.quit()).await {
+    let mut session = Session::open(stream, server).await?;
+    match session.send_mail(server, credentials, envelope).await {
+        Ok(reply) => {
+            if let Ok(Err(err)) = tokio::time::timeout(QUIT_TIMEOUT, session.quit()).await {
                 tracing::warn!(component = "smtp", %err, "the mail was taken, but the connection did not end well");
             }
-            Ok(answer)
+            Ok(reply)
         }
         Err(error) => {
             // Only politeness: the error that counts is the first.
-            dialogue.quit().await.ok();
+            session.quit().await.ok();
             Err(error)
         }
     }

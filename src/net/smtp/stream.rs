@@ -13,18 +13,18 @@ use tokio_rustls::TlsConnector;
 
 use super::error::SmtpError;
 use super::types::SmtpServer;
-use crate::net::client::{Material, client_config};
+use crate::net::client::{TlsMaterial, client_config};
 
 /// The longest line, its end included; RFC 5321 allows 512 bytes.
-const MOST_LINE: u64 = 2048;
+const MAX_LINE_BYTES: u64 = 2048;
 
 /// Bytes both ways.
-pub(super) trait Bytes: AsyncRead + AsyncWrite + Send + Unpin {}
-impl<T: AsyncRead + AsyncWrite + Send + Unpin> Bytes for T {}
+pub(super) trait Duplex: AsyncRead + AsyncWrite + Send + Unpin {}
+impl<T: AsyncRead + AsyncWrite + Send + Unpin> Duplex for T {}
 
 /// A connection to a mail server.
 pub(super) struct Stream {
-    bytes: BufReader<Box<dyn Bytes>>,
+    bytes: BufReader<Box<dyn Duplex>>,
     pub(super) is_tls: bool,
 }
 
@@ -41,7 +41,7 @@ impl Stream {
     }
 
     /// A connection that is there already, without TLS.
-    pub(super) fn over(bytes: impl Bytes + 'static) -> Self {
+    pub(super) fn over(bytes: impl Duplex + 'static) -> Self {
         Self { bytes: BufReader::new(Box::new(bytes)), is_tls: false }
     }
 
@@ -64,13 +64,16 @@ impl Stream {
     /// A line without its end.
     pub(super) async fn read_line(&mut self) -> io::Result<String> {
         let mut line = Vec::new();
-        let read = (&mut self.bytes).take(MOST_LINE).read_until(b'\n', &mut line).await?;
+        let read = (&mut self.bytes).take(MAX_LINE_BYTES).read_until(b'\n', &mut line).await?;
         if read == 0 {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
         if line.pop_if(|last| *last == b'\n').is_none() {
-            let problem =
-                if line.len() as u64 == MOST_LINE { "line too long" } else { "unexpected end" };
+            let problem = if line.len() as u64 == MAX_LINE_BYTES {
+                "line too long"
+            } else {
+                "unexpected end"
+            };
             return Err(io::Error::new(io::ErrorKind::InvalidData, problem));
         }
         line.pop_if(|last| *last == b'\r');
@@ -86,8 +89,8 @@ impl Stream {
 /// The files of a `tls_config` are read on a thread for blocking work.
 async fn tls_config(server: &SmtpServer) -> Result<ClientConfig, SmtpError> {
     let tls = server.tls.clone();
-    let made = tokio::task::spawn_blocking(move || {
-        let material = Material::read(&tls).map_err(|unreadable| {
+    let built = tokio::task::spawn_blocking(move || {
+        let material = TlsMaterial::read(&tls).map_err(|unreadable| {
             format!(
                 "unable to read {} {}: {}",
                 unreadable.what,
@@ -97,8 +100,8 @@ async fn tls_config(server: &SmtpServer) -> Result<ClientConfig, SmtpError> {
         })?;
         client_config(&tls, &material, false)
     });
-    let made = made.await.map_err(|error| SmtpError::TlsConfig(error.to_string()))?;
-    let mut config = made.map_err(SmtpError::TlsConfig)?;
+    let built = built.await.map_err(|error| SmtpError::TlsConfig(error.to_string()))?;
+    let mut config = built.map_err(SmtpError::TlsConfig)?;
     // Mail servers know nothing of HTTP.
     config.alpn_protocols.clear();
     Ok(config)

@@ -56,7 +56,7 @@ async fn send(server: &SmtpServer, credentials: Option<&Credentials>) -> Result<
 }
 
 #[tokio::test]
-async fn a_mail_without_anything() {
+async fn delivers_without_extensions() {
     let mail = MailServer::start(Behaviour::default()).await;
     assert_eq!(send(&server(&mail), Some(&credentials())).await.unwrap(), "250 taken");
     assert_eq!(
@@ -79,7 +79,7 @@ async fn a_mail_without_anything() {
 }
 
 #[tokio::test]
-async fn an_old_server_is_greeted_in_the_old_way() {
+async fn falls_back_to_helo() {
     let behaviour = Behaviour { answers: [("EHLO", "502 what?")].into(), ..Behaviour::default() };
     let mail = MailServer::start(behaviour).await;
     let server = SmtpServer { hello: String::new(), ..server(&mail) };
@@ -91,7 +91,7 @@ async fn an_old_server_is_greeted_in_the_old_way() {
 }
 
 #[tokio::test]
-async fn tls_is_begun_where_it_is_required_and_only_there() {
+async fn starttls_is_used_only_if_required() {
     let (tls, trust) = certified();
     let behaviour = Behaviour {
         extensions: vec!["STARTTLS", "8BITMIME", "SMTPUTF8"],
@@ -122,11 +122,11 @@ async fn tls_is_begun_where_it_is_required_and_only_there() {
         .await
         .unwrap_err();
     assert!(matches!(error, SmtpError::Handshake { .. }), "{error}");
-    assert!(!error.is_lasting());
+    assert!(!error.is_permanent());
 }
 
 #[tokio::test]
-async fn without_starttls_a_required_mail_waits() {
+async fn require_tls_fails_without_starttls() {
     let mail = MailServer::start(Behaviour::default()).await;
     let error = send(&SmtpServer { require_tls: true, ..server(&mail) }, None).await.unwrap_err();
     assert_eq!(
@@ -147,7 +147,7 @@ async fn implicit_tls_needs_no_starttls() {
     let no_ca =
         TlsConfig { ca: Some(Source::File("/nowhere/ca.pem".into())), ..TlsConfig::default() };
     let error = send(&SmtpServer { tls: no_ca, ..server }, None).await.unwrap_err();
-    assert!(error.is_lasting() && error.to_string().contains("/nowhere/ca.pem"), "{error}");
+    assert!(error.is_permanent() && error.to_string().contains("/nowhere/ca.pem"), "{error}");
 }
 
 #[tokio::test]
@@ -156,7 +156,7 @@ async fn authentication() {
     let username = "VXNlcm5hbWU6";
     let password = "UGFzc3dvcmQ6";
     let challenge = "PDFAbWFpbD4=";
-    for (extension, challenges, said) in [
+    for (extension, challenges, lines) in [
         ("AUTH PLAIN", vec![], vec!["AUTH PLAIN AHRpbQBodW50ZXIy"]),
         ("AUTH LOGIN", vec![username, password], vec!["AUTH LOGIN", "dGlt", "aHVudGVyMg=="]),
         (
@@ -169,8 +169,8 @@ async fn authentication() {
             Behaviour { extensions: vec![extension], challenges, ..Behaviour::default() };
         let mail = MailServer::start(behaviour).await;
         send(&server(&mail), Some(&credentials())).await.unwrap();
-        assert_eq!(&mail.heard()[1..=said.len()], said, "{extension}");
-        assert_eq!(mail.heard()[1 + said.len()], "MAIL FROM:<us@example.org>");
+        assert_eq!(&mail.heard()[1..=lines.len()], lines, "{extension}");
+        assert_eq!(mail.heard()[1 + lines.len()], "MAIL FROM:<us@example.org>");
     }
     let behaviour = Behaviour { extensions: vec!["AUTH XOAUTH2"], ..Behaviour::default() };
     let mail = MailServer::start(behaviour).await;
@@ -190,7 +190,7 @@ async fn authentication() {
 
 /// A refusal at each step, for a while and for good: each ends the dialogue with the server's words.
 #[tokio::test]
-async fn refusals_at_each_step() {
+async fn rejections_are_reported_at_each_step() {
     for (step, command) in [
         ("greeting", "create SMTP client"),
         ("AUTH", "authentication failed"),
@@ -199,26 +199,26 @@ async fn refusals_at_each_step() {
         ("DATA", "send DATA command"),
         (".", "delivery failure"),
     ] {
-        for (code, answer) in [(421, "421 later"), (550, "550-never\r\n550 ever")] {
+        for (code, reply) in [(421, "421 later"), (550, "550-never\r\n550 ever")] {
             let behaviour = Behaviour {
                 extensions: vec!["AUTH PLAIN"],
-                answers: [(step, answer)].into(),
+                answers: [(step, reply)].into(),
                 ..Behaviour::default()
             };
             let mail = MailServer::start(behaviour).await;
             let error = send(&server(&mail), Some(&credentials())).await.unwrap_err();
             let text = if code == 421 { "later" } else { "never\never" };
             assert_eq!(error.to_string(), format!("{command}: {code} {text}"));
-            assert!(!error.is_lasting());
+            assert!(!error.is_permanent());
         }
     }
     // EHLO and STARTTLS, and a server that hangs up.
-    for (step, answer, wanted) in [
+    for (step, reply, wanted) in [
         ("EHLO", "421 later", ""),
         ("STARTTLS", "454 later", "send STARTTLS command: 454 later"),
         ("MAIL", "nonsense", "send MAIL command: the answer has no code"),
     ] {
-        let mut answers = std::collections::BTreeMap::from([(step, answer)]);
+        let mut answers = std::collections::BTreeMap::from([(step, reply)]);
         if step == "EHLO" {
             answers.insert("HELO", "550 never");
         }
@@ -251,16 +251,16 @@ async fn a_lost_connection_is_unconfirmed_only_after_data() {
 proptest::proptest! {
     /// Whatever a server says, the dialogue ends.
     #[test]
-    fn any_server(said in "(((220|250|334|235|354|221|4[0-9]{2})[ -]?)?(AUTH LOGIN|STARTTLS|VXNlcm5hbWU6|[ -~]{0,9})\r?\n){0,12}[ -~]{0,9}") {
+    fn terminates_on_arbitrary_replies(lines in "(((220|250|334|235|354|221|4[0-9]{2})[ -]?)?(AUTH LOGIN|STARTTLS|VXNlcm5hbWU6|[ -~]{0,9})\r?\n){0,12}[ -~]{0,9}") {
         let server = SmtpServer {
             host: "localhost".to_owned(),
             port: "25".to_owned(),
             hello: String::new(),
             implicit_tls: false,
-            require_tls: said.len().is_multiple_of(3),
+            require_tls: lines.len().is_multiple_of(3),
             tls: TlsConfig { insecure_skip_verify: true, ..TlsConfig::default() },
         };
-        let connection = tokio::io::join(std::io::Cursor::new(said.into_bytes()), tokio::io::sink());
+        let connection = tokio::io::join(std::io::Cursor::new(lines.into_bytes()), tokio::io::sink());
         let to = ["a@example.org".to_owned()];
         let envelope = Envelope { from: "us@example.org", to: &to, message: MESSAGE };
         let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();

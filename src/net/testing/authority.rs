@@ -6,12 +6,12 @@ use rcgen::{
 
 /// A certificate for these names that vouches for itself and is a CA, as `openssl req -x509` makes it. One that is over is
 /// from another time.
-pub(crate) fn self_signed(names: &[&str], is_over: bool) -> Pair {
+pub(crate) fn self_signed(names: &[&str], is_expired: bool) -> Pair {
     let mut params =
         CertificateParams::new(names.iter().map(|&name| name.to_owned()).collect::<Vec<_>>())
             .expect("parameters");
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-    if is_over {
+    if is_expired {
         params.not_after = rcgen::date_time_ymd(2001, 1, 1);
         params.not_before = rcgen::date_time_ymd(2000, 1, 1);
     }

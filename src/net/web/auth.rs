@@ -12,7 +12,7 @@ use tokio::sync::Semaphore;
 use crate::config::{Secret, WebConfig};
 
 /// How many wrong passwords are remembered; beyond it all are forgotten, which only costs time.
-const WRONG_MAX: usize = 256;
+const MAX_CACHED_FAILURES: usize = 256;
 /// How many queues there are for the slow comparison.
 const QUEUES: usize = 16;
 
@@ -27,19 +27,19 @@ pub struct WebAuth(Arc<Inner>);
 struct Inner {
     users: BTreeMap<String, Secret>,
     /// Held for a look.
-    known: Mutex<Known>,
+    cached: Mutex<Cache>,
     queues: [Arc<Semaphore>; QUEUES],
     /// Which queue somebody is in: nobody outside can tell.
     hasher: RandomState,
-    turn: Arc<Semaphore>,
+    bcrypt_permit: Arc<Semaphore>,
 }
 
 /// Results of comparisons, by the SHA-256 of user, hash and password.
 #[derive(Debug, Default)]
-struct Known {
+struct Cache {
     /// The password of each user that has logged in.
-    right: HashMap<String, [u8; 32]>,
-    wrong: HashSet<[u8; 32]>,
+    valid: HashMap<String, [u8; 32]>,
+    invalid: HashSet<[u8; 32]>,
 }
 
 /// The request shows no user and password that fit: answer 401 with `WWW-Authenticate: Basic`.
@@ -53,10 +53,10 @@ impl WebAuth {
     pub fn new(config: &WebConfig) -> Self {
         Self(Arc::new(Inner {
             users: config.users.clone(),
-            known: Mutex::default(),
+            cached: Mutex::default(),
             queues: std::array::from_fn(|_| Arc::new(Semaphore::new(1))),
             hasher: RandomState::new(),
-            turn: Arc::new(Semaphore::new(1)),
+            bcrypt_permit: Arc::new(Semaphore::new(1)),
         }))
     }
 
@@ -90,26 +90,26 @@ impl WebAuth {
             .or_else(|| inner.users.values().nth(name_hash % inner.users.len()));
         let hash = hash.ok_or(Unauthorized)?.expose();
         let key = cache_key(&user, hash, password.expose());
-        if let Some(known) = inner.known(&user, &key) {
-            return known;
+        if let Some(cached) = inner.cached(&user, &key) {
+            return cached;
         }
         let queue =
             usize::try_from(inner.hasher.hash_one((&user, from)) >> 1).unwrap_or(0) % QUEUES;
-        let place = Arc::clone(&inner.queues[queue]).acquire_owned().await;
-        let turn = Arc::clone(&inner.turn).acquire_owned().await;
+        let queue_permit = Arc::clone(&inner.queues[queue]).acquire_owned().await;
+        let bcrypt_permit = Arc::clone(&inner.bcrypt_permit).acquire_owned().await;
         // Somebody before us may have asked the same.
-        if let Some(known) = inner.known(&user, &key) {
-            return known;
+        if let Some(cached) = inner.cached(&user, &key) {
+            return cached;
         }
         let inner = Arc::clone(&self.0);
         let hash = hash.to_owned();
         // Whoever hangs up ends the wait, but not the work.
         let compare = move || {
-            let _turns = (place, turn);
-            let fits = bcrypt::verify(password.expose(), &hash).unwrap_or(false);
-            let fits = fits && inner.users.contains_key(&user);
-            inner.remember(user, key, fits);
-            fits
+            let _permits = (queue_permit, bcrypt_permit);
+            let is_valid = bcrypt::verify(password.expose(), &hash).unwrap_or(false);
+            let is_valid = is_valid && inner.users.contains_key(&user);
+            inner.remember(user, key, is_valid);
+            is_valid
         };
         if tokio::task::spawn_blocking(compare).await.unwrap_or(false) {
             Ok(())
@@ -120,28 +120,28 @@ impl WebAuth {
 }
 
 impl Inner {
-    fn lock(&self) -> MutexGuard<'_, Known> {
-        self.known.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> MutexGuard<'_, Cache> {
+        self.cached.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn known(&self, user: &str, key: &[u8; 32]) -> Option<Result<(), Unauthorized>> {
-        let known = self.lock();
-        if known.right.get(user) == Some(key) {
+    fn cached(&self, user: &str, key: &[u8; 32]) -> Option<Result<(), Unauthorized>> {
+        let cached = self.lock();
+        if cached.valid.get(user) == Some(key) {
             return Some(Ok(()));
         }
-        known.wrong.contains(key).then_some(Err(Unauthorized))
+        cached.invalid.contains(key).then_some(Err(Unauthorized))
     }
 
-    fn remember(&self, user: String, key: [u8; 32], fits: bool) {
-        let mut known = self.lock();
-        if fits {
-            known.right.insert(user, key);
+    fn remember(&self, user: String, key: [u8; 32], is_valid: bool) {
+        let mut cached = self.lock();
+        if is_valid {
+            cached.valid.insert(user, key);
             return;
         }
-        if known.wrong.len() >= WRONG_MAX {
-            known.wrong.clear();
+        if cached.invalid.len() >= MAX_CACHED_FAILURES {
+            cached.invalid.clear();
         }
-        known.wrong.insert(key);
+        cached.invalid.insert(key);
     }
 }
 
@@ -203,18 +203,18 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn who_guesses_holds_up_nobody_who_knows() {
+    async fn password_guessing_does_not_block_known_users() {
         let hash = bcrypt::hash("right", 4).unwrap();
         let users = BTreeMap::from([("me".to_owned(), Secret::new(&hash))]);
         let auth = WebAuth::new(&WebConfig { users, ..WebConfig::default() });
         assert_eq!(auth.check(Some(&header("me", "right")), "here").await, Ok(()));
-        for guess in 0..2 * WRONG_MAX {
+        for guess in 0..2 * MAX_CACHED_FAILURES {
             assert_eq!(
                 auth.check(Some(&header("me", &guess.to_string())), "there").await,
                 Err(Unauthorized)
             );
         }
-        let _comparing = auth.0.turn.acquire().await;
+        let _comparing = auth.0.bcrypt_permit.acquire().await;
         assert_eq!(
             auth.check(Some(&header("me", "right")), "here").await,
             Ok(()),
@@ -222,8 +222,8 @@ mod tests {
         );
         for user in ["me", "nobody"] {
             let header = header(user, "new");
-            let patience = std::time::Duration::from_millis(20);
-            let guess = tokio::time::timeout(patience, auth.check(Some(&header), "there"));
+            let timeout = std::time::Duration::from_millis(20);
+            let guess = tokio::time::timeout(timeout, auth.check(Some(&header), "there"));
             assert!(guess.await.is_err(), "{user}: unknown users are compared like others");
         }
     }

@@ -35,7 +35,7 @@ pub(super) fn verifier(
         ))
     };
     let any = |mandatory| -> Arc<dyn ClientCertVerifier> {
-        Arc::new(Anybody { mandatory, provider: Arc::clone(provider) })
+        Arc::new(AcceptAnyClient { mandatory, provider: Arc::clone(provider) })
     };
     let inner: Arc<dyn ClientCertVerifier> = match kind {
         ClientAuth::None => return Ok(None),
@@ -46,17 +46,17 @@ pub(super) fn verifier(
         }
         ClientAuth::RequireAndVerify => verified()?.build().map_err(|error| error.to_string())?,
     };
-    Ok(Some(Arc::new(Allowed { inner, roots, names: allowed_sans.map(<[String]>::to_vec) })))
+    Ok(Some(Arc::new(AllowedClients { inner, roots, names: allowed_sans.map(<[String]>::to_vec) })))
 }
 
 /// Takes any certificate of a client that has its key.
 #[derive(Debug)]
-struct Anybody {
+struct AcceptAnyClient {
     mandatory: bool,
     provider: Arc<CryptoProvider>,
 }
 
-impl ClientCertVerifier for Anybody {
+impl ClientCertVerifier for AcceptAnyClient {
     fn client_auth_mandatory(&self) -> bool {
         self.mandatory
     }
@@ -102,13 +102,13 @@ impl ClientCertVerifier for Anybody {
 /// Lets in whom the inner verifier does, and a client whose self-signed certificate is itself among the configured ones;
 /// of these only certificates with one of the names (`client_allowed_sans`).
 #[derive(Debug)]
-struct Allowed {
+struct AllowedClients {
     inner: Arc<dyn ClientCertVerifier>,
     roots: Vec<CertificateDer<'static>>,
     names: Option<Vec<String>>,
 }
 
-impl ClientCertVerifier for Allowed {
+impl ClientCertVerifier for AllowedClients {
     fn client_auth_mandatory(&self) -> bool {
         self.inner.client_auth_mandatory()
     }

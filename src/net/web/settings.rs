@@ -22,7 +22,7 @@ pub struct WebSettings {
     /// Who may ask.
     pub auth: WebAuth,
     /// Whether clients must show a certificate.
-    asks_for_certificates: bool,
+    requests_client_cert: bool,
     /// What every answer carries.
     pub headers: HeaderMap,
 }
@@ -50,7 +50,7 @@ impl WebSettings {
             tls: config.tls.as_ref().map(|tls| TlsServer::new(tls, config.http2)).transpose()?,
             limiter: config.rate_limit.map(|limit| RateLimiter::new(limit, Instant::now())),
             auth: WebAuth::new(&config),
-            asks_for_certificates: config
+            requests_client_cert: config
                 .tls
                 .as_ref()
                 .is_some_and(|tls| tls.client_auth != ClientAuth::None),
@@ -63,6 +63,6 @@ impl WebSettings {
     pub fn asks_for_less_than(&self, other: &Self) -> bool {
         (other.auth.is_required() && !self.auth.is_required())
             || (other.tls.is_some() && self.tls.is_none())
-            || (other.asks_for_certificates && !self.asks_for_certificates)
+            || (other.requests_client_cert && !self.requests_client_cert)
     }
 }

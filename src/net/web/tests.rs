@@ -18,7 +18,7 @@ async fn serve(config: &ServerTls) -> Server {
 }
 
 /// Whether a client that trusts `ca` and shows `pair` gets in.
-async fn gets_in(server: &Server, ca: &Authority, pair: Option<&Pair>) -> bool {
+async fn is_accepted(server: &Server, ca: &Authority, pair: Option<&Pair>) -> bool {
     let certificate = pair.map(|pair| ClientCertificate {
         cert: Source::Inline(pair.cert.clone()),
         key: Source::Inline(Secret::new(&pair.key)),
@@ -30,9 +30,9 @@ async fn gets_in(server: &Server, ca: &Authority, pair: Option<&Pair>) -> bool {
         ClientOptions::default(),
     );
     let url = url::Url::parse(&format!("https://localhost:{}/", server.address.port())).unwrap();
-    let answer =
+    let response =
         client.unwrap().send(Request::new(::http::Method::GET, url, Duration::from_secs(20))).await;
-    answer.is_ok_and(|answer| answer.body == "in")
+    response.is_ok_and(|response| response.body == "in")
 }
 
 #[tokio::test]
@@ -54,14 +54,14 @@ async fn client_auth_types() {
         let server = serve(&ServerTls { client_ca, client_auth: kind, ..server_tls(&pair) }).await;
         let mut got = Vec::new();
         for shown in [None, Some(&unknown), Some(&known)] {
-            got.push(gets_in(&server, &ca, shown).await);
+            got.push(is_accepted(&server, &ca, shown).await);
         }
         assert_eq!(got, expected, "{kind:?}");
     }
 }
 
 #[tokio::test]
-async fn a_client_whose_own_certificate_is_the_authority_gets_in() {
+async fn a_configured_self_signed_client_is_accepted() {
     let ca = Authority::new("server");
     let client = self_signed(&["client"], false);
     let server = serve(&ServerTls {
@@ -70,12 +70,12 @@ async fn a_client_whose_own_certificate_is_the_authority_gets_in() {
         ..server_tls(&ca.issue(&["localhost"]))
     })
     .await;
-    assert!(gets_in(&server, &ca, Some(&client)).await);
-    assert!(!gets_in(&server, &ca, Some(&self_signed(&["client"], false))).await);
+    assert!(is_accepted(&server, &ca, Some(&client)).await);
+    assert!(!is_accepted(&server, &ca, Some(&self_signed(&["client"], false))).await);
 }
 
 #[tokio::test]
-async fn only_allowed_names_get_in() {
+async fn only_allowed_sans_are_accepted() {
     let ca = Authority::new("ours");
     let server = serve(&ServerTls {
         client_ca: Some(Source::Inline(ca.pem.clone())),
@@ -90,7 +90,7 @@ async fn only_allowed_names_get_in() {
         (&["bad.good.example", "10.1.2.4"], false),
         (&[], false),
     ] {
-        assert_eq!(gets_in(&server, &ca, Some(&ca.issue(names))).await, expected, "{names:?}");
+        assert_eq!(is_accepted(&server, &ca, Some(&ca.issue(names))).await, expected, "{names:?}");
     }
 }
 
@@ -123,14 +123,14 @@ async fn a_renewed_certificate_is_used_at_once_and_a_broken_one_is_not() {
         ..server_tls(&first.issue(&["unused"]))
     })
     .await;
-    assert!(gets_in(&server, &first, None).await);
+    assert!(is_accepted(&server, &first, None).await);
     put(&second.issue(&["localhost"]));
-    assert!(gets_in(&server, &second, None).await);
-    assert!(!gets_in(&server, &first, None).await);
+    assert!(is_accepted(&server, &second, None).await);
+    assert!(!is_accepted(&server, &first, None).await);
     std::fs::write(&key, "half a key").unwrap();
-    assert!(gets_in(&server, &second, None).await, "the last good certificate stays");
+    assert!(is_accepted(&server, &second, None).await, "the last good certificate stays");
     std::fs::remove_file(&cert).unwrap();
-    assert!(gets_in(&server, &second, None).await);
+    assert!(is_accepted(&server, &second, None).await);
 }
 
 // Numbers that IANA gave to suites and groups.
@@ -140,7 +140,7 @@ const CURVE_P256: u16 = 23;
 const CURVE_P521: u16 = 25;
 
 #[test]
-fn what_cannot_work_is_said() {
+fn invalid_tls_config_is_reported() {
     let pair = Authority::new("x").issue(&["x"]);
     let error = |config: ServerTls| TlsServer::new(&config, true).unwrap_err().to_string();
     let ca = Some(Source::Inline("x".to_owned()));
@@ -190,7 +190,7 @@ fn what_cannot_work_is_said() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_burst_and_then_one_by_one() {
+async fn rate_limit_allows_a_burst_then_one_per_interval() {
     let now = Instant::now();
     let limiter = RateLimiter::new(RateLimit { interval: Duration::from_secs(1), burst: 2 }, now);
     assert_eq!([limiter.allow(now), limiter.allow(now), limiter.allow(now)], [true, true, false]);
@@ -201,7 +201,7 @@ async fn a_burst_and_then_one_by_one() {
 }
 
 #[test]
-fn headers_of_every_answer() {
+fn configured_response_headers_are_built() {
     let headers = BTreeMap::from([("X-Frame-Options".to_owned(), "deny".to_owned())]);
     let headers = response_headers(&WebConfig { headers, ..WebConfig::default() });
     assert_eq!(headers["x-frame-options"], "deny");

@@ -9,11 +9,11 @@ use tokio_rustls::TlsAcceptor;
 use super::client_auth;
 use crate::config::{ClientAuth, Position, Secret, ServerTls, Source, TlsVersion};
 use crate::net::listen::Connection;
-use crate::net::tls_versions::{self, Unsupported};
+use crate::net::tls_versions::{self, VersionError};
 use crate::net::{NetError, pem};
 
 /// A client has this long for its handshake.
-const HANDSHAKE: Duration = Duration::from_secs(10);
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The TLS side of a server. Its files are looked at on every handshake, so a renewed certificate is used at once;
 /// while a file is missing or broken the last good certificate stays, with an error in the log.
@@ -31,15 +31,15 @@ struct Inner {
 }
 
 struct Current {
-    material: Material,
+    material: TlsMaterial,
     server: Arc<ServerConfig>,
     /// The last fault of the files, so that it is logged once and not per handshake.
-    fault: Option<String>,
+    last_error: Option<String>,
 }
 
 /// The bytes that the server's TLS is made of.
 #[derive(Clone, PartialEq, Eq)]
-struct Material {
+struct TlsMaterial {
     cert: Vec<u8>,
     key: Vec<u8>,
     client_ca: Option<Vec<u8>>,
@@ -64,19 +64,23 @@ impl TlsServer {
     /// A file that cannot be read or used, a version, cipher or curve that is not possible, a client CA without a
     /// client auth type.
     pub fn new(config: &ServerTls, http2: bool) -> Result<Self, NetError> {
-        Self::speaking(config, if http2 { &[b"h2", b"http/1.1"] } else { &[b"http/1.1"] }, "web")
+        Self::with_protocols(
+            config,
+            if http2 { &[b"h2", b"http/1.1"] } else { &[b"http/1.1"] },
+            "web",
+        )
     }
 
     /// The same for a server that offers `protocols` by ALPN, under the name `component` in the log.
-    pub(in crate::net) fn speaking(
+    pub(in crate::net) fn with_protocols(
         config: &ServerTls,
         protocols: &'static [&'static [u8]],
         component: &'static str,
     ) -> Result<Self, NetError> {
-        let material = Material::read(config)?;
+        let material = TlsMaterial::read(config)?;
         let server = server_config(config, &material, protocols)
             .map_err(|message| NetError::Setup { position: config.position.clone(), message })?;
-        let current = Mutex::new(Current { material, server, fault: None });
+        let current = Mutex::new(Current { material, server, last_error: None });
         Ok(Self(Arc::new(Inner { config: config.clone(), protocols, component, current })))
     }
 
@@ -87,24 +91,24 @@ impl TlsServer {
     /// The handshake fails or takes too long.
     pub async fn handshake(&self, connection: Connection) -> Result<Connection, HandshakeError> {
         let server = self.current().await;
-        let Connection { stream, peer, place } = connection;
+        let Connection { stream, peer, slot } = connection;
         let handshake =
-            tokio::time::timeout(HANDSHAKE, TlsAcceptor::from(server).accept(stream)).await;
+            tokio::time::timeout(HANDSHAKE_TIMEOUT, TlsAcceptor::from(server).accept(stream)).await;
         let stream = handshake.map_err(|_elapsed| HandshakeError::Timeout)??;
-        Ok(Connection { stream: crate::net::listen::Stream::Tls(Box::new(stream)), peer, place })
+        Ok(Connection { stream: crate::net::listen::Stream::Tls(Box::new(stream)), peer, slot })
     }
 
     /// What a connection that comes now is served with.
     pub(in crate::net) async fn current(&self) -> Arc<ServerConfig> {
         let inner = Arc::clone(&self.0);
-        let read = tokio::task::spawn_blocking(move || Material::read(&inner.config)).await;
+        let read = tokio::task::spawn_blocking(move || TlsMaterial::read(&inner.config)).await;
         let mut current = self.0.current.lock().unwrap_or_else(PoisonError::into_inner);
-        let fault = match read {
+        let last_error = match read {
             Ok(Ok(material)) if material == current.material => None,
             Ok(Ok(material)) => match server_config(&self.0.config, &material, self.0.protocols) {
                 Ok(server) => {
                     tracing::info!(component = self.0.component, "TLS certificate changed");
-                    *current = Current { material, server, fault: None };
+                    *current = Current { material, server, last_error: None };
                     None
                 }
                 Err(error) => Some(error),
@@ -112,11 +116,11 @@ impl TlsServer {
             Ok(Err(error)) => Some(error.to_string()),
             Err(error) => Some(error.to_string()),
         };
-        if current.fault != fault {
-            if let Some(error) = &fault {
+        if current.last_error != last_error {
+            if let Some(error) = &last_error {
                 tracing::error!(component = self.0.component, err = %error, "TLS files cannot be used, serving with the last good ones");
             }
-            current.fault = fault;
+            current.last_error = last_error;
         }
         Arc::clone(&current.server)
     }
@@ -124,11 +128,11 @@ impl TlsServer {
 
 impl std::fmt::Debug for Current {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Current").field("fault", &self.fault).finish_non_exhaustive()
+        f.debug_struct("Current").field("last_error", &self.last_error).finish_non_exhaustive()
     }
 }
 
-impl Material {
+impl TlsMaterial {
     fn read(config: &ServerTls) -> Result<Self, NetError> {
         let position = &config.position;
         let client_ca = config.client_ca.as_ref();
@@ -161,15 +165,15 @@ fn read<T>(
 
 fn server_config(
     config: &ServerTls,
-    material: &Material,
+    material: &TlsMaterial,
     protocols: &[&[u8]],
 ) -> Result<Arc<ServerConfig>, String> {
     let provider = Arc::new(provider(config)?);
     let versions = tls_versions::range(Some(config.min_version), Some(config.max_version)).map_err(|error| match error {
-        Unsupported::Old(key, version) => {
+        VersionError::TooOld(key, version) => {
             format!("tls_server_config: {key} {version} is not supported: TLS 1.2 and 1.3 are; write TLS12 or TLS13")
         }
-        Unsupported::Crossed => "tls_server_config: max_version is below min_version".to_owned(),
+        VersionError::MaxBelowMin => "tls_server_config: max_version is below min_version".to_owned(),
     })?;
     let needs_ca =
         matches!(config.client_auth, ClientAuth::VerifyIfGiven | ClientAuth::RequireAndVerify);

@@ -5,16 +5,16 @@ use url::Url;
 
 use crate::config::alertmanager::DiscordConfig;
 use crate::notify::attempt::Attempt;
-use crate::notify::failure::{Failure, Verdict};
+use crate::notify::failure::{Failure, StatusPolicy};
 use crate::notify::field::{Field, SecretField};
 use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier};
 use crate::notify::service::Service;
 use crate::notify::truncate;
 
 /// The most characters of title, description and content.
-const MOST_TITLE: usize = 256;
-const MOST_DESCRIPTION: usize = 4096;
-const MOST_CONTENT: usize = 2000;
+const MAX_TITLE_CHARS: usize = 256;
+const MAX_DESCRIPTION_CHARS: usize = 4096;
+const MAX_CONTENT_CHARS: usize = 2000;
 const RED: u32 = 0x99_2d22;
 const GREEN: u32 = 0x2e_cc71;
 
@@ -34,7 +34,7 @@ impl Discord {
     pub(super) fn new(config: &DiscordConfig, build: &mut Build<'_>) -> Result<Self, BuildError> {
         let avatar_url = &config.avatar_url;
         Ok(Self {
-            service: build.service(Verdict::default())?,
+            service: build.service(StatusPolicy::default())?,
             webhook_url: build.secret_url("webhook_url", &config.webhook_url)?,
             content: build.text("content", &config.content),
             title: build.text("title", &config.title),
@@ -70,9 +70,10 @@ impl Notifier for Discord {
     fn notify<'a>(&'a self, attempt: &'a mut Attempt) -> BoxFuture<'a, Result<Delivered, Failure>> {
         Box::pin(async move {
             let url = attempt.secret_url(&self.webhook_url).await?;
-            let content = truncate::runes(&attempt.field(&self.content), MOST_CONTENT);
-            let title = truncate::runes(&attempt.headline(&self.title), MOST_TITLE);
-            let description = truncate::runes(&attempt.message(&self.message), MOST_DESCRIPTION);
+            let content = truncate::chars(&attempt.render(&self.content), MAX_CONTENT_CHARS);
+            let title = truncate::chars(&attempt.render_title(&self.title), MAX_TITLE_CHARS);
+            let description =
+                truncate::chars(&attempt.render_message(&self.message), MAX_DESCRIPTION_CHARS);
             let color = if attempt.is_firing() { RED } else { GREEN };
             let message = Message {
                 content,
@@ -87,13 +88,13 @@ impl Notifier for Discord {
 
 #[cfg(test)]
 mod tests {
-    use crate::notify::testing::{self, firing, resolved, wordy};
+    use crate::notify::testing::{self, firing, resolved, with_long_text};
 
-    const PLAIN: &str = "discord_configs: [{webhook_url: '$URL/api/webhooks/1/hunter2'}]";
+    const MINIMAL_CONFIG: &str = "discord_configs: [{webhook_url: '$URL/api/webhooks/1/hunter2'}]";
 
     /// As Alertmanager 0.33.1 sent it.
     #[tokio::test]
-    async fn a_message() {
+    async fn request_matches_alertmanager() {
         let yaml = "discord_configs: [{webhook_url: '$URL/discord', username: '{{ u }}', avatar_url: 'http://x/y.png'}]";
         let sent = testing::send(yaml, firing()).await;
         sent.post("/discord", "application/json");
@@ -117,12 +118,12 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn limits() {
+    async fn size_limits_are_applied() {
         let text = "'{{ .CommonAnnotations.text }}'";
         let yaml = format!(
             "discord_configs: [{{webhook_url: '$URL/', title: {text}, message: {text}, content: {text}}}]"
         );
-        let body = testing::send(&yaml, wordy(4097)).await.json();
+        let body = testing::send(&yaml, with_long_text(4097)).await.json();
         let cut = |limit: usize| serde_json::Value::from(format!("{}…", "汉".repeat(limit - 1)));
         let embed = &body["embeds"][0];
         assert_eq!(
@@ -132,8 +133,8 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn verdicts_and_secrets() {
-        testing::verdicts(PLAIN, &[]).await;
-        testing::redacts(PLAIN, &["hunter2"]).await;
+    async fn classifies_statuses_and_redacts_secrets() {
+        testing::assert_status_handling(MINIMAL_CONFIG, &[]).await;
+        testing::assert_redacts(MINIMAL_CONFIG, &["hunter2"]).await;
     }
 }

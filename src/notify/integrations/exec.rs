@@ -26,11 +26,11 @@ use crate::notify::webhook_message::Message;
 /// The version of the webhook's JSON.
 const VERSION: &str = "4";
 /// The statuses that refuse for good.
-const REFUSALS: [i32; 3] = [64, 65, 78];
+const PERMANENT_EXIT_CODES: [i32; 3] = [64, 65, 78];
 /// How many bytes that the program writes are read; the rest is thrown away.
-const MOST_OUTPUT: usize = 64 * 1024;
+const MAX_OUTPUT_BYTES: usize = 64 * 1024;
 /// How long what the program has written is waited for once it has ended: others may hold its outputs.
-const LINGER: Duration = Duration::from_millis(500);
+const OUTPUT_DRAIN_TIMEOUT: Duration = Duration::from_millis(500);
 
 #[derive(Debug)]
 pub(super) struct Exec {
@@ -43,14 +43,14 @@ pub(super) struct Exec {
 
 impl Exec {
     pub(super) fn new(config: &ExecConfig, build: &Build<'_>) -> Result<Self, BuildError> {
-        let useless = |message: &str| BuildError::Useless(message.to_owned());
+        let unusable = |message: &str| BuildError::Unusable(message.to_owned());
         if !build.context.may_execute {
-            return Err(useless(
+            return Err(unusable(
                 "programs may not be run: start with --notify.allow-exec to allow it",
             ));
         }
         let (program, arguments) =
-            config.command.split_first().ok_or_else(|| useless("there is no command"))?;
+            config.command.split_first().ok_or_else(|| unusable("there is no command"))?;
         Ok(Self {
             program: program.clone(),
             arguments: arguments.to_vec(),
@@ -71,7 +71,7 @@ impl Exec {
             .spawn()
     }
 
-    fn judge(
+    fn check_exit(
         &self,
         status: ExitStatus,
         stdout: String,
@@ -81,8 +81,8 @@ impl Exec {
             return Ok(Delivered::with_body(stdout));
         }
         let error = format!("{}: {status}: {}", self.program, stderr.trim());
-        let is_refusal = status.code().is_some_and(|code| REFUSALS.contains(&code));
-        Err(if is_refusal { Failure::lasting(error) } else { Failure::retry(error) })
+        let is_permanent = status.code().is_some_and(|code| PERMANENT_EXIT_CODES.contains(&code));
+        Err(if is_permanent { Failure::permanent(error) } else { Failure::retryable(error) })
     }
 }
 
@@ -91,19 +91,19 @@ impl Notifier for Exec {
         Box::pin(async move {
             let input = Message::new(attempt, VERSION).json();
             for value in self.environment.values() {
-                attempt.hide(value);
+                attempt.add_secret(value);
             }
-            let child = self.spawn().map_err(|error| not_started(&self.program, &error))?;
+            let child = self.spawn().map_err(|error| spawn_failure(&self.program, &error))?;
             match tokio::time::timeout(self.timeout, run(child, input)).await {
-                Ok(Ok((status, stdout, stderr))) => self.judge(status, stdout, &stderr),
-                Ok(Err(error)) => Err(Failure::retry(format!("{}: {error}", self.program))),
+                Ok(Ok((status, stdout, stderr))) => self.check_exit(status, stdout, &stderr),
+                Ok(Err(error)) => Err(Failure::retryable(format!("{}: {error}", self.program))),
                 Err(_elapsed) => {
                     let limit = format_duration(self.timeout);
-                    Err(Failure::retry(format!(
+                    Err(Failure::retryable(format!(
                         "{}: still running after {limit}: killed",
                         self.program
                     ))
-                    .because(FailureReason::ContextDeadlineExceeded)
+                    .with_reason(FailureReason::ContextDeadlineExceeded)
                     .unconfirmed())
                 }
             }
@@ -115,11 +115,11 @@ impl Notifier for Exec {
     }
 }
 
-fn not_started(program: &str, error: &io::Error) -> Failure {
+fn spawn_failure(program: &str, error: &io::Error) -> Failure {
     let text = format!("cannot run {program}: {error}");
     match error.kind() {
-        io::ErrorKind::NotFound | io::ErrorKind::PermissionDenied => Failure::lasting(text),
-        _ => Failure::retry(text),
+        io::ErrorKind::NotFound | io::ErrorKind::PermissionDenied => Failure::permanent(text),
+        _ => Failure::retryable(text),
     }
 }
 
@@ -143,7 +143,7 @@ async fn run(mut child: Child, input: Vec<u8>) -> io::Result<(ExitStatus, String
         let mut read = std::pin::pin!(read);
         tokio::select! {
             status = child.wait() => {
-                tokio::time::timeout(LINGER, &mut read).await.ok();
+                tokio::time::timeout(OUTPUT_DRAIN_TIMEOUT, &mut read).await.ok();
                 status
             }
             () = &mut read => child.wait().await,
@@ -162,8 +162,8 @@ async fn drain(from: Option<impl AsyncRead + Unpin>, kept: &mut Vec<u8>) {
         if bytes.is_empty() {
             return;
         }
-        let room = MOST_OUTPUT.saturating_sub(kept.len()).min(bytes.len());
-        kept.extend_from_slice(bytes.get(..room).unwrap_or_default());
+        let capacity = MAX_OUTPUT_BYTES.saturating_sub(kept.len()).min(bytes.len());
+        kept.extend_from_slice(bytes.get(..capacity).unwrap_or_default());
     }
 }
 
@@ -174,7 +174,7 @@ mod tests {
 
     use crate::notify::context::Context;
     use crate::notify::notifier::BuildError;
-    use crate::notify::testing::{self, firing, mixed, wordy};
+    use crate::notify::testing::{self, firing, mixed, with_long_text};
     use crate::notify::{Delivered, Failure, Integration};
 
     fn built(yaml: &str, may_execute: bool) -> Result<Integration, BuildError> {
@@ -198,7 +198,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn it_is_off() {
+    async fn is_disabled_by_default() {
         let integration = built("exec_configs: [{command: [/bin/true]}]", false).unwrap();
         assert!(integration.broken().unwrap().contains("--notify.allow-exec"), "{integration:?}");
         let failure = testing::attempt(&integration, firing()).await.unwrap_err();
@@ -210,16 +210,16 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let out = path(directory.path());
         let script = format!("cat > {out}; echo \"$1 $ROOM\"");
-        let answer =
+        let response =
             run(&script, ", max_alerts: 1, environment: {ROOM: '{{ .x }}'}", mixed()).await;
         // Nothing is expanded, and what a program repeats of its variables is not shown.
-        assert_eq!(answer.unwrap().answer(), "$(id) <redacted>\n");
+        assert_eq!(response.unwrap().answer(), "$(id) <redacted>\n");
         let sent = testing::send("webhook_configs: [{url: '$URL/', max_alerts: 1}]", mixed()).await;
         assert_eq!(std::fs::read_to_string(out).unwrap(), sent.body());
     }
 
     #[tokio::test]
-    async fn how_it_ends_is_the_verdict() {
+    async fn exit_status_decides_the_retry() {
         for (script, retry, error) in [
             ("echo no >&2; exit 64", false, "/bin/sh: exit status: 64: no"),
             ("echo $TOKEN >&2; exit 64", false, "/bin/sh: exit status: 64: <redacted>"),
@@ -243,23 +243,23 @@ mod tests {
 
     /// Neither a program that reads nothing, nor one that writes much, nor one whose children stay hangs the attempt.
     #[tokio::test]
-    async fn odd_programs() {
-        run("exec 0<&-; exit 0", "", wordy(200_000)).await.unwrap();
-        let answer = run("head -c 1000000 /dev/zero | tr '\\0' x; echo", "", firing())
+    async fn misbehaving_programs_do_not_hang_the_attempt() {
+        run("exec 0<&-; exit 0", "", with_long_text(200_000)).await.unwrap();
+        let response = run("head -c 1000000 /dev/zero | tr '\\0' x; echo", "", firing())
             .await
             .unwrap()
             .answer();
-        assert_eq!(answer.len(), super::MOST_OUTPUT);
-        let began = tokio::time::Instant::now();
+        assert_eq!(response.len(), super::MAX_OUTPUT_BYTES);
+        let started = tokio::time::Instant::now();
         assert_eq!(
             run("sleep 15 & echo done", ", timeout: 14s", firing()).await.unwrap().answer(),
             "done\n"
         );
-        assert!(began.elapsed() < std::time::Duration::from_secs(14));
+        assert!(started.elapsed() < std::time::Duration::from_secs(14));
     }
 
     #[tokio::test]
-    async fn the_time_limit_kills_it() {
+    async fn the_timeout_kills_the_program() {
         let directory = tempfile::tempdir().unwrap();
         let out = path(directory.path());
         let script = format!("echo $$ > {out}; exec sleep 600");
@@ -268,10 +268,10 @@ mod tests {
         assert_eq!(failure.error, "/bin/sh: still running after 1s: killed");
         let process = std::fs::read_to_string(out).unwrap();
         let process = format!("/proc/{}/stat", process.trim());
-        let is_over =
+        let has_exited =
             || std::fs::read_to_string(&process).map_or(true, |stat| stat.contains(" Z "));
         tokio::time::timeout(std::time::Duration::from_secs(30), async {
-            while !is_over() {
+            while !has_exited() {
                 tokio::time::sleep(std::time::Duration::from_millis(10)).await;
             }
         })

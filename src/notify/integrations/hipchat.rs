@@ -6,7 +6,7 @@ use url::Url;
 use crate::config::Source;
 use crate::config::alertmanager::HipChatConfig;
 use crate::notify::attempt::Attempt;
-use crate::notify::failure::{Failure, Verdict};
+use crate::notify::failure::{Failure, StatusPolicy};
 use crate::notify::field::{Field, SecretField};
 use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier};
 use crate::notify::service::Service;
@@ -28,7 +28,7 @@ impl HipChat {
     pub(super) fn new(config: &HipChatConfig, build: &mut Build<'_>) -> Result<Self, BuildError> {
         let is_html = config.message_format == "html";
         Ok(Self {
-            service: build.service(Verdict::default())?,
+            service: build.service(StatusPolicy::default())?,
             api_url: build.url("api_url", &config.api_url)?,
             auth_token: SecretField::literal(
                 "auth_token",
@@ -69,14 +69,14 @@ struct Body<'a> {
 impl Notifier for HipChat {
     fn notify<'a>(&'a self, attempt: &'a mut Attempt) -> BoxFuture<'a, Result<Delivered, Failure>> {
         Box::pin(async move {
-            let room_id = attempt.needed(&self.room_id)?;
+            let room_id = attempt.render_required(&self.room_id)?;
             let token = attempt.secret(&self.auth_token).await?;
             let body = Body {
-                from: attempt.field(&self.from),
+                from: attempt.render(&self.from),
                 notify: self.notify,
-                color: attempt.field(&self.color),
+                color: attempt.render(&self.color),
                 message_format: &self.message_format,
-                message: attempt.message(&self.message),
+                message: attempt.render_message(&self.message),
             };
             let url = self.url(&room_id, token.expose());
             Ok(self.service.post_json(attempt, url.as_str(), &body).await?.into())
@@ -88,24 +88,24 @@ impl Notifier for HipChat {
 mod tests {
     use crate::notify::testing::{self, firing, resolved};
 
-    const PLAIN: &str =
+    const MINIMAL_CONFIG: &str =
         "hipchat_configs: [{api_url: '$URL/', auth_token: 'hunter 2', room_id: ops}]";
 
     #[tokio::test]
     async fn posts_to_the_room() {
-        let sent = testing::send(PLAIN, firing()).await;
+        let sent = testing::send(MINIMAL_CONFIG, firing()).await;
         sent.post("/v2/room/ops/notification?auth_token=hunter+2", "application/json");
         assert_eq!(
             sent.body(),
             r#"{"from":"Alertmanager","notify":false,"message":"[FIRING:1] HighCPU (\u003ceu\u003e critical)","#.to_owned()
                 + "\"message_format\":\"text\",\"color\":\"red\"}\n"
         );
-        let yaml = PLAIN.replace("room_id:", "send_resolved: true, room_id:");
+        let yaml = MINIMAL_CONFIG.replace("room_id:", "send_resolved: true, room_id:");
         assert_eq!(testing::send(&yaml, resolved()).await.json()["color"], "green");
     }
 
     #[tokio::test]
-    async fn every_key() {
+    async fn every_config_key_is_applied() {
         let yaml = "global: {hipchat_api_url: '$URL/base', hipchat_auth_token: secret-token}\n---\n\
             hipchat_configs: [{room_id: 'the {{ .Status }}/room', from: '{{ .Receiver }}', notify: true, \
             message: '<b>{{ .CommonLabels.cluster }}</b>', message_format: html, color: purple}]";
@@ -123,8 +123,9 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn templates_that_fail() {
-        let yaml = PLAIN.replace("room_id:", "from: '{{ .Nope }}', message_format: html, room_id:");
+    async fn failing_templates_are_handled() {
+        let yaml = MINIMAL_CONFIG
+            .replace("room_id:", "from: '{{ .Nope }}', message_format: html, room_id:");
         let body = testing::send(&yaml, firing()).await.json();
         assert_eq!(body["from"], "");
         let text = body["message"].as_str().unwrap();
@@ -132,13 +133,13 @@ mod tests {
             text.contains("&lt;eu&gt;") && text.contains("The template of from failed"),
             "{text}"
         );
-        let sent = testing::send(&PLAIN.replace("ops", "'{{ .Nope }}'"), firing()).await;
+        let sent = testing::send(&MINIMAL_CONFIG.replace("ops", "'{{ .Nope }}'"), firing()).await;
         assert!(!sent.result.unwrap_err().retry && sent.seen.is_empty());
     }
 
     #[tokio::test]
-    async fn statuses_and_secrets() {
-        testing::verdicts(PLAIN, &[]).await;
-        testing::redacts(PLAIN, &["hunter 2", "hunter+2"]).await;
+    async fn classifies_statuses_and_redacts_secrets() {
+        testing::assert_status_handling(MINIMAL_CONFIG, &[]).await;
+        testing::assert_redacts(MINIMAL_CONFIG, &["hunter 2", "hunter+2"]).await;
     }
 }

@@ -7,7 +7,7 @@ use crate::config::alertmanager::IncidentioConfig;
 use crate::config::{Secret, Source};
 use crate::net::Response;
 use crate::notify::attempt::Attempt;
-use crate::notify::failure::{Failure, Verdict};
+use crate::notify::failure::{Failure, StatusPolicy};
 use crate::notify::field::SecretField;
 use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier};
 use crate::notify::service::{self, Service};
@@ -16,7 +16,7 @@ use crate::notify::webhook_message::Message;
 /// The version of the JSON that incident.io knows.
 const VERSION: &str = "1";
 /// How many bytes a message should have.
-const MOST_BYTES: usize = 512 * 1024;
+const MAX_MESSAGE_BYTES: usize = 512 * 1024;
 
 #[derive(Debug)]
 pub(super) struct Incidentio {
@@ -28,8 +28,8 @@ pub(super) struct Incidentio {
 
 impl Incidentio {
     pub(super) fn new(config: &IncidentioConfig, build: &Build<'_>) -> Result<Self, BuildError> {
-        let verdict = Verdict { details, ..Verdict::default() };
-        let mut service = build.service_with(verdict, config.timeout)?;
+        let policy = StatusPolicy { details, ..StatusPolicy::default() };
+        let mut service = build.service_with(policy, config.timeout)?;
         service.name = "incident.io";
         let url = match &config.url {
             Source::Inline(url) => Source::Inline(Secret::new(build.url("url", url)?.as_str())),
@@ -80,7 +80,7 @@ fn bearer(token: &Secret) -> Result<HeaderValue, Failure> {
 fn body(attempt: &Attempt) -> Vec<u8> {
     let mut message = Message::new(attempt, VERSION);
     let body = message.json();
-    if body.len() <= MOST_BYTES {
+    if body.len() <= MAX_MESSAGE_BYTES {
         return body;
     }
     message.keep_first();
@@ -91,7 +91,7 @@ fn body(attempt: &Attempt) -> Vec<u8> {
         aggr_group = %attempt.notification().group_key,
         original_size = body.len(),
         final_size = shorter.len(),
-        max_size = MOST_BYTES,
+        max_size = MAX_MESSAGE_BYTES,
         "message is too long: only its first alert is sent"
     );
     shorter
@@ -99,16 +99,16 @@ fn body(attempt: &Attempt) -> Vec<u8> {
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
-struct Refusal {
+struct ErrorResponse {
     message: String,
     error: String,
     errors: Vec<String>,
 }
 
 /// What incident.io says is wrong.
-fn details(answer: &Response) -> String {
-    let refusal: Refusal = serde_json::from_slice(&answer.body).unwrap_or_default();
-    let parts = [refusal.message, refusal.error, refusal.errors.join(", ")];
+fn details(response: &Response) -> String {
+    let rejection: ErrorResponse = serde_json::from_slice(&response.body).unwrap_or_default();
+    let parts = [rejection.message, rejection.error, rejection.errors.join(", ")];
     parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(": ")
 }
 
@@ -118,11 +118,12 @@ mod tests {
 
     use crate::notify::testing::{self, alert, firing, mixed, notification};
 
-    const PLAIN: &str = "incidentio_configs: [{url: '$URL/alerts', alert_source_token: hunter2}]";
+    const MINIMAL_CONFIG: &str =
+        "incidentio_configs: [{url: '$URL/alerts', alert_source_token: hunter2}]";
 
     #[tokio::test]
     async fn posts_the_webhooks_json() {
-        let sent = testing::send(PLAIN, firing()).await;
+        let sent = testing::send(MINIMAL_CONFIG, firing()).await;
         sent.post("/alerts", "application/json");
         assert_eq!(sent.seen[0].header("authorization"), Some("Bearer hunter2"));
         let webhook = testing::send("webhook_configs: [{url: '$URL/'}]", firing()).await;
@@ -130,11 +131,11 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn url_and_token_may_stand_in_files() {
+    async fn url_and_token_are_read_from_files() {
         let directory = tempfile::tempdir().unwrap();
         let file = |name: &str| directory.path().join(name);
-        let bench = testing::Bench::start().await;
-        std::fs::write(file("url"), format!("{}/x\n", bench.url())).unwrap();
+        let service = testing::MockService::start().await;
+        std::fs::write(file("url"), format!("{}/x\n", service.url())).unwrap();
         std::fs::write(file("token"), " first\n").unwrap();
         let yaml = format!(
             "incidentio_configs: [{{url_file: '{}', alert_source_token_file: '{}', max_alerts: 1}}]",
@@ -145,7 +146,7 @@ mod tests {
         testing::attempt(&integration, mixed()).await.unwrap();
         std::fs::write(file("token"), "second").unwrap();
         testing::attempt(&integration, mixed()).await.unwrap();
-        let seen = bench.seen();
+        let seen = service.seen();
         let tokens: Vec<_> =
             seen.iter().map(|seen| seen.header("authorization").unwrap()).collect();
         assert_eq!(tokens, ["Bearer first", "Bearer second"]);
@@ -157,15 +158,15 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_clients_authorization_serves_too() {
+    async fn http_config_authorization_is_used() {
         let yaml = "incidentio_configs: [{url: '$URL/', http_config: {authorization: {credentials: abcd}}}]";
         let sent = testing::send(yaml, firing()).await;
         assert_eq!(sent.seen[0].header("authorization"), Some("Bearer abcd"));
-        testing::redacts(yaml, &["abcd"]).await;
+        testing::assert_redacts(yaml, &["abcd"]).await;
     }
 
     #[tokio::test]
-    async fn of_a_long_message_the_first_alert_is_sent() {
+    async fn an_oversized_message_keeps_only_the_first_alert() {
         let long = |name: &str, characters: usize| {
             // Texts that differ are no common annotation.
             let text = format!("{name}{}", "汉".repeat(characters));
@@ -174,7 +175,7 @@ mod tests {
         // The bodies are just below and above the limit, and each alert alone may be above it.
         for (each, count) in [(80_000, 2), (90_000, 1), (180_000, 1)] {
             let notification = notification(vec![long("a", each), long("b", each)]);
-            let body = testing::send(PLAIN, notification).await.json();
+            let body = testing::send(MINIMAL_CONFIG, notification).await.json();
             assert_eq!(body["alerts"].as_array().unwrap().len(), count, "{each}");
             assert_eq!(body["truncatedAlerts"], 0);
             let text = body["alerts"][0]["annotations"]["text"].as_str().unwrap();
@@ -183,15 +184,15 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn statuses_and_secrets() {
-        testing::verdicts(PLAIN, &[]).await;
-        testing::redacts(PLAIN, &["hunter2"]).await;
+    async fn classifies_statuses_and_redacts_secrets() {
+        testing::assert_status_handling(MINIMAL_CONFIG, &[]).await;
+        testing::assert_redacts(MINIMAL_CONFIG, &["hunter2"]).await;
         for (body, error) in [
             (r#"{"message":"no","error":"bad","errors":["a","b"]}"#, ": no: bad: a, b"),
             (r#"{"errors":["a"]}"#, ": a"),
             ("oops", ""),
         ] {
-            let sent = testing::send_answered(PLAIN, firing(), move |_| {
+            let sent = testing::send_with_handler(MINIMAL_CONFIG, firing(), move |_| {
                 (422, Vec::new(), body.to_owned())
             });
             let failure = sent.await.result.unwrap_err();
@@ -200,9 +201,9 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn an_attempt_has_its_own_time_limit() {
-        let yaml = PLAIN.replace("url:", "timeout: 1s, url:");
-        let failure = testing::send_to_silence(&yaml, firing()).await.unwrap_err();
+    async fn the_configured_timeout_applies() {
+        let yaml = MINIMAL_CONFIG.replace("url:", "timeout: 1s, url:");
+        let failure = testing::send_to_unresponsive(&yaml, firing()).await.unwrap_err();
         assert!(
             failure.retry && failure.error.ends_with("configured incident.io timeout reached (1s)"),
             "{failure:?}"

@@ -14,7 +14,7 @@ use url::Url;
 use crate::config::alertmanager::JiraConfig;
 use crate::model::quote;
 use crate::notify::attempt::Attempt;
-use crate::notify::failure::{Failure, Verdict};
+use crate::notify::failure::{Failure, StatusPolicy};
 use crate::notify::field::Field;
 use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier};
 use crate::notify::service::{self, Service};
@@ -22,9 +22,9 @@ use crate::notify::structured::Structured;
 use crate::notify::truncate;
 
 /// How many characters a summary may have.
-const MOST_SUMMARY: usize = 255;
+const MAX_SUMMARY_CHARS: usize = 255;
 /// How many characters a description may have.
-const MOST_DESCRIPTION: usize = 32_767;
+const MAX_DESCRIPTION_CHARS: usize = 32_767;
 
 #[derive(Debug)]
 pub(super) struct Jira {
@@ -51,13 +51,13 @@ impl Jira {
         let api_url = build.url("api_url", &config.api_url)?;
         let labels = config.labels.iter().enumerate();
         let labels =
-            labels.map(|(at, label)| build.text(&format!("labels[{at}]"), label)).collect();
+            labels.map(|(index, label)| build.text(&format!("labels[{index}]"), label)).collect();
         let fields = config.fields.iter().map(|(name, value)| {
             (name.clone(), Structured::new(build, &format!("fields.{name}"), value))
         });
         let fields = fields.collect();
         Ok(Self {
-            service: build.service(Verdict::default())?,
+            service: build.service(StatusPolicy::default())?,
             search_url: search_url(&api_url, &config.api_type),
             api_url,
             project: build.text("project", &config.project),
@@ -79,8 +79,8 @@ impl Jira {
     /// The issue of the group, if there is one that counts.
     async fn search(&self, attempt: &Attempt, project: &str) -> Result<Option<Issue>, Failure> {
         let search = Search { fields: ["status"], jql: self.jql(attempt, project), max_results: 2 };
-        let answer = self.call(attempt, Method::POST, &self.search_url, Some(&search)).await?;
-        let found: Found = decoded(&answer)?;
+        let response = self.call(attempt, Method::POST, &self.search_url, Some(&search)).await?;
+        let found: SearchResults = decode(&response)?;
         if found.issues.len() > 1 {
             let issue = found.issues.first().map(|issue| issue.key.as_str());
             tracing::warn!(
@@ -94,7 +94,7 @@ impl Jira {
     }
 
     fn jql(&self, attempt: &Attempt, project: &str) -> String {
-        let kept = match self.wont_fix_resolution.as_str() {
+        let resolution = match self.wont_fix_resolution.as_str() {
             "" => String::new(),
             name => format!("(resolution is EMPTY or resolution != {}) and ", quote(name)),
         };
@@ -107,7 +107,7 @@ impl Jira {
         let project = quote(project);
         let label = quote(label(attempt));
         let order = "order by status ASC,resolutiondate DESC";
-        format!("{kept}{age} and project={project} and labels={label} {order}")
+        format!("{resolution}{age} and project={project} and labels={label} {order}")
     }
 
     fn issue(
@@ -120,17 +120,17 @@ impl Jira {
         let mut set =
             |name: &str, value: Value| fields.insert(name.to_owned(), FieldValue::Plain(value));
         set("project", serde_json::json!({"key": project}));
-        set("issuetype", serde_json::json!({"name": attempt.needed(&self.issue_type)?}));
-        let summary = truncate::runes(&attempt.headline(&self.summary), MOST_SUMMARY);
+        set("issuetype", serde_json::json!({"name": attempt.render_required(&self.issue_type)?}));
+        let summary = truncate::chars(&attempt.render_title(&self.summary), MAX_SUMMARY_CHARS);
         if is_new || self.updates_summary {
             set("summary", summary.into());
         }
-        let labels = self.labels.iter().filter_map(|field| attempt.try_field(field));
+        let labels = self.labels.iter().filter_map(|field| attempt.try_render(field));
         let mut labels: Vec<String> = labels.collect();
         labels.push(label(attempt));
         labels.sort_unstable();
         set("labels", labels.into());
-        let priority = attempt.field(&self.priority);
+        let priority = attempt.render(&self.priority);
         if !priority.is_empty() {
             set("priority", serde_json::json!({"name": priority}));
         }
@@ -146,22 +146,24 @@ impl Jira {
 
     /// The description; version 3 of the API wants a document in JSON instead of a text.
     fn description(&self, attempt: &mut Attempt) -> Result<Option<FieldValue>, Failure> {
-        let faults = attempt.faults().len();
+        let earlier_errors = attempt.template_errors().len();
         let is_document = self.api_url.path().trim_end_matches('/').ends_with("/3");
         if !is_document {
-            let text = truncate::runes(&attempt.message(&self.description), MOST_DESCRIPTION);
+            let text =
+                truncate::chars(&attempt.render_message(&self.description), MAX_DESCRIPTION_CHARS);
             return Ok((!text.is_empty()).then(|| FieldValue::Plain(text.into())));
         }
-        let Some(text) = attempt.try_field(&self.description).filter(|_| faults == 0) else {
-            let text = truncate::runes(&attempt.plain(), MOST_DESCRIPTION);
+        let Some(text) = attempt.try_render(&self.description).filter(|_| earlier_errors == 0)
+        else {
+            let text = truncate::chars(&attempt.plain_message(), MAX_DESCRIPTION_CHARS);
             return Ok(Some(FieldValue::Plain(document(&text))));
         };
-        let text = truncate::runes(&text, MOST_DESCRIPTION);
+        let text = truncate::chars(&text, MAX_DESCRIPTION_CHARS);
         if text.trim().is_empty() {
             return Ok(None);
         }
         let raw = serde_json::from_str::<Box<RawValue>>(text.trim()).map_err(|error| {
-            Failure::lasting(format!("description: invalid JSON for API v3: {error}"))
+            Failure::permanent(format!("description: invalid JSON for API v3: {error}"))
         })?;
         Ok(Some(FieldValue::Raw(raw)))
     }
@@ -181,13 +183,17 @@ impl Jira {
             return Ok(());
         }
         let url = self.url(&["issue", &issue.key, "transitions"]);
-        let answer = self.call(attempt, Method::GET, &url, None::<&()>).await?;
-        let ways: Transitions = decoded(&answer)?;
-        let way = ways.transitions.into_iter().find(|way| way.name == *name).ok_or_else(|| {
-            Failure::lasting(format!("can't find transition {name} for issue {}", issue.key))
-        })?;
-        let body = serde_json::json!({"transition": {"id": way.id}});
-        self.call(attempt, Method::POST, &url, Some(&body)).await.map(|_answer| ())
+        let response = self.call(attempt, Method::GET, &url, None::<&()>).await?;
+        let available: Transitions = decode(&response)?;
+        let transition = available
+            .transitions
+            .into_iter()
+            .find(|transition| transition.name == *name)
+            .ok_or_else(|| {
+                Failure::permanent(format!("can't find transition {name} for issue {}", issue.key))
+            })?;
+        let body = serde_json::json!({"transition": {"id": transition.id}});
+        self.call(attempt, Method::POST, &url, Some(&body)).await.map(|_response| ())
     }
 
     async fn call<T: Serialize + ?Sized>(
@@ -207,14 +213,14 @@ impl Jira {
     }
 
     fn url(&self, path: &[&str]) -> Url {
-        joined(&self.api_url, path)
+        join_path(&self.api_url, path)
     }
 }
 
 impl Notifier for Jira {
     fn notify<'a>(&'a self, attempt: &'a mut Attempt) -> BoxFuture<'a, Result<Delivered, Failure>> {
         Box::pin(async move {
-            let project = attempt.needed(&self.project)?;
+            let project = attempt.render_required(&self.project)?;
             let found = self.search(attempt, &project).await;
             let found =
                 found.map_err(|failure| failure.prefixed("failed to look up existing issues: "))?;
@@ -223,13 +229,13 @@ impl Notifier for Jira {
                     return Ok(Delivered::with_body("no open issue to resolve"));
                 }
                 let body = Body { fields: self.issue(attempt, project, true)? };
-                let made =
+                let created =
                     self.call(attempt, Method::POST, &self.url(&["issue"]), Some(&body)).await;
-                let answer =
-                    made.map_err(|failure| failure.prefixed("failed to create the issue: "))?;
+                let response =
+                    created.map_err(|failure| failure.prefixed("failed to create the issue: "))?;
                 return Ok(Delivered::with_body(format!(
                     "created: {}",
-                    String::from_utf8_lossy(&answer)
+                    String::from_utf8_lossy(&response)
                 )));
             };
             let body = Body { fields: self.issue(attempt, project, false)? };
@@ -248,24 +254,24 @@ fn label(attempt: &Attempt) -> String {
     format!("ALERT{{{}}}", attempt.key_hash())
 }
 
-fn decoded<'a, T: Deserialize<'a>>(answer: &'a [u8]) -> Result<T, Failure> {
-    serde_json::from_slice(answer)
-        .map_err(|error| Failure::lasting(format!("unexpected answer: {error}")))
+fn decode<'a, T: Deserialize<'a>>(response: &'a [u8]) -> Result<T, Failure> {
+    serde_json::from_slice(response)
+        .map_err(|error| Failure::permanent(format!("unexpected answer: {error}")))
 }
 
 /// The cloud's search has an address of its own, and there only in version 3.
 fn search_url(api_url: &Url, api_type: &str) -> Url {
     let is_atlassian = api_url.host_str().is_some_and(|host| host.ends_with("atlassian.net"));
     if api_type == "cloud" || (api_type == "auto" && is_atlassian) {
-        let mut url = joined(api_url, &["search", "jql"]);
+        let mut url = join_path(api_url, &["search", "jql"]);
         let path = url.path().replacen("/rest/api/2/", "/rest/api/3/", 1);
         url.set_path(&path);
         return url;
     }
-    joined(api_url, &["search"])
+    join_path(api_url, &["search"])
 }
 
-fn joined(api_url: &Url, path: &[&str]) -> Url {
+fn join_path(api_url: &Url, path: &[&str]) -> Url {
     let mut url = api_url.clone();
     if let Ok(mut segments) = url.path_segments_mut() {
         segments.pop_if_empty().extend(path);
@@ -303,7 +309,7 @@ enum FieldValue {
 }
 
 #[derive(Debug, Deserialize)]
-struct Found {
+struct SearchResults {
     #[serde(default)]
     issues: Vec<Issue>,
 }

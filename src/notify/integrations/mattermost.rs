@@ -5,14 +5,14 @@ use serde::Serialize;
 use crate::config::alertmanager::{MattermostAttachment, MattermostConfig};
 use crate::model::quote;
 use crate::notify::attempt::Attempt;
-use crate::notify::failure::{Failure, Verdict};
+use crate::notify::failure::{Failure, StatusPolicy};
 use crate::notify::field::{Field, SecretField};
 use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier};
 use crate::notify::service::Service;
 use crate::notify::truncate;
 
 /// How many characters a text may have.
-const MOST_TEXT: usize = 16_383;
+const MAX_TEXT_CHARS: usize = 16_383;
 
 #[derive(Debug)]
 pub(super) struct Mattermost {
@@ -60,14 +60,14 @@ impl Mattermost {
         } else {
             let attachments = config.attachments.iter().enumerate();
             attachments
-                .map(|(at, one)| Fields::new(&format!("attachments[{at}]."), one, build))
+                .map(|(index, one)| Fields::new(&format!("attachments[{index}]."), one, build))
                 .collect()
         };
         let has_own = !config.attachments.is_empty();
         let card = config.props_card.as_deref().filter(|card| !card.is_empty());
         let priority = config.priority.as_ref().filter(|priority| !priority.priority.is_empty());
         Ok(Self {
-            service: build.service(Verdict::default())?,
+            service: build.service(StatusPolicy::default())?,
             webhook_url: build.secret_url("webhook_url", &config.webhook_url)?,
             channel: build.text("channel", &config.channel),
             username: build.text("username", &config.username),
@@ -86,7 +86,7 @@ impl Mattermost {
 
     fn priority(&self, attempt: &mut Attempt) -> Option<Priority> {
         let (field, requested_ack, persistent_notifications) = self.priority.as_ref()?;
-        let written = attempt.field(field).to_lowercase();
+        let written = attempt.render(field).to_lowercase();
         let known = ["urgent", "important", "standard"];
         let priority = known.into_iter().find(|known| *known == written).unwrap_or("standard");
         Some(Priority {
@@ -99,13 +99,13 @@ impl Mattermost {
     fn body(&self, attempt: &mut Attempt) -> Result<Body, Failure> {
         let mut body = Body {
             text: String::new(),
-            channel: attempt.needed(&self.channel)?,
-            username: attempt.field(&self.username),
-            icon_url: attempt.field(&self.icon_url),
-            icon_emoji: attempt.field(&self.icon_emoji),
+            channel: attempt.render_required(&self.channel)?,
+            username: attempt.render(&self.username),
+            icon_url: attempt.render(&self.icon_url),
+            icon_emoji: attempt.render(&self.icon_emoji),
             attachments: Vec::new(),
-            kind: attempt.field(&self.kind),
-            props: self.card.as_ref().map(|card| Props { card: attempt.field(card) }),
+            kind: attempt.render(&self.kind),
+            props: self.card.as_ref().map(|card| Props { card: attempt.render(card) }),
             priority: self.priority(attempt),
         };
         match &self.text {
@@ -113,13 +113,13 @@ impl Mattermost {
             Some(text) => {
                 let attachments = self.attachments.iter();
                 body.attachments = attachments
-                    .map(|fields| fields.render(attempt, |attempt, text| attempt.field(text)))
+                    .map(|fields| fields.render(attempt, |attempt, text| attempt.render(text)))
                     .collect();
-                body.text = truncate::runes(&attempt.message(text), MOST_TEXT);
+                body.text = truncate::chars(&attempt.render_message(text), MAX_TEXT_CHARS);
             }
             None => {
                 let message = |attempt: &mut Attempt, text: &Field| {
-                    truncate::runes(&attempt.message(text), MOST_TEXT)
+                    truncate::chars(&attempt.render_message(text), MAX_TEXT_CHARS)
                 };
                 let attachments = self.attachments.iter();
                 body.attachments =
@@ -132,9 +132,13 @@ impl Mattermost {
 
 impl Fields {
     fn new(prefix: &str, config: &MattermostAttachment, build: &mut Build<'_>) -> Self {
-        let fields = config.fields.iter().enumerate().map(|(at, field)| {
-            let title = build.text(&format!("{prefix}fields[{at}].title"), &field.title);
-            (title, build.text(&format!("{prefix}fields[{at}].value"), &field.value), field.short)
+        let fields = config.fields.iter().enumerate().map(|(index, field)| {
+            let title = build.text(&format!("{prefix}fields[{index}].title"), &field.title);
+            (
+                title,
+                build.text(&format!("{prefix}fields[{index}].value"), &field.value),
+                field.short,
+            )
         });
         let fields = fields.collect();
         let mut text = |key: &str, source: &str| build.text(&format!("{prefix}{key}"), source);
@@ -163,25 +167,25 @@ impl Fields {
         message: impl Fn(&mut Attempt, &Field) -> String,
     ) -> Attachment {
         let fields = self.fields.iter().map(|(title, value, short)| AttachmentField {
-            title: attempt.field(title),
-            value: attempt.field(value),
+            title: attempt.render(title),
+            value: attempt.render(value),
             short: *short,
         });
         let fields = fields.collect();
         Attachment {
-            fallback: attempt.field(&self.fallback),
-            color: attempt.field(&self.color),
-            pretext: attempt.field(&self.pretext),
-            author_name: attempt.field(&self.author_name),
-            author_link: attempt.field(&self.author_link),
-            author_icon: attempt.field(&self.author_icon),
-            title: attempt.headline(&self.title),
-            title_link: attempt.field(&self.title_link),
+            fallback: attempt.render(&self.fallback),
+            color: attempt.render(&self.color),
+            pretext: attempt.render(&self.pretext),
+            author_name: attempt.render(&self.author_name),
+            author_link: attempt.render(&self.author_link),
+            author_icon: attempt.render(&self.author_icon),
+            title: attempt.render_title(&self.title),
+            title_link: attempt.render(&self.title_link),
             fields,
-            thumb_url: attempt.field(&self.thumb_url),
-            footer: attempt.field(&self.footer),
-            footer_icon: attempt.field(&self.footer_icon),
-            image_url: attempt.field(&self.image_url),
+            thumb_url: attempt.render(&self.thumb_url),
+            footer: attempt.render(&self.footer),
+            footer_icon: attempt.render(&self.footer_icon),
+            image_url: attempt.render(&self.image_url),
             text: message(attempt, &self.text),
         }
     }
@@ -192,17 +196,17 @@ impl Notifier for Mattermost {
         Box::pin(async move {
             let url = attempt.secret_url(&self.webhook_url).await?;
             if url.is_empty() {
-                return Err(Failure::lasting("webhook url missing"));
+                return Err(Failure::permanent("webhook url missing"));
             }
             let body = self.body(attempt)?;
             let request =
                 crate::notify::service::json_request(::http::Method::POST, url.expose(), &body)?;
-            let answer = self.service.exchange(attempt, request).await?;
-            let judged = self.service.judge(attempt, &answer);
-            judged.map_err(|failure| {
+            let response = self.service.exchange(attempt, request).await?;
+            let checked = self.service.check_status(attempt, &response);
+            checked.map_err(|failure| {
                 failure.prefixed(&format!("channel {}: ", quote(&body.channel)))
             })?;
-            Ok(answer.into())
+            Ok(response.into())
         })
     }
 }

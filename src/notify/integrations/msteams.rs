@@ -4,7 +4,7 @@ use serde::Serialize;
 
 use crate::config::alertmanager::MsTeamsConfig;
 use crate::notify::attempt::Attempt;
-use crate::notify::failure::{Failure, Verdict};
+use crate::notify::failure::{Failure, StatusPolicy};
 use crate::notify::field::{Field, SecretField};
 use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier};
 use crate::notify::service::Service;
@@ -24,7 +24,7 @@ pub(super) struct MsTeams {
 impl MsTeams {
     pub(super) fn new(config: &MsTeamsConfig, build: &mut Build<'_>) -> Result<Self, BuildError> {
         Ok(Self {
-            service: build.service(Verdict::default())?,
+            service: build.service(StatusPolicy::default())?,
             webhook_url: build.secret_url("webhook_url", &config.webhook_url)?,
             title: build.text("title", &config.title),
             summary: build.text("summary", &config.summary),
@@ -53,9 +53,9 @@ impl Notifier for MsTeams {
             let card = Card {
                 context: "http://schema.org/extensions",
                 kind: "MessageCard",
-                title: attempt.headline(&self.title),
-                summary: attempt.headline(&self.summary),
-                text: attempt.message(&self.text),
+                title: attempt.render_title(&self.title),
+                summary: attempt.render_title(&self.summary),
+                text: attempt.render_message(&self.text),
                 theme_color: if attempt.is_firing() { RED } else { GREEN },
             };
             Ok(self.service.post_json(attempt, url.expose(), &card).await?.into())
@@ -67,12 +67,12 @@ impl Notifier for MsTeams {
 mod tests {
     use crate::notify::testing::{self, firing, resolved};
 
-    const PLAIN: &str = "msteams_configs: [{webhook_url: '$URL/webhook/hunter2'}]";
+    const MINIMAL_CONFIG: &str = "msteams_configs: [{webhook_url: '$URL/webhook/hunter2'}]";
 
     /// As Alertmanager 0.33.1 sent it.
     #[tokio::test]
-    async fn a_card() {
-        let sent = testing::send(PLAIN, firing()).await;
+    async fn card_matches_alertmanager() {
+        let sent = testing::send(MINIMAL_CONFIG, firing()).await;
         sent.post("/webhook/hunter2", "application/json");
         assert_eq!(
             sent.body(),
@@ -89,7 +89,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn every_key() {
+    async fn every_config_key_is_applied() {
         let yaml = "msteams_configs: [{webhook_url: '$URL/', title: t, summary: s, text: '{{ .Status }}'}]";
         let body = testing::send(yaml, resolved()).await.json();
         assert_eq!(
@@ -100,8 +100,8 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn verdicts_and_secrets() {
-        testing::verdicts(PLAIN, &[]).await;
-        testing::redacts(PLAIN, &["hunter2"]).await;
+    async fn classifies_statuses_and_redacts_secrets() {
+        testing::assert_status_handling(MINIMAL_CONFIG, &[]).await;
+        testing::assert_redacts(MINIMAL_CONFIG, &["hunter2"]).await;
     }
 }

@@ -4,7 +4,7 @@ use serde::Serialize;
 
 use crate::config::alertmanager::MsTeamsV2Config;
 use crate::notify::attempt::Attempt;
-use crate::notify::failure::{Failure, Verdict};
+use crate::notify::failure::{Failure, StatusPolicy};
 use crate::notify::field::{Field, SecretField};
 use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier};
 use crate::notify::service::Service;
@@ -20,7 +20,7 @@ pub(super) struct MsTeamsV2 {
 impl MsTeamsV2 {
     pub(super) fn new(config: &MsTeamsV2Config, build: &mut Build<'_>) -> Result<Self, BuildError> {
         Ok(Self {
-            service: build.service(Verdict::default())?,
+            service: build.service(StatusPolicy::default())?,
             webhook_url: build.secret_url("webhook_url", &config.webhook_url)?,
             title: build.text("title", &config.title),
             text: build.text("text", &config.text),
@@ -107,8 +107,8 @@ impl Notifier for MsTeamsV2 {
     fn notify<'a>(&'a self, attempt: &'a mut Attempt) -> BoxFuture<'a, Result<Delivered, Failure>> {
         Box::pin(async move {
             let url = attempt.secret_url(&self.webhook_url).await?;
-            let title = attempt.headline(&self.title);
-            let text = attempt.message(&self.text);
+            let title = attempt.render_title(&self.title);
+            let text = attempt.render_message(&self.text);
             let color = if attempt.is_firing() { "Attention" } else { "Good" };
             let message = Message::new(title, text, color);
             Ok(self.service.post_json(attempt, url.expose(), &message).await?.into())
@@ -120,13 +120,13 @@ impl Notifier for MsTeamsV2 {
 mod tests {
     use crate::notify::testing::{self, firing, resolved};
 
-    const PLAIN: &str =
+    const MINIMAL_CONFIG: &str =
         "msteamsv2_configs: [{webhook_url: '$URL/workflows/hunter2?sig=s1gnature'}]";
 
     /// As Alertmanager 0.33.1 sent it.
     #[tokio::test]
-    async fn a_card() {
-        let sent = testing::send(PLAIN, firing()).await;
+    async fn card_matches_alertmanager() {
+        let sent = testing::send(MINIMAL_CONFIG, firing()).await;
         sent.post("/workflows/hunter2?sig=s1gnature", "application/json");
         assert_eq!(
             sent.body(),
@@ -145,7 +145,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn every_key() {
+    async fn every_config_key_is_applied() {
         let yaml = "msteamsv2_configs: [{webhook_url: '$URL/', title: t, text: '{{ .Status }}'}]";
         let body = testing::send(yaml, resolved()).await.json();
         let blocks = &body["attachments"][0]["content"]["body"];
@@ -154,8 +154,8 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn verdicts_and_secrets() {
-        testing::verdicts(PLAIN, &[]).await;
-        testing::redacts(PLAIN, &["hunter2", "s1gnature"]).await;
+    async fn classifies_statuses_and_redacts_secrets() {
+        testing::assert_status_handling(MINIMAL_CONFIG, &[]).await;
+        testing::assert_redacts(MINIMAL_CONFIG, &["hunter2", "s1gnature"]).await;
     }
 }

@@ -9,14 +9,14 @@ use url::Url;
 use crate::config::alertmanager::OpsGenieConfig;
 use crate::net::Response;
 use crate::notify::attempt::Attempt;
-use crate::notify::failure::{Failure, Verdict};
+use crate::notify::failure::{Failure, StatusPolicy};
 use crate::notify::field::{Field, SecretField};
 use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier};
-use crate::notify::service::{Service, below, json_request};
+use crate::notify::service::{Service, append_path, json_request};
 use crate::notify::truncate;
 
 /// The most characters of a message.
-const MOST_MESSAGE: usize = 130;
+const MAX_MESSAGE_CHARS: usize = 130;
 
 #[derive(Debug)]
 pub(super) struct OpsGenie {
@@ -39,12 +39,12 @@ pub(super) struct OpsGenie {
 impl OpsGenie {
     pub(super) fn new(config: &OpsGenieConfig, build: &mut Build<'_>) -> Result<Self, BuildError> {
         let responders = config.responders.iter().enumerate();
-        let responders = responders.map(|(at, responder)| {
+        let responders = responders.map(|(index, responder)| {
             let texts = [&responder.id, &responder.name, &responder.username, &responder.kind];
             let mut keys = ["id", "name", "username", "type"].into_iter();
             texts.map(|text| {
                 let key = keys.next().unwrap_or_default();
-                build.text(&format!("responders[{at}].{key}"), text)
+                build.text(&format!("responders[{index}].{key}"), text)
             })
         });
         let responders = responders.collect();
@@ -53,7 +53,7 @@ impl OpsGenie {
             .map(|(name, text)| (name.clone(), build.text(&format!("details.{name}"), text)))
             .collect();
         Ok(Self {
-            service: build.service(Verdict::default())?,
+            service: build.service(StatusPolicy::default())?,
             api_key: build.secret_template("api_key", &config.api_key),
             api_url: build.url("api_url", &config.api_url)?,
             message: build.text("message", &config.message),
@@ -76,27 +76,28 @@ impl OpsGenie {
         let mut details: BTreeMap<String, String> =
             labels.map(|(name, value)| (name.to_string(), value.to_string())).collect();
         for (name, field) in &self.details {
-            details.insert(name.clone(), attempt.field(field));
+            details.insert(name.clone(), attempt.render(field));
         }
         let responders = self.responders.iter().flat_map(|responder| {
-            let [id, name, username, kind] = responder.each_ref().map(|field| attempt.field(field));
+            let [id, name, username, kind] =
+                responder.each_ref().map(|field| attempt.render(field));
             Responder { id, name, username, kind }.expand()
         });
         let responders = responders.collect();
         let mut create = Create {
             alias: attempt.key_hash(),
-            source: attempt.field(&self.source),
+            source: attempt.render(&self.source),
             responders,
-            tags: split(&attempt.field(&self.tags)),
-            note: attempt.field(&self.note),
-            priority: attempt.field(&self.priority),
-            entity: attempt.field(&self.entity),
-            actions: split(&attempt.field(&self.actions)),
-            message: truncate::runes(&attempt.headline(&self.message), MOST_MESSAGE),
+            tags: split(&attempt.render(&self.tags)),
+            note: attempt.render(&self.note),
+            priority: attempt.render(&self.priority),
+            entity: attempt.render(&self.entity),
+            actions: split(&attempt.render(&self.actions)),
+            message: truncate::chars(&attempt.render_title(&self.message), MAX_MESSAGE_CHARS),
             details,
             description: String::new(),
         };
-        create.description = attempt.message(&self.description);
+        create.description = attempt.render_message(&self.description);
         create
     }
 
@@ -107,7 +108,7 @@ impl OpsGenie {
         (method, path): (Method, &str),
         body: &T,
     ) -> Result<Response, Failure> {
-        let mut request = json_request(method, below(&self.api_url, path).as_str(), body)?;
+        let mut request = json_request(method, append_path(&self.api_url, path).as_str(), body)?;
         request.headers.insert(header::AUTHORIZATION, authorization.clone());
         self.service.send(attempt, request).await
     }
@@ -118,19 +119,20 @@ impl Notifier for OpsGenie {
         Box::pin(async move {
             let key = attempt.secret(&self.api_key).await?;
             let authorization = HeaderValue::from_str(&format!("GenieKey {}", key.expose().trim()));
-            let mut authorization = authorization
-                .map_err(|_error| Failure::lasting("api_key: the key cannot stand in a header"))?;
+            let mut authorization = authorization.map_err(|_error| {
+                Failure::permanent("api_key: the key cannot stand in a header")
+            })?;
             authorization.set_sensitive(true);
             let alias = attempt.key_hash();
             if !attempt.is_firing() {
-                let close = Close { source: attempt.field(&self.source) };
+                let close = Close { source: attempt.render(&self.source) };
                 let path = format!("v2/alerts/{alias}/close?identifierType=alias");
-                let answer =
+                let response =
                     self.call(attempt, &authorization, (Method::POST, &path), &close).await?;
-                return Ok(answer.into());
+                return Ok(response.into());
             }
             let create = self.create(attempt);
-            let answer =
+            let response =
                 self.call(attempt, &authorization, (Method::POST, "v2/alerts"), &create).await?;
             if self.update_alerts {
                 let path = format!("v2/alerts/{alias}/message?identifierType=alias");
@@ -140,7 +142,7 @@ impl Notifier for OpsGenie {
                 let update = UpdateDescription { description: create.description };
                 self.call(attempt, &authorization, (Method::PUT, &path), &update).await?;
             }
-            Ok(answer.into())
+            Ok(response.into())
         })
     }
 }
@@ -218,9 +220,9 @@ struct UpdateDescription {
 
 #[cfg(test)]
 mod tests {
-    use crate::notify::testing::{self, firing, resolved, wordy};
+    use crate::notify::testing::{self, firing, resolved, with_long_text};
 
-    const PLAIN: &str = "opsgenie_configs: [{api_key: k3y-hunter2, api_url: '$URL/og'}]";
+    const MINIMAL_CONFIG: &str = "opsgenie_configs: [{api_key: k3y-hunter2, api_url: '$URL/og'}]";
     const HASH: &str = "9f2a099adf99adbf3e1d24abbd84835468e75b8b96fca010db3f2b763340e4c1";
 
     /// As Alertmanager 0.33.1 sent it.
@@ -265,7 +267,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn jira_service_management_is_sent_what_its_page_says() {
+    async fn the_documented_jira_service_management_config_works() {
         let page = include_str!("../../../docs/presets/jira_service_management.md");
         let yaml = page.split("```").nth(1).unwrap().trim_start_matches("yaml\n");
         let yaml = yaml.replace("https://api.atlassian.com", "$URL");
@@ -280,17 +282,17 @@ mod tests {
 
     #[tokio::test]
     async fn closes() {
-        let sent = testing::send(PLAIN, resolved()).await;
+        let sent = testing::send(MINIMAL_CONFIG, resolved()).await;
         sent.post(&format!("/og/v2/alerts/{HASH}/close?identifierType=alias"), "application/json");
         assert_eq!(sent.body(), "{\"source\":\"http://am.example/#/alerts?receiver=team\"}\n");
     }
 
     #[tokio::test]
-    async fn every_key() {
+    async fn every_config_key_is_applied() {
         let yaml = "opsgenie_configs:\n- {api_key: '{{ .Status }} ', api_url: '$URL', message: '{{ .CommonAnnotations.text }}', \
                     description: d, source: s, details: {cluster: '{{ .Status }}', x: y}, entity: e, note: n, \
                     priority: P1, actions: 'a,b', responders: [{username: u, type: '{{ \"user\" }}'}]}";
-        let sent = testing::send(yaml, wordy(131)).await;
+        let sent = testing::send(yaml, with_long_text(131)).await;
         assert_eq!(sent.seen[0].header("authorization"), Some("GenieKey firing"));
         let mut body = sent.json();
         assert_eq!(body["message"].take(), format!("{}…", "汉".repeat(129)));
@@ -305,12 +307,12 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn verdicts_and_secrets() {
-        testing::verdicts(PLAIN, &[]).await;
-        testing::redacts(PLAIN, &["k3y-hunter2"]).await;
+    async fn classifies_statuses_and_redacts_secrets() {
+        testing::assert_status_handling(MINIMAL_CONFIG, &[]).await;
+        testing::assert_redacts(MINIMAL_CONFIG, &["k3y-hunter2"]).await;
         // The first call that fails ends it.
         let yaml = "opsgenie_configs: [{api_key: KEY, api_url: '$URL', update_alerts: true}]";
-        let sent = testing::send_answered(yaml, firing(), |seen| match seen.method.as_str() {
+        let sent = testing::send_with_handler(yaml, firing(), |seen| match seen.method.as_str() {
             "PUT" => (503, Vec::new(), String::new()),
             _ => (202, Vec::new(), String::new()),
         });

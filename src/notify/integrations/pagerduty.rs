@@ -8,7 +8,7 @@ use serde_json::Value;
 use crate::config::alertmanager::{PagerdutyConfig, PagerdutyKey};
 use crate::net::Response;
 use crate::notify::attempt::Attempt;
-use crate::notify::failure::{Failure, Verdict};
+use crate::notify::failure::{Failure, StatusPolicy};
 use crate::notify::field::{Field, SecretField};
 use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier};
 use crate::notify::service::{self, Service};
@@ -18,9 +18,9 @@ use crate::notify::truncate;
 /// Where version 1 lives.
 const V1_URL: &str = "https://events.pagerduty.com/generic/2010-04-15/create_event.json";
 /// The most characters of a summary.
-const MOST_SUMMARY: usize = 1024;
+const MAX_SUMMARY_CHARS: usize = 1024;
 /// The most bytes of an event.
-const MOST_EVENT: usize = 512_000;
+const MAX_EVENT_BYTES: usize = 512_000;
 const DETAILS_REMOVED: &str =
     "Custom details have been removed because the original event exceeds the maximum size of 512KB";
 
@@ -67,20 +67,20 @@ impl Pagerduty {
             })
             .collect();
         let images = config.images.iter().enumerate();
-        let images = images.map(|(at, image)| {
+        let images = images.map(|(index, image)| {
             [("src", &image.src), ("alt", &image.alt), ("href", &image.href)]
-                .map(|(key, text)| build.text(&format!("images[{at}].{key}"), text))
+                .map(|(key, text)| build.text(&format!("images[{index}].{key}"), text))
         });
         let images = images.collect();
         let links = config.links.iter().enumerate();
-        let links = links.map(|(at, link)| {
+        let links = links.map(|(index, link)| {
             [("href", &link.href), ("text", &link.text)]
-                .map(|(key, text)| build.text(&format!("links[{at}].{key}"), text))
+                .map(|(key, text)| build.text(&format!("links[{index}].{key}"), text))
         });
         let links = links.collect();
-        let verdict = Verdict { retried, details: error_details };
+        let policy = StatusPolicy { retried, details: error_details };
         Ok(Self {
-            service: build.service_with(verdict, config.timeout)?,
+            service: build.service_with(policy, config.timeout)?,
             key,
             url: url.to_owned(),
             description: build.text("description", &config.description),
@@ -103,29 +103,30 @@ impl Pagerduty {
 
     fn event_v2(&self, attempt: &mut Attempt, key: &str) -> Event {
         let custom_details = self.details(attempt);
-        let severity = attempt.field(&self.severity);
+        let severity = attempt.render(&self.severity);
         let images = self.images.iter().map(|image| {
-            let [src, alt, href] = image.each_ref().map(|field| attempt.field(field));
+            let [src, alt, href] = image.each_ref().map(|field| attempt.render(field));
             Image { src, alt, href }
         });
         let images = images.filter(|image| !image.src.is_empty()).collect();
         let links = self.links.iter().map(|link| {
-            let [href, text] = link.each_ref().map(|field| attempt.field(field));
+            let [href, text] = link.each_ref().map(|field| attempt.render(field));
             Link { href, text }
         });
         let links = links.filter(|link| !link.href.is_empty()).collect();
         let mut payload = Payload {
-            source: attempt.field(&self.source),
+            source: attempt.render(&self.source),
             severity: if severity.is_empty() { "error".to_owned() } else { severity },
-            class: attempt.field(&self.class),
-            component: attempt.field(&self.component),
-            group: attempt.field(&self.group),
+            class: attempt.render(&self.class),
+            component: attempt.render(&self.component),
+            group: attempt.render(&self.group),
             custom_details,
             summary: String::new(),
         };
-        let client = attempt.field(&self.client);
-        let client_url = attempt.field(&self.client_url);
-        payload.summary = truncate::runes(&attempt.message(&self.description), MOST_SUMMARY);
+        let client = attempt.render(&self.client);
+        let client_url = attempt.render(&self.client_url);
+        payload.summary =
+            truncate::chars(&attempt.render_message(&self.description), MAX_SUMMARY_CHARS);
         Event {
             routing_key: key.to_owned(),
             dedup_key: attempt.key_hash(),
@@ -140,8 +141,8 @@ impl Pagerduty {
 
     fn event_v1(&self, attempt: &mut Attempt, key: &str) -> EventV1 {
         let details = self.details(attempt);
-        let mut client = attempt.field(&self.client);
-        let mut client_url = attempt.field(&self.client_url);
+        let mut client = attempt.render(&self.client);
+        let mut client_url = attempt.render(&self.client_url);
         if !attempt.is_firing() {
             (client, client_url) = (String::new(), String::new());
         }
@@ -149,7 +150,10 @@ impl Pagerduty {
             service_key: key.to_owned(),
             incident_key: attempt.key_hash(),
             event_type: event_type(attempt),
-            description: truncate::runes(&attempt.message(&self.description), MOST_SUMMARY),
+            description: truncate::chars(
+                &attempt.render_message(&self.description),
+                MAX_SUMMARY_CHARS,
+            ),
             event_action: "",
             payload: (),
             client,
@@ -164,7 +168,7 @@ impl Pagerduty {
         mut event: E,
     ) -> Result<Delivered, Failure> {
         let size = service::json_body(&event)?.len();
-        if size > MOST_EVENT {
+        if size > MAX_EVENT_BYTES {
             let aggr_group = &*attempt.notification().group_key;
             tracing::warn!(
                 component = "notify",
@@ -184,8 +188,8 @@ impl Notifier for Pagerduty {
             let (Key::Service(field) | Key::Routing(field)) = &self.key;
             let key = attempt.secret(field).await?;
             match (&self.key, key.is_empty()) {
-                (Key::Service(_), true) => Err(Failure::lasting("service key cannot be empty")),
-                (Key::Routing(_), true) => Err(Failure::lasting("routing key cannot be empty")),
+                (Key::Service(_), true) => Err(Failure::permanent("service key cannot be empty")),
+                (Key::Routing(_), true) => Err(Failure::permanent("routing key cannot be empty")),
                 (Key::Service(_), false) => {
                     let event = self.event_v1(attempt, key.expose());
                     self.send(attempt, event).await
@@ -204,7 +208,7 @@ fn event_type(attempt: &Attempt) -> &'static str {
 }
 
 /// What PagerDuty says is wrong with an event; of other answers nothing.
-fn error_details(answer: &Response) -> String {
+fn error_details(response: &Response) -> String {
     #[derive(Deserialize)]
     struct Reply {
         #[serde(default)]
@@ -212,10 +216,10 @@ fn error_details(answer: &Response) -> String {
         #[serde(default)]
         errors: Vec<String>,
     }
-    if answer.status.as_u16() != 400 {
+    if response.status.as_u16() != 400 {
         return String::new();
     }
-    let reply: Result<Reply, _> = serde_json::from_slice(&answer.body);
+    let reply: Result<Reply, _> = serde_json::from_slice(&response.body);
     reply
         .map(|Reply { message, errors }| format!("{message}: {}", errors.join(",")))
         .unwrap_or_default()
@@ -303,9 +307,9 @@ mod tests {
     use super::*;
     use crate::config::alertmanager::Integration as Settings;
     use crate::model::FailureReason;
-    use crate::notify::testing::{self, Bench, firing, mixed, resolved, wordy};
+    use crate::notify::testing::{self, MockService, firing, mixed, resolved, with_long_text};
 
-    const PLAIN: &str = "pagerduty_configs: [{routing_key: k3y-hunter2, url: '$URL/pd'}]";
+    const MINIMAL_CONFIG: &str = "pagerduty_configs: [{routing_key: k3y-hunter2, url: '$URL/pd'}]";
     const HASH: &str = "9f2a099adf99adbf3e1d24abbd84835468e75b8b96fca010db3f2b763340e4c1";
     const DETAILS: &str = concat!(
         r#"{"firing":[{"annotations":{"summary":"CPU ☃ is \"hot\""},"endsAt":"0001-01-01T00:00:00Z","#,
@@ -341,7 +345,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn every_key() {
+    async fn every_config_key_is_applied() {
         let yaml = "pagerduty_configs:\n- {routing_key: '{{ .Status }}', url: '$URL/', client: c, client_url: u, \
                     description: d, severity: '{{ .Status }}', source: s, class: cl, component: co, group: g, \
                     details: {firing: x, nested: {n: '{{ len .Alerts }}'}}}";
@@ -360,23 +364,23 @@ mod tests {
 
     #[tokio::test]
     async fn version_1() {
-        let bench = Bench::start().await;
-        let url = bench.url();
-        let integration = testing::integration_of(
+        let service = MockService::start().await;
+        let url = service.url();
+        let integration = testing::integration_with(
             "pagerduty_configs: [{service_key: KEY}]",
             |settings, build| {
                 let Settings::Pagerduty(config) = settings else { panic!("PagerDuty") };
-                let made = Pagerduty::new(config, build).unwrap();
+                let notifier = Pagerduty::new(config, build).unwrap();
                 assert_eq!(
-                    made.url,
+                    notifier.url,
                     "https://events.pagerduty.com/generic/2010-04-15/create_event.json"
                 );
-                Box::new(Pagerduty { url, ..made })
+                Box::new(Pagerduty { url, ..notifier })
             },
         );
         testing::attempt(&integration, firing()).await.unwrap();
         testing::attempt(&integration, resolved()).await.unwrap();
-        let bodies: Vec<String> = bench
+        let bodies: Vec<String> = service
             .seen()
             .iter()
             .map(|seen| String::from_utf8(seen.body.to_vec()).unwrap())
@@ -398,28 +402,30 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn limits() {
+    async fn size_limits_are_applied() {
         let yaml = "pagerduty_configs: [{routing_key: k, url: '$URL/', description: '{{ .CommonAnnotations.text }}'}]";
-        let summary = testing::send(yaml, wordy(1025)).await.json()["payload"]["summary"].clone();
+        let summary =
+            testing::send(yaml, with_long_text(1025)).await.json()["payload"]["summary"].clone();
         assert_eq!(summary, format!("{}…", "汉".repeat(1023)));
-        let body = testing::send(yaml, wordy(170_000)).await.json();
+        let body = testing::send(yaml, with_long_text(170_000)).await.json();
         assert_eq!(
             body["payload"]["custom_details"],
             serde_json::json!({"error": DETAILS_REMOVED})
         );
-        let body = testing::send(yaml, wordy(169_000)).await.json();
+        let body = testing::send(yaml, with_long_text(169_000)).await.json();
         assert_eq!(body["payload"]["custom_details"]["num_firing"], 1);
     }
 
     #[tokio::test]
-    async fn verdicts_and_secrets() {
-        testing::verdicts(PLAIN, &[]).await;
-        testing::redacts(PLAIN, &["k3y-hunter2"]).await;
-        let refusal =
+    async fn classifies_statuses_and_redacts_secrets() {
+        testing::assert_status_handling(MINIMAL_CONFIG, &[]).await;
+        testing::assert_redacts(MINIMAL_CONFIG, &["k3y-hunter2"]).await;
+        let rejection =
             r#"{"status":"invalid event","message":"Event object is invalid","errors":["a","b"]}"#;
-        let sent =
-            testing::send_answered(PLAIN, firing(), |_| (400, Vec::new(), refusal.to_owned()))
-                .await;
+        let sent = testing::send_with_handler(MINIMAL_CONFIG, firing(), |_| {
+            (400, Vec::new(), rejection.to_owned())
+        })
+        .await;
         let failure = sent.result.unwrap_err();
         assert_eq!(failure.error, "unexpected status code 400: Event object is invalid: a,b");
         let empty = "pagerduty_configs: [{routing_key: '{{ \"\" }}', url: '$URL/'}]";

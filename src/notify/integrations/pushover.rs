@@ -6,7 +6,7 @@ use ::http::{HeaderValue, Method, header};
 
 use crate::config::alertmanager::PushoverConfig;
 use crate::notify::attempt::Attempt;
-use crate::notify::failure::{Failure, Verdict};
+use crate::notify::failure::{Failure, StatusPolicy};
 use crate::notify::field::{Field, SecretField};
 use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier};
 use crate::notify::service::{Service, query_escape, request};
@@ -14,9 +14,9 @@ use crate::notify::truncate;
 
 const URL: &str = "https://api.pushover.net/1/messages.json";
 /// The most characters of a title, a message and a URL.
-const MOST_TITLE: usize = 250;
-const MOST_MESSAGE: usize = 1024;
-const MOST_URL: usize = 512;
+const MAX_TITLE_CHARS: usize = 250;
+const MAX_MESSAGE_CHARS: usize = 1024;
+const MAX_URL_CHARS: usize = 512;
 /// Pushover refuses a message without a text.
 const NO_TEXT: &str = "(no details)";
 
@@ -55,7 +55,7 @@ impl Pushover {
             build.text("message", &config.message)
         };
         Ok(Self {
-            service: build.service(Verdict::default())?,
+            service: build.service(StatusPolicy::default())?,
             url: URL.to_owned(),
             user_key: build.secret_template("user_key", &config.user_key),
             token: build.secret_template("token", &config.token),
@@ -79,19 +79,20 @@ impl Notifier for Pushover {
             let token = attempt.secret(&self.token).await?;
             let user = attempt.secret(&self.user_key).await?;
             let [url_title, device, sound, priority] =
-                self.others.each_ref().map(|field| attempt.field(field));
+                self.others.each_ref().map(|field| attempt.render(field));
             let mut parameters: BTreeMap<&str, String> = self.fixed.iter().cloned().collect();
             parameters.extend([
                 ("token", token.expose().to_owned()),
                 ("user", user.expose().to_owned()),
-                ("title", truncate::runes(&attempt.headline(&self.title), MOST_TITLE)),
-                ("url", truncate::runes(&attempt.field(&self.link), MOST_URL)),
+                ("title", truncate::chars(&attempt.render_title(&self.title), MAX_TITLE_CHARS)),
+                ("url", truncate::chars(&attempt.render(&self.link), MAX_URL_CHARS)),
                 ("url_title", url_title),
                 ("device", device),
                 ("sound", sound),
                 ("priority", priority),
             ]);
-            let message = truncate::runes(&attempt.message(&self.message), MOST_MESSAGE);
+            let message =
+                truncate::chars(&attempt.render_message(&self.message), MAX_MESSAGE_CHARS);
             let message = Some(message.trim()).filter(|text| !text.is_empty()).unwrap_or(NO_TEXT);
             parameters.insert("message", message.to_owned());
             let query =
@@ -109,31 +110,31 @@ mod tests {
     use super::*;
     use crate::config::alertmanager::Integration as Settings;
     use crate::notify::Integration;
-    use crate::notify::testing::{self, Bench, firing, resolved, wordy};
+    use crate::notify::testing::{self, MockService, firing, resolved, with_long_text};
 
     fn integration(yaml: &str, url: &str) -> Integration {
-        testing::integration_of(yaml, |settings, build| {
+        testing::integration_with(yaml, |settings, build| {
             let Settings::Pushover(config) = settings else { panic!("Pushover") };
-            let made = Pushover::new(config, build).unwrap();
-            assert_eq!(made.url, "https://api.pushover.net/1/messages.json");
-            Box::new(Pushover { url: format!("{url}/1/messages.json"), ..made })
+            let notifier = Pushover::new(config, build).unwrap();
+            assert_eq!(notifier.url, "https://api.pushover.net/1/messages.json");
+            Box::new(Pushover { url: format!("{url}/1/messages.json"), ..notifier })
         })
     }
 
     #[tokio::test]
     async fn messages() {
-        let bench = Bench::start().await;
+        let service = MockService::start().await;
         let plain =
-            integration("pushover_configs: [{user_key: USER-KEY, token: TOKEN}]", &bench.url());
+            integration("pushover_configs: [{user_key: USER-KEY, token: TOKEN}]", &service.url());
         testing::attempt(&plain, firing()).await.unwrap();
         testing::attempt(&plain, resolved()).await.unwrap();
         let every = "pushover_configs:\n- {user_key: 'u-{{ .Status }}', token: TOKEN, title: '{{ .CommonAnnotations.text }}', \
                      message: '<b>{{ .CommonLabels.cluster }}</b>{{ .CommonAnnotations.text }}', url: 'http://x/~*', \
                      url_title: ut, device: d, sound: s, priority: '1', retry: 90s, expire: 2h, ttl: 10m, html: true}";
-        testing::attempt(&integration(every, &bench.url()), wordy(1100)).await.unwrap();
+        testing::attempt(&integration(every, &service.url()), with_long_text(1100)).await.unwrap();
         let empty = "pushover_configs: [{user_key: USER-KEY, token: TOKEN, message: '{{ \" \" }}', monospace: true}]";
-        testing::attempt(&integration(empty, &bench.url()), firing()).await.unwrap();
-        let seen = bench.seen();
+        testing::attempt(&integration(empty, &service.url()), firing()).await.unwrap();
+        let seen = service.seen();
         assert_eq!(
             (seen[0].method.as_str(), seen[0].header("content-type")),
             ("POST", Some("text/plain"))
@@ -166,13 +167,14 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn verdicts_and_secrets() {
+    async fn classifies_statuses_and_redacts_secrets() {
         for (status, retry) in [(400, false), (429, true), (500, true)] {
-            let bench =
-                Bench::answering(move |seen| (status, Vec::new(), seen.uri.to_string())).await;
+            let service =
+                MockService::with_handler(move |seen| (status, Vec::new(), seen.uri.to_string()))
+                    .await;
             let yaml = "pushover_configs: [{user_key: us3r-hunter2, token: tok3n-hunter2}]";
             let failure =
-                testing::attempt(&integration(yaml, &bench.url()), firing()).await.unwrap_err();
+                testing::attempt(&integration(yaml, &service.url()), firing()).await.unwrap_err();
             assert_eq!(failure.retry, retry);
             assert!(!failure.error.contains("hunter2"), "{failure:?}");
         }

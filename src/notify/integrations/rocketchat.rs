@@ -8,14 +8,14 @@ use crate::config::alertmanager::RocketchatConfig;
 use crate::model::{FailureReason, quote};
 use crate::net::Response;
 use crate::notify::attempt::Attempt;
-use crate::notify::failure::{Failure, Verdict};
+use crate::notify::failure::{Failure, StatusPolicy};
 use crate::notify::field::{Field, SecretField};
 use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier};
 use crate::notify::service::{self, Service};
 use crate::notify::truncate;
 
 /// How many characters a title may have.
-const MOST_TITLE: usize = 1024;
+const MAX_TITLE_CHARS: usize = 1024;
 
 #[derive(Debug)]
 pub(super) struct Rocketchat {
@@ -47,19 +47,19 @@ impl Rocketchat {
         if let Ok(mut segments) = url.path_segments_mut() {
             segments.pop_if_empty().extend(["api", "v1", "chat.postMessage"]);
         }
-        let fields = config.fields.iter().enumerate().map(|(at, field)| {
+        let fields = config.fields.iter().enumerate().map(|(index, field)| {
             let short = field.short.unwrap_or(config.short_fields);
-            let title = build.text(&format!("fields[{at}].title"), &field.title);
-            (short, title, build.text(&format!("fields[{at}].value"), &field.value))
+            let title = build.text(&format!("fields[{index}].title"), &field.title);
+            (short, title, build.text(&format!("fields[{index}].value"), &field.value))
         });
         let fields = fields.collect();
-        let actions = config.actions.iter().enumerate().map(|(at, action)| {
+        let actions = config.actions.iter().enumerate().map(|(index, action)| {
             [("text", &action.text), ("url", &action.url), ("msg", &action.msg)]
-                .map(|(key, source)| build.text(&format!("actions[{at}].{key}"), source))
+                .map(|(key, source)| build.text(&format!("actions[{index}].{key}"), source))
         });
         let actions = actions.collect();
         Ok(Self {
-            service: build.service(Verdict::default())?,
+            service: build.service(StatusPolicy::default())?,
             url,
             token_id: SecretField::literal("token_id", &config.token_id),
             token: SecretField::literal("token", &config.token),
@@ -80,24 +80,24 @@ impl Rocketchat {
     fn attachment(&self, attempt: &mut Attempt) -> Attachment {
         let fields = self.fields.iter().map(|(short, title, value)| AttachmentField {
             short: *short,
-            title: attempt.field(title),
-            value: attempt.field(value),
+            title: attempt.render(title),
+            value: attempt.render(value),
         });
         let fields = fields.collect();
         let actions = self.actions.iter().map(|texts| {
-            let [text, url, msg] = texts.each_ref().map(|field| attempt.field(field));
+            let [text, url, msg] = texts.each_ref().map(|field| attempt.render(field));
             Action { kind: "button", text, url, is_webview: false, msg, msg_in_chat_window: false }
         });
         let actions = actions.collect();
         Attachment {
-            title: truncate::runes(&attempt.headline(&self.title), MOST_TITLE),
-            title_link: attempt.field(&self.title_link),
-            image_url: attempt.field(&self.image_url),
-            thumb_url: attempt.field(&self.thumb_url),
-            color: attempt.field(&self.color),
+            title: truncate::chars(&attempt.render_title(&self.title), MAX_TITLE_CHARS),
+            title_link: attempt.render(&self.title_link),
+            image_url: attempt.render(&self.image_url),
+            thumb_url: attempt.render(&self.thumb_url),
+            color: attempt.render(&self.color),
             fields,
             actions,
-            text: attempt.message(&self.text),
+            text: attempt.render_message(&self.text),
         }
     }
 
@@ -116,22 +116,23 @@ impl Rocketchat {
 impl Notifier for Rocketchat {
     fn notify<'a>(&'a self, attempt: &'a mut Attempt) -> BoxFuture<'a, Result<Delivered, Failure>> {
         Box::pin(async move {
-            let channel = attempt.needed(&self.channel)?;
-            let emoji = attempt.field(&self.emoji);
-            let avatar = attempt.field(&self.icon_url);
+            let channel = attempt.render_required(&self.channel)?;
+            let emoji = attempt.render(&self.emoji);
+            let avatar = attempt.render(&self.icon_url);
             let body = Body { channel, emoji, avatar, attachments: [self.attachment(attempt)] };
-            let answer = self.post(attempt, &body).await?;
-            let judged = self.service.judge(attempt, &answer).and_then(|()| accepted(&answer));
-            judged.map_err(|failure| {
+            let response = self.post(attempt, &body).await?;
+            let checked =
+                self.service.check_status(attempt, &response).and_then(|()| accepted(&response));
+            checked.map_err(|failure| {
                 failure.prefixed(&format!("channel {}: ", quote(&body.channel)))
             })?;
-            Ok(answer.into())
+            Ok(response.into())
         })
     }
 }
 
 /// Rocket.Chat refuses with status 200 too.
-fn accepted(answer: &Response) -> Result<(), Failure> {
+fn accepted(response: &Response) -> Result<(), Failure> {
     #[derive(Deserialize)]
     struct Accepted {
         #[serde(default)]
@@ -139,17 +140,20 @@ fn accepted(answer: &Response) -> Result<(), Failure> {
         #[serde(default)]
         error: String,
     }
-    let failure = match serde_json::from_slice(&answer.body) {
+    let failure = match serde_json::from_slice(&response.body) {
         Ok(Accepted { success: true, .. }) => return Ok(()),
         Ok(Accepted { error, .. }) => {
-            Failure::lasting(format!("error response from Rocketchat: {error}"))
+            Failure::permanent(format!("error response from Rocketchat: {error}"))
         }
         Err(error) => {
-            let body = String::from_utf8_lossy(&answer.body);
-            Failure::retry(format!("could not unmarshal JSON response {}: {error}", quote(&*body)))
+            let body = String::from_utf8_lossy(&response.body);
+            Failure::retryable(format!(
+                "could not unmarshal JSON response {}: {error}",
+                quote(&*body)
+            ))
         }
     };
-    Err(failure.because(FailureReason::ClientError))
+    Err(failure.with_reason(FailureReason::ClientError))
 }
 
 #[derive(Debug, Serialize)]
@@ -210,17 +214,18 @@ struct Action {
 mod tests {
     use crate::model::{FailureReason, Notification};
     use crate::net::testing::ok;
-    use crate::notify::testing::{self, Sent, firing, resolved, wordy};
+    use crate::notify::testing::{self, Sent, firing, resolved, with_long_text};
 
-    const PLAIN: &str = "rocketchat_configs: [{api_url: '$URL/', token: hunter2, token_id: us3r}]";
+    const MINIMAL_CONFIG: &str =
+        "rocketchat_configs: [{api_url: '$URL/', token: hunter2, token_id: us3r}]";
 
     async fn sent(yaml: &str, notification: Notification) -> Sent {
-        testing::send_answered(yaml, notification, |_| ok(r#"{"success":true}"#)).await
+        testing::send_with_handler(yaml, notification, |_| ok(r#"{"success":true}"#)).await
     }
 
     #[tokio::test]
     async fn posts_an_attachment() {
-        let posted = sent(PLAIN, firing()).await;
+        let posted = sent(MINIMAL_CONFIG, firing()).await;
         posted.post("/api/v1/chat.postMessage", "application/json");
         assert_eq!(posted.seen[0].header("x-auth-token"), Some("hunter2"));
         assert_eq!(posted.seen[0].header("x-user-id"), Some("us3r"));
@@ -232,12 +237,12 @@ mod tests {
                 + "\n"
         );
         assert!(posted.result.is_ok());
-        let yaml = PLAIN.replace("token:", "send_resolved: true, token:");
+        let yaml = MINIMAL_CONFIG.replace("token:", "send_resolved: true, token:");
         assert_eq!(sent(&yaml, resolved()).await.json()["attachments"][0]["color"], "green");
     }
 
     #[tokio::test]
-    async fn every_key() {
+    async fn every_config_key_is_applied() {
         let yaml = "rocketchat_configs: [{api_url: '$URL/chat', token: t0ken, token_id: us3r, channel: '#{{ .Status }}', \
             title: t, title_link: l, text: '{{ .CommonLabels.cluster }}', emoji: e, icon_url: i, image_url: p, thumb_url: s, \
             color: c, short_fields: true, fields: [{title: '{{ len .Alerts }}', value: v}, {title: w, short: false}], \
@@ -256,17 +261,20 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn long_titles_are_cut() {
-        let yaml = PLAIN.replace("token:", "title: '{{ .CommonAnnotations.text }}', token:");
-        let title = sent(&yaml, wordy(1025)).await.json()["attachments"][0]["title"].clone();
+    async fn long_titles_are_truncated() {
+        let yaml =
+            MINIMAL_CONFIG.replace("token:", "title: '{{ .CommonAnnotations.text }}', token:");
+        let title =
+            sent(&yaml, with_long_text(1025)).await.json()["attachments"][0]["title"].clone();
         assert_eq!(title, format!("{}…", "汉".repeat(1023)));
-        let title = sent(&yaml, wordy(1024)).await.json()["attachments"][0]["title"].clone();
+        let title =
+            sent(&yaml, with_long_text(1024)).await.json()["attachments"][0]["title"].clone();
         assert_eq!(title, "汉".repeat(1024));
     }
 
     #[tokio::test]
     async fn a_template_that_fails_still_notifies() {
-        let yaml = PLAIN.replace("token:", "title: '{{ .Nope }}', token:");
+        let yaml = MINIMAL_CONFIG.replace("token:", "title: '{{ .Nope }}', token:");
         let body = sent(&yaml, firing()).await.json();
         assert_eq!(body["attachments"][0]["title"], "[FIRING:1] HighCPU");
         let text = body["attachments"][0]["text"].as_str().unwrap();
@@ -277,8 +285,8 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn refusals_come_with_status_200() {
-        let yaml = PLAIN.replace("token:", "channel: '#ops', token:");
+    async fn errors_in_a_200_response_are_failures() {
+        let yaml = MINIMAL_CONFIG.replace("token:", "channel: '#ops', token:");
         for (body, retry, error) in [
             (
                 r#"{"success":false,"error":"no such room"}"#,
@@ -292,7 +300,7 @@ mod tests {
                 "could not unmarshal JSON response \"<html>\": expected value at line 1 column 1",
             ),
         ] {
-            let failure = testing::send_answered(&yaml, firing(), move |_| ok(body))
+            let failure = testing::send_with_handler(&yaml, firing(), move |_| ok(body))
                 .await
                 .result
                 .unwrap_err();
@@ -302,8 +310,8 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn statuses_and_secrets() {
-        testing::verdicts(PLAIN, &[]).await;
-        testing::redacts(PLAIN, &["hunter2", "us3r"]).await;
+    async fn classifies_statuses_and_redacts_secrets() {
+        testing::assert_status_handling(MINIMAL_CONFIG, &[]).await;
+        testing::assert_redacts(MINIMAL_CONFIG, &["hunter2", "us3r"]).await;
     }
 }

@@ -8,7 +8,7 @@ use crate::config::alertmanager::{SlackAction, SlackConfig};
 use crate::model::{FailureReason, ReceiverData, ReceiverValue, quote};
 use crate::net::Response;
 use crate::notify::attempt::Attempt;
-use crate::notify::failure::{Failure, Verdict, body_text};
+use crate::notify::failure::{Failure, StatusPolicy, body_text};
 use crate::notify::field::{Field, SecretField};
 use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier};
 use crate::notify::service::Service;
@@ -17,7 +17,7 @@ use crate::notify::truncate;
 /// Where a message is changed.
 const UPDATE_URL: &str = "https://slack.com/api/chat.update";
 /// The most characters of a title.
-const MOST_TITLE: usize = 1024;
+const MAX_TITLE_CHARS: usize = 1024;
 /// Under these names the log keeps which message is to be changed.
 const THREAD: &str = "threadTs";
 const CHANNEL: &str = "channelId";
@@ -53,20 +53,21 @@ pub(super) struct Slack {
 impl Slack {
     pub(super) fn new(config: &SlackConfig, build: &mut Build<'_>) -> Result<Self, BuildError> {
         let fields = config.fields.iter().enumerate();
-        let fields = fields.map(|(at, field)| {
-            let title = build.text(&format!("fields[{at}].title"), &field.title);
-            let value = build.text(&format!("fields[{at}].value"), &field.value);
+        let fields = fields.map(|(index, field)| {
+            let title = build.text(&format!("fields[{index}].title"), &field.title);
+            let value = build.text(&format!("fields[{index}].value"), &field.value);
             (title, value, field.short.unwrap_or(config.short_fields))
         });
         let fields = fields.collect();
         let actions = config.actions.iter().enumerate();
-        let actions = actions.map(|(at, action)| ActionFields::new(at, action, build)).collect();
+        let actions =
+            actions.map(|(index, action)| ActionFields::new(index, action, build)).collect();
         let mrkdwn_in = match &config.mrkdwn_in[..] {
             [] => ["fallback", "pretext", "text"].map(str::to_owned).to_vec(),
             given => given.to_vec(),
         };
         Ok(Self {
-            service: build.service_with(Verdict::default(), config.timeout)?,
+            service: build.service_with(StatusPolicy::default(), config.timeout)?,
             api_url: build.secret_url("api_url", &config.target.api_url)?,
             update_url: UPDATE_URL.to_owned(),
             token: config
@@ -99,28 +100,28 @@ impl Slack {
 
     fn attachment(&self, attempt: &mut Attempt) -> Attachment<'_> {
         let fields = self.fields.iter().map(|(title, value, short)| AttachmentField {
-            title: attempt.field(title),
-            value: attempt.field(value),
+            title: attempt.render(title),
+            value: attempt.render(value),
             short: *short,
         });
         let fields = fields.collect();
         let actions = self.actions.iter().map(|action| action.render(attempt)).collect();
         let mut attachment = Attachment {
-            title: truncate::runes(&attempt.headline(&self.title), MOST_TITLE),
-            title_link: attempt.field(&self.title_link),
-            pretext: attempt.field(&self.pretext),
+            title: truncate::chars(&attempt.render_title(&self.title), MAX_TITLE_CHARS),
+            title_link: attempt.render(&self.title_link),
+            pretext: attempt.render(&self.pretext),
             text: String::new(),
-            fallback: attempt.headline(&self.fallback),
-            callback_id: attempt.field(&self.callback_id),
+            fallback: attempt.render_title(&self.fallback),
+            callback_id: attempt.render(&self.callback_id),
             fields,
             actions,
-            image_url: attempt.field(&self.image_url),
-            thumb_url: attempt.field(&self.thumb_url),
-            footer: attempt.field(&self.footer),
-            color: attempt.field(&self.color),
+            image_url: attempt.render(&self.image_url),
+            thumb_url: attempt.render(&self.thumb_url),
+            footer: attempt.render(&self.footer),
+            color: attempt.render(&self.color),
             mrkdwn_in: &self.mrkdwn_in,
         };
-        attachment.text = attempt.message(&self.text);
+        attachment.text = attempt.render_message(&self.text);
         attachment
     }
 
@@ -131,10 +132,11 @@ impl Slack {
         message: &Message<'_>,
     ) -> Result<(Response, Reply), Failure> {
         let request = crate::notify::service::json_request(::http::Method::POST, target, message)?;
-        let answer = self.service.exchange(attempt, request).await?;
-        let judged = self.service.judge(attempt, &answer).and_then(|()| Reply::read(&answer));
-        let reply = judged.map_err(|failure| failure.prefixed(&in_channel(message)))?;
-        Ok((answer, reply))
+        let response = self.service.exchange(attempt, request).await?;
+        let checked =
+            self.service.check_status(attempt, &response).and_then(|()| Reply::read(&response));
+        let reply = checked.map_err(|failure| failure.prefixed(&in_channel(message)))?;
+        Ok((response, reply))
     }
 
     /// The message of the incident that this one replaces: its time and its channel.
@@ -161,13 +163,13 @@ impl Notifier for Slack {
                 attempt.secret(token).await?;
             }
             let mut message = Message {
-                channel: attempt.needed(&self.channel)?,
+                channel: attempt.render_required(&self.channel)?,
                 ts: String::new(),
-                username: attempt.field(&self.username),
-                icon_emoji: attempt.field(&self.icon_emoji),
-                icon_url: attempt.field(&self.icon_url),
+                username: attempt.render(&self.username),
+                icon_emoji: attempt.render(&self.icon_emoji),
+                icon_url: attempt.render(&self.icon_url),
                 link_names: self.link_names,
-                text: attempt.field(&self.message_text),
+                text: attempt.render(&self.message_text),
                 attachments: [self.attachment(attempt)],
             };
             let mut updated = None;
@@ -181,14 +183,14 @@ impl Notifier for Slack {
                     message.ts.clear();
                 }
             }
-            let (answer, reply) = match updated {
+            let (response, reply) = match updated {
                 Some(updated) => updated,
                 None => self.send(attempt, url.expose(), &message).await?,
             };
             let reply =
                 reply.accepted().map_err(|failure| failure.prefixed(&in_channel(&message)))?;
             let receiver_data = if self.update_message { reply.receiver_data() } else { None };
-            Ok(Delivered { receiver_data, ..answer.into() })
+            Ok(Delivered { receiver_data, ..response.into() })
         })
     }
 }
@@ -205,14 +207,15 @@ struct Reply {
 
 impl Reply {
     /// Reads a 2xx answer, which may be a refusal all the same.
-    fn read(answer: &Response) -> Result<Self, Failure> {
-        let kind = answer.headers.get(header::CONTENT_TYPE).and_then(|kind| kind.to_str().ok());
+    fn read(response: &Response) -> Result<Self, Failure> {
+        let kind = response.headers.get(header::CONTENT_TYPE).and_then(|kind| kind.to_str().ok());
         if !kind.is_some_and(|kind| kind.starts_with("application/json")) {
-            let body = body_text(answer);
+            let body = body_text(response);
             return Ok(Self { ok: body == "ok", error: body, ..Self::default() });
         }
-        serde_json::from_slice(&answer.body)
-            .map_err(|error| Failure::retry(format!("could not unmarshal JSON response: {error}")))
+        serde_json::from_slice(&response.body).map_err(|error| {
+            Failure::retryable(format!("could not unmarshal JSON response: {error}"))
+        })
     }
 
     /// Whether the message cannot be changed any more: it was deleted, or is too old. The group then gets a new one.
@@ -226,8 +229,8 @@ impl Reply {
         if self.ok {
             return Ok(self);
         }
-        let refused = Failure::lasting(format!("error response from Slack: {}", self.error));
-        Err(refused.because(FailureReason::ClientError))
+        let failure = Failure::permanent(format!("error response from Slack: {}", self.error));
+        Err(failure.with_reason(FailureReason::ClientError))
     }
 
     fn receiver_data(self) -> Option<ReceiverData> {
@@ -308,8 +311,8 @@ struct ActionFields {
 }
 
 impl ActionFields {
-    fn new(at: usize, action: &SlackAction, build: &mut Build<'_>) -> Self {
-        let mut text = |key: &str, text: &str| build.text(&format!("actions[{at}].{key}"), text);
+    fn new(index: usize, action: &SlackAction, build: &mut Build<'_>) -> Self {
+        let mut text = |key: &str, text: &str| build.text(&format!("actions[{index}].{key}"), text);
         Self {
             kind: text("type", &action.kind),
             text: text("text", &action.text),
@@ -330,15 +333,15 @@ impl ActionFields {
 
     fn render(&self, attempt: &mut Attempt) -> Action {
         Action {
-            kind: attempt.field(&self.kind),
-            text: attempt.field(&self.text),
-            url: attempt.field(&self.url),
-            style: attempt.field(&self.style),
-            name: attempt.field(&self.name),
-            value: attempt.field(&self.value),
+            kind: attempt.render(&self.kind),
+            text: attempt.render(&self.text),
+            url: attempt.render(&self.url),
+            style: attempt.render(&self.style),
+            name: attempt.render(&self.name),
+            value: attempt.render(&self.value),
             confirm: self.confirm.as_ref().map(|fields| {
                 let [text, title, ok_text, dismiss_text] =
-                    fields.each_ref().map(|field| attempt.field(field));
+                    fields.each_ref().map(|field| attempt.render(field));
                 Confirm { text, title, ok_text, dismiss_text }
             }),
         }

@@ -8,15 +8,15 @@ use crate::config::alertmanager::SnsConfig;
 use crate::config::{HttpClientConfig, SigV4Config, Source};
 use crate::net::{ClientOptions, HttpClient, Response, xml_element};
 use crate::notify::attempt::Attempt;
-use crate::notify::failure::{Failure, Verdict};
+use crate::notify::failure::{Failure, StatusPolicy};
 use crate::notify::field::Field;
 use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier};
 use crate::notify::service::{self, Service, USER_AGENT};
 
 /// How many bytes a message may have.
-const MOST_BYTES: usize = 256 * 1024;
+const MAX_MESSAGE_BYTES: usize = 256 * 1024;
 /// How many bytes a text message to a phone may have.
-const MOST_SMS_BYTES: usize = 1600;
+const MAX_SMS_BYTES: usize = 1600;
 
 #[derive(Debug)]
 pub(super) struct Sns {
@@ -42,7 +42,7 @@ impl Sns {
             std::env::var_os("AWS_CA_BUNDLE").filter(|path| !path.is_empty()).map(PathBuf::from);
         let http = build.config.http_config.clone().unwrap_or_default();
         let client = if config.use_aws_http_client || bundle.is_some() {
-            HttpClient::new(&as_aws_does(http, bundle), options)?
+            HttpClient::new(&aws_client_config(http, bundle), options)?
         } else {
             HttpClient::new(&http, options)?
         };
@@ -51,11 +51,11 @@ impl Sns {
             (build.text(&key, name), build.text(&key, value))
         });
         let attributes = attributes.collect();
-        let verdict = Verdict { details: message_of, ..Verdict::default() };
+        let policy = StatusPolicy { details: error_message, ..StatusPolicy::default() };
         Ok(Self {
             service: Service {
                 client,
-                verdict,
+                policy,
                 name: build.config.kind,
                 timeout: std::time::Duration::ZERO,
             },
@@ -70,7 +70,7 @@ impl Sns {
     }
 
     fn url(&self, attempt: &Attempt) -> Result<String, Failure> {
-        let url = attempt.needed(&self.api_url)?;
+        let url = attempt.render_required(&self.api_url)?;
         if !url.is_empty() {
             return Ok(url);
         }
@@ -94,7 +94,7 @@ impl Sns {
             if field.is_empty() {
                 continue;
             }
-            let target = attempt.needed(field)?;
+            let target = attempt.render_required(field)?;
             if name == "TopicArn" && target.ends_with(".fifo") {
                 let hash = attempt.key_hash();
                 set("MessageDeduplicationId", &hash);
@@ -103,23 +103,24 @@ impl Sns {
             set(name, &target);
         }
         if !self.subject.is_empty() {
-            set("Subject", &attempt.headline(&self.subject));
+            set("Subject", &attempt.render_title(&self.subject));
         }
         let mut attributes: Vec<(String, String)> = self
             .attributes
             .iter()
-            .filter_map(|(name, value)| attempt.try_field(name).zip(attempt.try_field(value)))
+            .filter_map(|(name, value)| attempt.try_render(name).zip(attempt.try_render(value)))
             .collect();
-        let message = attempt.message(&self.message);
-        let most = if self.phone_number.is_empty() { MOST_BYTES } else { MOST_SMS_BYTES };
-        if message.len() > most {
+        let message = attempt.render_message(&self.message);
+        let max_bytes =
+            if self.phone_number.is_empty() { MAX_MESSAGE_BYTES } else { MAX_SMS_BYTES };
+        if message.len() > max_bytes {
             attributes.retain(|(name, _)| name != "truncated");
             attributes.push(("truncated".to_owned(), "true".to_owned()));
         }
-        set("Message", message.get(..message.floor_char_boundary(most)).unwrap_or(&message));
+        set("Message", message.get(..message.floor_char_boundary(max_bytes)).unwrap_or(&message));
         attributes.sort_unstable();
-        for (at, (name, value)) in (1..).zip(&attributes) {
-            let entry = format!("MessageAttributes.entry.{at}");
+        for (index, (name, value)) in (1..).zip(&attributes) {
+            let entry = format!("MessageAttributes.entry.{index}");
             set(&format!("{entry}.Name"), name);
             set(&format!("{entry}.Value.DataType"), "String");
             set(&format!("{entry}.Value.StringValue"), value);
@@ -140,19 +141,19 @@ impl Notifier for Sns {
             let mut request = service::request(Method::POST, &url, self.call(attempt)?)?;
             let form = HeaderValue::from_static("application/x-www-form-urlencoded");
             request.headers.insert(header::CONTENT_TYPE, form);
-            let answer = self.service.exchange(attempt, request).await?;
-            let judged = self.service.judge(attempt, &answer);
-            judged.map_err(|failure| Failure {
-                retry: failure.retry || is_throttled(&answer),
+            let response = self.service.exchange(attempt, request).await?;
+            let checked = self.service.check_status(attempt, &response);
+            checked.map_err(|failure| Failure {
+                retry: failure.retry || is_throttled(&response),
                 ..failure
             })?;
-            Ok(answer.into())
+            Ok(response.into())
         })
     }
 }
 
 /// With `use_aws_http_client` of an `http_config` only TLS and the proxy apply, and AWS's own bundle of certificates.
-fn as_aws_does(http: HttpClientConfig, bundle: Option<PathBuf>) -> HttpClientConfig {
+fn aws_client_config(http: HttpClientConfig, bundle: Option<PathBuf>) -> HttpClientConfig {
     let HttpClientConfig { mut tls_config, proxy, position, .. } = http;
     if tls_config.ca.is_none() {
         tls_config.ca = bundle.map(Source::File);
@@ -161,14 +162,14 @@ fn as_aws_does(http: HttpClientConfig, bundle: Option<PathBuf>) -> HttpClientCon
 }
 
 /// What AWS says is wrong.
-fn message_of(answer: &Response) -> String {
-    let body = String::from_utf8_lossy(&answer.body);
+fn error_message(response: &Response) -> String {
+    let body = String::from_utf8_lossy(&response.body);
     xml_element(&body, "Message").unwrap_or_default()
 }
 
 /// AWS says with status 400 too that there were too many requests; its SDK tries those again.
-fn is_throttled(answer: &Response) -> bool {
-    let code = xml_element(&String::from_utf8_lossy(&answer.body), "Code").unwrap_or_default();
+fn is_throttled(response: &Response) -> bool {
+    let code = xml_element(&String::from_utf8_lossy(&response.body), "Code").unwrap_or_default();
     code.contains("Throttl") || code == "RequestLimitExceeded"
 }
 

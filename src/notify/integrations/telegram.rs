@@ -12,14 +12,14 @@ use crate::config::alertmanager::TelegramConfig;
 use crate::model::FailureReason;
 use crate::net::Response;
 use crate::notify::attempt::Attempt;
-use crate::notify::failure::{Failure, Verdict, reason_of};
+use crate::notify::failure::{Failure, StatusPolicy, failure_reason};
 use crate::notify::field::{Field, SecretField};
 use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier};
-use crate::notify::service::{Service, below, json_request};
+use crate::notify::service::{Service, append_path, json_request};
 use crate::notify::{plain, truncate};
 
 /// The most characters of a message.
-const MOST_MESSAGE: usize = 4096;
+const MAX_MESSAGE_CHARS: usize = 4096;
 
 #[derive(Debug)]
 pub(super) struct Telegram {
@@ -41,7 +41,7 @@ impl Telegram {
             build.text("message", &config.message)
         };
         Ok(Self {
-            service: build.service(Verdict::default())?,
+            service: build.service(StatusPolicy::default())?,
             api_url: build.url("api_url", &config.api_url)?,
             bot_token: SecretField::literal("bot_token", &config.bot_token),
             chat_id: config.chat_id.clone(),
@@ -60,11 +60,11 @@ impl Telegram {
                 let shown = path.display();
                 let content = tokio::fs::read_to_string(path).await;
                 let content = content.map_err(|error| {
-                    Failure::retry(format!("chat_id_file: could not read {shown}: {error}"))
+                    Failure::retryable(format!("chat_id_file: could not read {shown}: {error}"))
                 })?;
                 let id = content.trim().parse();
                 id.map_err(|error| {
-                    Failure::retry(format!("chat_id_file: {shown} holds no chat id: {error}"))
+                    Failure::retryable(format!("chat_id_file: {shown} holds no chat id: {error}"))
                 })
             }
         }
@@ -72,16 +72,16 @@ impl Telegram {
 
     /// The text, short enough. HTML cannot be cut anywhere, so that too long a text gives way to a notice.
     fn text(&self, attempt: &mut Attempt) -> String {
-        let text = attempt.message(&self.message);
+        let text = attempt.render_message(&self.message);
         if !self.message.is_html {
-            return truncate::runes(&text, MOST_MESSAGE);
+            return truncate::chars(&text, MAX_MESSAGE_CHARS);
         }
-        if text.chars().count() <= MOST_MESSAGE {
+        if text.chars().count() <= MAX_MESSAGE_CHARS {
             return text;
         }
-        let headline = truncate::runes(&plain::headline(attempt.data()), MOST_MESSAGE / 8);
+        let headline = truncate::chars(&plain::headline(attempt.data()), MAX_MESSAGE_CHARS / 8);
         format!(
-            "{}\n\nThe message is longer than the {MOST_MESSAGE} characters that Telegram takes. Please check the template.",
+            "{}\n\nThe message is longer than the {MAX_MESSAGE_CHARS} characters that Telegram takes. Please check the template.",
             plain::escape_html(&headline)
         )
     }
@@ -108,16 +108,17 @@ impl Notifier for Telegram {
             }
             // A base with a path may end with a slash or not.
             let slash = if self.api_url.path().ends_with('/') { "" } else { "/" };
-            let url = below(&self.api_url, &format!("{slash}bot{}/sendMessage", token.expose()));
+            let url =
+                append_path(&self.api_url, &format!("{slash}bot{}/sendMessage", token.expose()));
             let mut request = json_request(Method::POST, url.as_str(), &message)?;
             let agent = HeaderValue::from_static(concat!("tocsin/", env!("CARGO_PKG_VERSION")));
             request.headers.insert(header::USER_AGENT, agent);
-            let answer = self.service.exchange(attempt, request).await?;
-            check(&answer).map_err(|failure| Failure {
-                after: failure.after.or_else(|| answer.retry_after(attempt.now())),
+            let response = self.service.exchange(attempt, request).await?;
+            check(&response).map_err(|failure| Failure {
+                after: failure.after.or_else(|| response.retry_after(attempt.now())),
                 ..failure
             })?;
-            Ok(answer.into())
+            Ok(response.into())
         })
     }
 }
@@ -139,18 +140,18 @@ struct Parameters {
     retry_after: Option<u64>,
 }
 
-fn check(answer: &Response) -> Result<(), Failure> {
-    let Ok(reply) = serde_json::from_slice::<Reply>(&answer.body) else {
-        Verdict::default().check(answer)?;
-        return Err(Failure::retry("the answer is not what Telegram's API gives"));
+fn check(response: &Response) -> Result<(), Failure> {
+    let Ok(reply) = serde_json::from_slice::<Reply>(&response.body) else {
+        StatusPolicy::default().check(response)?;
+        return Err(Failure::retryable("the answer is not what Telegram's API gives"));
     };
     if reply.ok {
         return Ok(());
     }
-    let status = ::http::StatusCode::from_u16(reply.error_code).unwrap_or(answer.status);
+    let status = ::http::StatusCode::from_u16(reply.error_code).unwrap_or(response.status);
     let wait = reply.parameters.retry_after.map(Duration::from_secs);
     let retry = status.is_server_error() || status.as_u16() == 429 || wait.is_some();
-    let reason = if wait.is_some() { FailureReason::RateLimited } else { reason_of(status) };
+    let reason = if wait.is_some() { FailureReason::RateLimited } else { failure_reason(status) };
     let error = format!("telegram: {} ({})", reply.description, status.as_u16());
     Err(Failure { retry, reason, unconfirmed: false, error, after: wait })
 }
@@ -159,9 +160,9 @@ fn check(answer: &Response) -> Result<(), Failure> {
 mod tests {
     use super::*;
     use crate::net::testing::Answer;
-    use crate::notify::testing::{self, firing, send_answered, wordy};
+    use crate::notify::testing::{self, firing, send_with_handler, with_long_text};
 
-    const PLAIN: &str =
+    const MINIMAL_CONFIG: &str =
         "telegram_configs: [{api_url: '$URL', bot_token: '1:hunter2', chat_id: -100123}]";
 
     fn accepted() -> Answer {
@@ -170,10 +171,10 @@ mod tests {
 
     /// As Alertmanager 0.33.1 sent it.
     #[tokio::test]
-    async fn a_message() {
+    async fn request_matches_alertmanager() {
         let yaml = "telegram_configs:\n- {api_url: '$URL', bot_token: '1:TOK', chat_id: -100123, message_thread_id: 7, \
                     disable_notifications: true}";
-        let sent = send_answered(yaml, firing(), |_| accepted()).await;
+        let sent = send_with_handler(yaml, firing(), |_| accepted()).await;
         let seen = &sent.seen[0];
         assert_eq!((seen.method.as_str(), seen.uri.path()), ("POST", "/bot1:TOK/sendMessage"));
         assert_eq!(seen.header("content-type"), Some("application/json"));
@@ -201,24 +202,30 @@ mod tests {
                 path.display()
             )
         };
-        let failure = send_answered(&yaml(""), firing(), |_| accepted()).await.result.unwrap_err();
+        let failure =
+            send_with_handler(&yaml(""), firing(), |_| accepted()).await.result.unwrap_err();
         assert!(failure.retry && failure.error.contains("could not read"), "{failure:?}");
         std::fs::write(&path, " -42\n").unwrap();
-        let sent = send_answered(&yaml(""), wordy(4097), |_| accepted()).await;
+        let sent = send_with_handler(&yaml(""), with_long_text(4097), |_| accepted()).await;
         assert_eq!(sent.seen[0].uri.path(), "/base/bot1:TOK/sendMessage");
         assert_eq!(
             sent.json(),
             serde_json::json!({"chat_id": "-42", "disable_web_page_preview": "true", "text": format!("<{}…", "汉".repeat(4094))})
         );
-        let body = send_answered(&yaml("MarkdownV2"), wordy(10), |_| accepted()).await.json();
+        let body =
+            send_with_handler(&yaml("MarkdownV2"), with_long_text(10), |_| accepted()).await.json();
         assert_eq!(
             (&body["parse_mode"], &body["text"]),
             (&"MarkdownV2".into(), &format!("<{}", "汉".repeat(10)).into())
         );
         let html = yaml("HTML").replace("'<{", "'{");
-        let text = send_answered(&html, wordy(4096), |_| accepted()).await.json()["text"].clone();
+        let text =
+            send_with_handler(&html, with_long_text(4096), |_| accepted()).await.json()["text"]
+                .clone();
         assert_eq!(text, "汉".repeat(4096));
-        let text = send_answered(&html, wordy(4097), |_| accepted()).await.json()["text"].clone();
+        let text =
+            send_with_handler(&html, with_long_text(4097), |_| accepted()).await.json()["text"]
+                .clone();
         assert!(
             text.as_str().unwrap().starts_with("[FIRING:1] HighCPU\n\nThe message is longer"),
             "{text}"
@@ -227,8 +234,8 @@ mod tests {
 
     #[tokio::test]
     async fn a_template_that_fails_still_notifies() {
-        let yaml = PLAIN.replace("}]", ", message: '{{ .Nope }}'}]");
-        let text = send_answered(&yaml, firing(), |_| accepted()).await.json()["text"].clone();
+        let yaml = MINIMAL_CONFIG.replace("}]", ", message: '{{ .Nope }}'}]");
+        let text = send_with_handler(&yaml, firing(), |_| accepted()).await.json()["text"].clone();
         let text = text.as_str().unwrap();
         assert!(
             text.contains("cluster=&lt;eu&gt;") && text.contains("The template of message failed"),
@@ -237,7 +244,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn replies() {
+    async fn replies_are_classified() {
         for (status, body, retry, reason, error, after) in [
             (
                 400,
@@ -288,13 +295,14 @@ mod tests {
                 None,
             ),
         ] {
-            let sent =
-                send_answered(PLAIN, firing(), move |_| (status, Vec::new(), body.to_owned()))
-                    .await;
+            let sent = send_with_handler(MINIMAL_CONFIG, firing(), move |_| {
+                (status, Vec::new(), body.to_owned())
+            })
+            .await;
             let error = error.to_owned();
             let expected = Failure { retry, reason, unconfirmed: false, error, after };
             assert_eq!(sent.result.unwrap_err(), expected);
         }
-        testing::redacts(PLAIN, &["1:hunter2"]).await;
+        testing::assert_redacts(MINIMAL_CONFIG, &["1:hunter2"]).await;
     }
 }

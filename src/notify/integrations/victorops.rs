@@ -7,14 +7,14 @@ use url::Url;
 use crate::config::Secret;
 use crate::config::alertmanager::VictorOpsConfig;
 use crate::notify::attempt::Attempt;
-use crate::notify::failure::{Failure, Verdict};
+use crate::notify::failure::{Failure, StatusPolicy};
 use crate::notify::field::{Field, SecretField};
 use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier};
-use crate::notify::service::{Service, below};
+use crate::notify::service::{Service, append_path};
 use crate::notify::truncate;
 
 /// The most characters of a state message.
-const MOST_MESSAGE: usize = 20480;
+const MAX_MESSAGE_CHARS: usize = 20480;
 
 #[derive(Debug)]
 pub(super) struct VictorOps {
@@ -36,7 +36,7 @@ impl VictorOps {
             .map(|(name, text)| (name.clone(), build.text(&format!("custom_fields.{name}"), text)))
             .collect();
         Ok(Self {
-            service: build.service(Verdict::default())?,
+            service: build.service(StatusPolicy::default())?,
             api_key: SecretField::literal("api_key", &config.api_key),
             api_url: build.url("api_url", &config.api_url)?,
             routing_key: build.text("routing_key", &config.routing_key),
@@ -49,7 +49,7 @@ impl VictorOps {
     }
 
     fn message_type(&self, attempt: &mut Attempt) -> String {
-        let configured = attempt.field(&self.message_type);
+        let configured = attempt.render(&self.message_type);
         if !attempt.is_firing() {
             "RECOVERY".to_owned()
         } else if matches!(configured.as_str(), "INFO" | "WARNING" | "CRITICAL") {
@@ -64,18 +64,19 @@ impl Notifier for VictorOps {
     fn notify<'a>(&'a self, attempt: &'a mut Attempt) -> BoxFuture<'a, Result<Delivered, Failure>> {
         Box::pin(async move {
             let key = attempt.secret(&self.api_key).await?;
-            let routing_key = attempt.needed(&self.routing_key)?;
-            let url = below(&self.api_url, &format!("{}/{routing_key}", key.expose()));
+            let routing_key = attempt.render_required(&self.routing_key)?;
+            let url = append_path(&self.api_url, &format!("{}/{routing_key}", key.expose()));
             // The path may show the key in another form.
-            attempt.hide(&Secret::new(url.path()));
+            attempt.add_secret(&Secret::new(url.path()));
             let custom = self.custom_fields.iter();
             let mut message: BTreeMap<&str, String> =
-                custom.map(|(name, field)| (name.as_str(), attempt.field(field))).collect();
+                custom.map(|(name, field)| (name.as_str(), attempt.render(field))).collect();
             message.insert("message_type", self.message_type(attempt));
             message.insert("entity_id", attempt.key_hash());
-            message.insert("entity_display_name", attempt.headline(&self.entity_display_name));
-            message.insert("monitoring_tool", attempt.field(&self.monitoring_tool));
-            let text = truncate::runes(&attempt.message(&self.state_message), MOST_MESSAGE);
+            message.insert("entity_display_name", attempt.render_title(&self.entity_display_name));
+            message.insert("monitoring_tool", attempt.render(&self.monitoring_tool));
+            let text =
+                truncate::chars(&attempt.render_message(&self.state_message), MAX_MESSAGE_CHARS);
             message.insert("state_message", text);
             Ok(self.service.post_json(attempt, url.as_str(), &message).await?.into())
         })
@@ -84,14 +85,14 @@ impl Notifier for VictorOps {
 
 #[cfg(test)]
 mod tests {
-    use crate::notify::testing::{self, firing, resolved, wordy};
+    use crate::notify::testing::{self, firing, resolved, with_long_text};
 
-    const PLAIN: &str =
+    const MINIMAL_CONFIG: &str =
         "victorops_configs: [{api_key: k3y-hunter2, api_url: '$URL/vo', routing_key: rk}]";
 
     /// As Alertmanager 0.33.1 sent it.
     #[tokio::test]
-    async fn a_message() {
+    async fn request_matches_alertmanager() {
         let yaml = "victorops_configs: [{api_key: KEY, api_url: '$URL/vo', routing_key: 'r {{ .Status }}', custom_fields: {x: y}}]";
         let sent = testing::send(yaml, firing()).await;
         sent.post("/vo/KEY/r%20firing", "application/json");
@@ -111,7 +112,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn every_key() {
+    async fn every_config_key_is_applied() {
         for (configured, sent) in
             [("WARNING", "WARNING"), ("{{ .Status }}", "CRITICAL"), ("INFO", "INFO")]
         {
@@ -119,7 +120,7 @@ mod tests {
                 "victorops_configs:\n- {{api_key: KEY, api_url: '$URL', routing_key: rk, message_type: '{configured}', \
                  state_message: '{{{{ .CommonAnnotations.text }}}}', entity_display_name: n, monitoring_tool: t}}"
             );
-            let body = testing::send(&yaml, wordy(20481)).await.json();
+            let body = testing::send(&yaml, with_long_text(20481)).await.json();
             assert_eq!(body["message_type"], sent);
             assert_eq!(body["state_message"], format!("{}…", "汉".repeat(20479)));
             assert_eq!(
@@ -130,8 +131,8 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn verdicts_and_secrets() {
-        testing::verdicts(PLAIN, &[]).await;
-        testing::redacts(PLAIN, &["k3y-hunter2"]).await;
+    async fn classifies_statuses_and_redacts_secrets() {
+        testing::assert_status_handling(MINIMAL_CONFIG, &[]).await;
+        testing::assert_redacts(MINIMAL_CONFIG, &["k3y-hunter2"]).await;
     }
 }

@@ -4,14 +4,14 @@ use serde::Serialize;
 
 use crate::config::alertmanager::WebexConfig;
 use crate::notify::attempt::Attempt;
-use crate::notify::failure::{Failure, Verdict};
+use crate::notify::failure::{Failure, StatusPolicy};
 use crate::notify::field::Field;
 use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier};
 use crate::notify::service::Service;
 use crate::notify::truncate;
 
 /// How many bytes a message may have.
-const MOST_MESSAGE: usize = 7439;
+const MAX_MESSAGE_BYTES: usize = 7439;
 
 #[derive(Debug)]
 pub(super) struct Webex {
@@ -24,7 +24,7 @@ pub(super) struct Webex {
 impl Webex {
     pub(super) fn new(config: &WebexConfig, build: &mut Build<'_>) -> Result<Self, BuildError> {
         Ok(Self {
-            service: build.service(Verdict::default())?,
+            service: build.service(StatusPolicy::default())?,
             api_url: build.url("api_url", &config.api_url)?.into(),
             room_id: build.text("room_id", &config.room_id),
             message: build.text("message", &config.message),
@@ -42,25 +42,26 @@ struct Body {
 impl Notifier for Webex {
     fn notify<'a>(&'a self, attempt: &'a mut Attempt) -> BoxFuture<'a, Result<Delivered, Failure>> {
         Box::pin(async move {
-            let room_id = attempt.needed(&self.room_id)?;
-            let markdown = truncate::bytes(&attempt.message(&self.message), MOST_MESSAGE);
-            let answer =
+            let room_id = attempt.render_required(&self.room_id)?;
+            let markdown =
+                truncate::bytes(&attempt.render_message(&self.message), MAX_MESSAGE_BYTES);
+            let response =
                 self.service.post_json(attempt, &self.api_url, &Body { markdown, room_id }).await?;
-            Ok(answer.into())
+            Ok(response.into())
         })
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use crate::notify::testing::{self, firing, mixed, wordy};
+    use crate::notify::testing::{self, firing, mixed, with_long_text};
 
-    const PLAIN: &str = "webex_configs: [{api_url: '$URL/v1/messages', room_id: room, \
+    const MINIMAL_CONFIG: &str = "webex_configs: [{api_url: '$URL/v1/messages', room_id: room, \
         http_config: {authorization: {credentials: hunter2}}}]";
 
     #[tokio::test]
     async fn posts_markdown() {
-        let sent = testing::send(PLAIN, firing()).await;
+        let sent = testing::send(MINIMAL_CONFIG, firing()).await;
         sent.post("/v1/messages", "application/json");
         assert_eq!(sent.seen[0].header("authorization"), Some("Bearer hunter2"));
         assert_eq!(
@@ -76,7 +77,7 @@ mod tests {
 
     #[tokio::test]
     async fn room_and_message_are_templates() {
-        let yaml = PLAIN
+        let yaml = MINIMAL_CONFIG
             .replace("room_id: room", "room_id: '{{ .Status }}', message: '{{ len .Alerts }}'");
         assert_eq!(
             testing::send(&yaml, mixed()).await.body(),
@@ -85,34 +86,36 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn long_messages_are_cut() {
-        let yaml = PLAIN
+    async fn long_messages_are_truncated() {
+        let yaml = MINIMAL_CONFIG
             .replace("room_id: room", "room_id: room, message: '{{ .CommonAnnotations.text }}'");
         let text = |sent: &testing::Sent| sent.json()["markdown"].as_str().unwrap().to_owned();
         // Fewer characters than the limit has bytes.
-        let cut = text(&testing::send(&yaml, wordy(2480)).await);
+        let cut = text(&testing::send(&yaml, with_long_text(2480)).await);
         assert_eq!((cut.len(), cut.chars().last()), (7437, Some('…')));
-        assert_eq!(text(&testing::send(&yaml, wordy(2479)).await), "汉".repeat(2479));
+        assert_eq!(text(&testing::send(&yaml, with_long_text(2479)).await), "汉".repeat(2479));
     }
 
     #[tokio::test]
-    async fn templates_that_fail() {
-        let yaml = PLAIN.replace("room_id: room", "room_id: room, message: '{{ .Nope }}'");
+    async fn failing_templates_are_handled() {
+        let yaml = MINIMAL_CONFIG.replace("room_id: room", "room_id: room, message: '{{ .Nope }}'");
         let text =
             testing::send(&yaml, firing()).await.json()["markdown"].as_str().unwrap().to_owned();
         assert!(
             text.starts_with("[FIRING:1] HighCPU\n") && text.contains("message failed"),
             "{text}"
         );
-        let sent =
-            testing::send(&PLAIN.replace("room_id: room", "room_id: '{{ .Nope }}'"), firing())
-                .await;
+        let sent = testing::send(
+            &MINIMAL_CONFIG.replace("room_id: room", "room_id: '{{ .Nope }}'"),
+            firing(),
+        )
+        .await;
         assert!(!sent.result.unwrap_err().retry && sent.seen.is_empty());
     }
 
     #[tokio::test]
-    async fn statuses_and_secrets() {
-        testing::verdicts(PLAIN, &[]).await;
-        testing::redacts(PLAIN, &["hunter2"]).await;
+    async fn classifies_statuses_and_redacts_secrets() {
+        testing::assert_status_handling(MINIMAL_CONFIG, &[]).await;
+        testing::assert_redacts(MINIMAL_CONFIG, &["hunter2"]).await;
     }
 }

@@ -17,9 +17,9 @@ use crate::config::alertmanager::{WebhookBody, WebhookConfig, WebhookRequest};
 use crate::config::{Secret, Source};
 use crate::net::Request;
 use crate::notify::attempt::Attempt;
-use crate::notify::failure::{Failure, Verdict};
+use crate::notify::failure::{Failure, StatusPolicy};
 use crate::notify::field::{Field, SecretField, is_template};
-use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier, no_url};
+use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier, invalid_url};
 use crate::notify::service::{self, Service};
 use crate::notify::structured::Structured;
 use crate::notify::webhook_message::Message;
@@ -72,12 +72,12 @@ impl Webhook {
     pub(super) fn new(config: &WebhookConfig, build: &mut Build<'_>) -> Result<Self, BuildError> {
         let fixed_url = match &config.url {
             Source::Inline(url) if !is_template(url.expose()) => {
-                Some(FixedUrl(Url::parse(url.expose()).map_err(|error| no_url("url", error))?))
+                Some(FixedUrl(Url::parse(url.expose()).map_err(|error| invalid_url("url", error))?))
             }
             _ => None,
         };
         let request = &config.request;
-        let preset = request.preset.map(presets::of);
+        let preset = request.preset.map(presets::get);
         let method =
             request.method.as_deref().and_then(|method| Method::from_bytes(method.as_bytes()).ok());
         let method =
@@ -87,11 +87,11 @@ impl Webhook {
             headers.filter_map(|(name, value)| Some((HeaderName::try_from(name).ok()?, value)));
         let content_type = request.content_type.as_deref().map(HeaderValue::from_str).transpose();
         let content_type = content_type.map_err(|_error| {
-            BuildError::Useless("content_type is not one line of text".to_owned())
+            BuildError::Unusable("content_type is not one line of text".to_owned())
         })?;
-        let verdict = preset.map_or_else(Verdict::default, |preset| preset.verdict());
+        let policy = preset.map_or_else(StatusPolicy::default, |preset| preset.policy());
         Ok(Self {
-            service: build.service_with(verdict, config.timeout)?,
+            service: build.service_with(policy, config.timeout)?,
             url: build.secret_template("url", &config.url),
             fixed_url,
             max_alerts: usize::try_from(config.max_alerts).unwrap_or(usize::MAX),
@@ -108,7 +108,7 @@ impl Webhook {
     async fn url(&self, attempt: &mut Attempt) -> Result<Url, Failure> {
         let url = attempt.secret_url(&self.url).await?;
         if url.is_empty() {
-            return Err(Failure::lasting("webhook url is empty"));
+            return Err(Failure::permanent("webhook url is empty"));
         }
         let mut url = match &self.fixed_url {
             Some(FixedUrl(url)) => url.clone(),
@@ -129,7 +129,7 @@ impl Webhook {
                 draft.body = payload.render(attempt);
                 None
             }
-            Body::Text(text) => Some((TEXT, attempt.message(text).into_bytes())),
+            Body::Text(text) => Some((TEXT, attempt.render_message(text).into_bytes())),
             Body::Form(defaults, given) => Some((FORM, self.form(defaults, given, attempt).await)),
             Body::None => Some(("", Vec::new())),
         };
@@ -172,19 +172,19 @@ impl Webhook {
             let value = match attempt.secret(field).await {
                 Ok(value) => value.expose().to_owned(),
                 Err(failure) => {
-                    attempt.note(&format!("form.{name}"), failure.error);
-                    attempt.plain()
+                    attempt.record_template_error(&format!("form.{name}"), failure.error);
+                    attempt.plain_message()
                 }
             };
             fields.push((name, value));
         }
         for (name, field) in defaults {
-            fields.push((name, attempt.message(field)));
+            fields.push((name, attempt.render_message(field)));
         }
         let mut form = form_urlencoded::Serializer::new(String::new());
         for (name, value) in fields {
             let limit = self.preset.and_then(|preset| preset::limit(preset, &format!("/{name}")));
-            let value = limit.map_or_else(|| value.clone(), |limit| limit.cut(&value));
+            let value = limit.map_or_else(|| value.clone(), |limit| limit.truncate(&value));
             form.append_pair(name, &value);
         }
         form.finish().into_bytes()
@@ -211,9 +211,10 @@ impl Body {
         match own {
             Some(preset) if preset.is_form() => {
                 let given = form.cloned().unwrap_or_default();
-                preset::demand(preset, |name| given.contains_key(name))
-                    .map_err(BuildError::Useless)?;
-                let defaults = preset::texts(preset).filter(|(name, _)| !given.contains_key(name));
+                preset::check_required(preset, |name| given.contains_key(name))
+                    .map_err(BuildError::Unusable)?;
+                let defaults =
+                    preset::form_fields(preset).filter(|(name, _)| !given.contains_key(name));
                 let defaults = defaults.map(|(name, text)| {
                     let field = build.text(&format!("form.{name}"), &text);
                     (name, field)
@@ -222,8 +223,8 @@ impl Body {
             }
             Some(preset) => {
                 let given = payload.cloned().unwrap_or_default();
-                preset::demand(preset, |name| given.get(name).is_some())
-                    .map_err(BuildError::Useless)?;
+                preset::check_required(preset, |name| given.get(name).is_some())
+                    .map_err(BuildError::Unusable)?;
                 let merged = preset::merged(preset.body(), given);
                 Ok(Self::Payload(Structured::verbatim(build, "payload", &merged, preset.html())))
             }
@@ -258,18 +259,18 @@ impl Notifier for Webhook {
     fn notify<'a>(&'a self, attempt: &'a mut Attempt) -> BoxFuture<'a, Result<Delivered, Failure>> {
         Box::pin(async move {
             let request =
-                Request { status_suffices: self.preset.is_none(), ..self.request(attempt).await? };
-            let answer = self.service.exchange(attempt, request).await?;
+                Request { body_is_optional: self.preset.is_none(), ..self.request(attempt).await? };
+            let response = self.service.exchange(attempt, request).await?;
             let codes = self.preset.and_then(|preset| preset.codes());
-            let judged = self.service.judge(attempt, &answer);
-            judged.map_err(|failure| Failure {
-                retry: failure.retry || codes.is_some_and(|codes| codes.is_retried(&answer)),
+            let checked = self.service.check_status(attempt, &response);
+            checked.map_err(|failure| Failure {
+                retry: failure.retry || codes.is_some_and(|codes| codes.is_retried(&response)),
                 ..failure
             })?;
             if let Some(codes) = codes {
-                codes.check(&answer)?;
+                codes.check(&response)?;
             }
-            Ok(answer.into())
+            Ok(response.into())
         })
     }
 

@@ -13,15 +13,15 @@ use crate::config::Secret;
 use crate::config::alertmanager::WechatConfig;
 use crate::net::{Request, Response};
 use crate::notify::attempt::Attempt;
-use crate::notify::failure::{Failure, Verdict};
+use crate::notify::failure::{Failure, StatusPolicy};
 use crate::notify::field::{Field, SecretField};
 use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier};
 use crate::notify::service::{self, Service};
 
 /// How long a token is used.
-const TOKEN_LIFE: Duration = Duration::from_hours(2);
+const TOKEN_LIFETIME: Duration = Duration::from_hours(2);
 /// What WeChat answers to a token that it does not know, or no more: another is fetched for the next attempt.
-const TOKEN_CODES: [i64; 2] = [40014, 42001];
+const INVALID_TOKEN_CODES: [i64; 2] = [40014, 42001];
 
 #[derive(Debug)]
 pub(super) struct Wechat {
@@ -41,7 +41,8 @@ pub(super) struct Wechat {
 impl Wechat {
     pub(super) fn new(config: &WechatConfig, build: &mut Build<'_>) -> Result<Self, BuildError> {
         Ok(Self {
-            service: build.service(Verdict { retried: &[], details: |_answer| String::new() })?,
+            service: build
+                .service(StatusPolicy { retried: &[], details: |_response| String::new() })?,
             api_url: build.url("api_url", &config.api_url)?,
             api_secret: build.secret_template("api_secret", &config.api_secret),
             corp_id: build.text("corp_id", &config.corp_id),
@@ -56,61 +57,64 @@ impl Wechat {
     }
 
     async fn token(&self, attempt: &mut Attempt) -> Result<Secret, Failure> {
-        let kept = self.kept_token();
-        let token = match kept {
+        let cached = self.cached_token();
+        let token = match cached {
             Some(token) => token,
             None => self.fetch_token(attempt).await?,
         };
-        attempt.hide(&token);
+        attempt.add_secret(&token);
         Ok(token)
     }
 
-    fn kept_token(&self) -> Option<Secret> {
-        let kept = self.token.lock().unwrap_or_else(PoisonError::into_inner);
-        let (token, fetched) = kept.as_ref()?;
-        (fetched.elapsed() <= TOKEN_LIFE).then(|| token.clone())
+    fn cached_token(&self) -> Option<Secret> {
+        let cached = self.token.lock().unwrap_or_else(PoisonError::into_inner);
+        let (token, fetched) = cached.as_ref()?;
+        (fetched.elapsed() <= TOKEN_LIFETIME).then(|| token.clone())
     }
 
-    fn keep_token(&self, token: Option<Secret>) {
+    fn cache_token(&self, token: Option<Secret>) {
         let token = token.map(|token| (token, Instant::now()));
         *self.token.lock().unwrap_or_else(PoisonError::into_inner) = token;
     }
 
     async fn fetch_token(&self, attempt: &mut Attempt) -> Result<Secret, Failure> {
         let secret = attempt.secret(&self.api_secret).await?;
-        let corp_id = attempt.needed(&self.corp_id)?;
+        let corp_id = attempt.render_required(&self.corp_id)?;
         let parameters = [("corpid", corp_id.as_str()), ("corpsecret", secret.expose())];
         let url = self.url("gettoken", &parameters);
         let request = service::request(Method::GET, url.as_str(), Bytes::new())?;
-        let answer = self.exchange(attempt, request).await?;
-        let fetched: Fetched = serde_json::from_slice(&answer.body)
-            .map_err(|error| Failure::lasting(format!("unexpected answer to gettoken: {error}")))?;
+        let response = self.exchange(attempt, request).await?;
+        let fetched: TokenResponse = serde_json::from_slice(&response.body).map_err(|error| {
+            Failure::permanent(format!("unexpected answer to gettoken: {error}"))
+        })?;
         if fetched.access_token.is_empty() {
             let why = if fetched.errmsg.is_empty() {
                 fetched.errmsg
             } else {
                 format!(": {}", fetched.errmsg)
             };
-            return Err(Failure::lasting(format!("invalid APISecret for CorpID: {corp_id}{why}")));
+            return Err(Failure::permanent(format!(
+                "invalid APISecret for CorpID: {corp_id}{why}"
+            )));
         }
         let token = Secret::new(&fetched.access_token);
-        self.keep_token(Some(token.clone()));
+        self.cache_token(Some(token.clone()));
         Ok(token)
     }
 
     /// Sends a request; any answer but 200 is worth another attempt.
     async fn exchange(&self, attempt: &Attempt, request: Request) -> Result<Response, Failure> {
-        let answer = self.service.exchange(attempt, request).await?;
+        let response = self.service.exchange(attempt, request).await?;
         self.service
-            .judge(attempt, &answer)
+            .check_status(attempt, &response)
             .map_err(|failure| Failure { retry: true, ..failure })?;
-        if answer.status.as_u16() != 200 {
-            return Err(Failure::retry(format!(
+        if response.status.as_u16() != 200 {
+            return Err(Failure::retryable(format!(
                 "unexpected status code {}",
-                answer.status.as_u16()
+                response.status.as_u16()
             )));
         }
-        Ok(answer)
+        Ok(response)
     }
 
     fn url(&self, path: &str, parameters: &[(&str, &str)]) -> Url {
@@ -127,15 +131,15 @@ impl Notifier for Wechat {
             let token = self.token(attempt).await?;
             let mut body = Body {
                 text: Content::default(),
-                touser: attempt.needed(&self.to_user)?,
-                toparty: attempt.needed(&self.to_party)?,
-                totag: attempt.needed(&self.to_tag)?,
-                agentid: attempt.needed(&self.agent_id)?,
+                touser: attempt.render_required(&self.to_user)?,
+                toparty: attempt.render_required(&self.to_party)?,
+                totag: attempt.render_required(&self.to_tag)?,
+                agentid: attempt.render_required(&self.agent_id)?,
                 safe: "0",
                 msgtype: &self.message_type,
                 markdown: Content::default(),
             };
-            let content = attempt.message(&self.message);
+            let content = attempt.render_message(&self.message);
             if self.message_type == "markdown" {
                 body.markdown = Content { content };
             } else {
@@ -143,17 +147,17 @@ impl Notifier for Wechat {
             }
             let url = self.url("message/send", &[("access_token", token.expose())]);
             let request = service::json_request(Method::POST, url.as_str(), &body)?;
-            let answer = self.exchange(attempt, request).await?;
-            let said: Said = serde_json::from_slice(&answer.body)
-                .map_err(|error| Failure::retry(format!("unexpected answer: {error}")))?;
-            if TOKEN_CODES.contains(&said.errcode) {
-                self.keep_token(None);
-                return Err(Failure::retry(said.errmsg));
+            let response = self.exchange(attempt, request).await?;
+            let reply: SendResponse = serde_json::from_slice(&response.body)
+                .map_err(|error| Failure::retryable(format!("unexpected answer: {error}")))?;
+            if INVALID_TOKEN_CODES.contains(&reply.errcode) {
+                self.cache_token(None);
+                return Err(Failure::retryable(reply.errmsg));
             }
-            if said.errcode != 0 {
-                return Err(Failure::lasting(said.errmsg));
+            if reply.errcode != 0 {
+                return Err(Failure::permanent(reply.errmsg));
             }
-            Ok(answer.into())
+            Ok(response.into())
         })
     }
 }
@@ -182,14 +186,14 @@ struct Content {
 /// What the service says to a request for a token.
 #[derive(Default, Deserialize)]
 #[serde(default)]
-struct Fetched {
+struct TokenResponse {
     access_token: String,
     errmsg: String,
 }
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
-struct Said {
+struct SendResponse {
     errcode: i64,
     errmsg: String,
 }
@@ -198,9 +202,9 @@ struct Said {
 mod tests {
     use crate::model::FailureReason;
     use crate::net::testing::{Answer, Seen, ok};
-    use crate::notify::testing::{self, Bench, firing, mixed};
+    use crate::notify::testing::{self, MockService, firing, mixed};
 
-    const PLAIN: &str = "wechat_configs: [{api_url: '$URL/cgi-bin', api_secret: 'hunter 2', corp_id: corp, to_user: '@all'}]";
+    const MINIMAL_CONFIG: &str = "wechat_configs: [{api_url: '$URL/cgi-bin', api_secret: 'hunter 2', corp_id: corp, to_user: '@all'}]";
 
     fn wechat(errcode: i64) -> impl Fn(&Seen) -> Answer + Send + Sync {
         move |seen| {
@@ -213,7 +217,7 @@ mod tests {
 
     #[tokio::test]
     async fn fetches_a_token_and_posts() {
-        let sent = testing::send_answered(PLAIN, firing(), wechat(0)).await;
+        let sent = testing::send_with_handler(MINIMAL_CONFIG, firing(), wechat(0)).await;
         let seen = &sent.seen;
         assert_eq!((seen[0].method.as_str(), seen.len()), ("GET", 2));
         assert_eq!(seen[0].uri, "/cgi-bin/gettoken?corpid=corp&corpsecret=hunter+2");
@@ -235,11 +239,11 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn every_key() {
+    async fn every_config_key_is_applied() {
         let yaml = "global: {wechat_api_url: '$URL/x/', wechat_api_secret: s3cret, wechat_api_corp_id: c}\n---\n\
             wechat_configs: [{message_type: markdown, message: '**{{ .Status }}**', to_user: u, to_party: p, \
             to_tag: t, agent_id: '{{ len .Alerts }}'}]";
-        let sent = testing::send_answered(yaml, mixed(), wechat(0)).await;
+        let sent = testing::send_with_handler(yaml, mixed(), wechat(0)).await;
         assert_eq!(sent.seen[0].uri, "/x/gettoken?corpid=c&corpsecret=s3cret");
         assert_eq!(
             String::from_utf8_lossy(&sent.seen[1].body),
@@ -251,10 +255,10 @@ mod tests {
 
     /// The token is fetched once, again when WeChat does not know it any more, and again after two hours.
     #[tokio::test]
-    async fn the_token_is_kept() {
+    async fn the_token_is_cached() {
         for (errcode, fetches) in [(0, 1), (42001, 2), (40014, 2), (40003, 1)] {
-            let bench = Bench::answering(wechat(errcode)).await;
-            let integration = testing::integration(&PLAIN.replace("$URL", &bench.url()));
+            let service = MockService::with_handler(wechat(errcode)).await;
+            let integration = testing::integration(&MINIMAL_CONFIG.replace("$URL", &service.url()));
             for _ in 0..2 {
                 let result = testing::attempt(&integration, firing()).await;
                 match errcode {
@@ -268,14 +272,14 @@ mod tests {
                     }
                 }
             }
-            let seen = bench.seen();
+            let seen = service.seen();
             let fetched = seen.iter().filter(|seen| seen.uri.path().ends_with("gettoken")).count();
             assert_eq!(fetched, fetches, "{errcode}");
         }
     }
 
     #[tokio::test]
-    async fn no_token_no_message() {
+    async fn nothing_is_sent_without_a_token() {
         for (body, error) in [
             (
                 r#"{"errcode":40001,"errmsg":"invalid credential"}"#,
@@ -283,7 +287,8 @@ mod tests {
             ),
             ("<html>", "unexpected answer to gettoken: expected value at line 1 column 1"),
         ] {
-            let sent = testing::send_answered(PLAIN, firing(), move |_| ok(body)).await;
+            let sent =
+                testing::send_with_handler(MINIMAL_CONFIG, firing(), move |_| ok(body)).await;
             let failure = sent.result.unwrap_err();
             assert_eq!((failure.retry, failure.error.as_str(), sent.seen.len()), (false, error, 1));
         }
@@ -291,13 +296,15 @@ mod tests {
 
     /// Every status but 200 is tried again.
     #[tokio::test]
-    async fn statuses_and_secrets() {
-        testing::verdicts(PLAIN, &[300, 400, 401, 403, 404, 408]).await;
-        let sent =
-            testing::send_answered(PLAIN, firing(), |_| (204, Vec::new(), String::new())).await;
+    async fn classifies_statuses_and_redacts_secrets() {
+        testing::assert_status_handling(MINIMAL_CONFIG, &[300, 400, 401, 403, 404, 408]).await;
+        let sent = testing::send_with_handler(MINIMAL_CONFIG, firing(), |_| {
+            (204, Vec::new(), String::new())
+        })
+        .await;
         assert!(sent.result.unwrap_err().retry);
-        testing::redacts(PLAIN, &["hunter 2", "hunter+2"]).await;
-        let sent = testing::send_answered(PLAIN, firing(), |seen| {
+        testing::assert_redacts(MINIMAL_CONFIG, &["hunter 2", "hunter+2"]).await;
+        let sent = testing::send_with_handler(MINIMAL_CONFIG, firing(), |seen| {
             ok(&format!(r#"{{"access_token":"t0ken","errcode":1,"errmsg":"{}"}}"#, seen.uri))
         });
         let failure = sent.await.result.unwrap_err();
@@ -306,8 +313,8 @@ mod tests {
 
     #[tokio::test]
     async fn a_template_that_fails_still_notifies() {
-        let yaml = PLAIN.replace("to_user:", "message: '{{ .Nope }}', to_user:");
-        let sent = testing::send_answered(&yaml, firing(), wechat(0)).await;
+        let yaml = MINIMAL_CONFIG.replace("to_user:", "message: '{{ .Nope }}', to_user:");
+        let sent = testing::send_with_handler(&yaml, firing(), wechat(0)).await;
         let text = String::from_utf8_lossy(&sent.seen[1].body).into_owned();
         assert!(text.contains("[FIRING:1] HighCPU") && text.contains("message failed"), "{text}");
     }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::*;
 use crate::notify::SeriesLabels;
-use crate::notify::testing::{self, Bench, NOW, firing};
+use crate::notify::testing::{self, MockService, NOW, firing};
 
 fn notification(number: u64, integration: &Integration) -> Notification {
     Notification { delivery: DeliveryId(number), integration: integration.id().clone(), ..firing() }
@@ -18,8 +18,8 @@ fn runner() -> Runner {
 
 #[tokio::test]
 async fn every_attempt_ends_once() {
-    let bench = Bench::start().await;
-    let yaml = format!("webhook_configs: [{{url: '{}'}}]", bench.url());
+    let service = MockService::start().await;
+    let yaml = format!("webhook_configs: [{{url: '{}'}}]", service.url());
     let integration = Arc::new(testing::integration(&yaml));
     let mut runner = runner();
     runner.apply([Arc::clone(&integration)], |_| false);
@@ -32,11 +32,11 @@ async fn every_attempt_ends_once() {
         assert!(receipt.answer.starts_with("200 OK"), "{receipt:?}");
         assert_eq!(ended.insert(delivery, outcome), None);
     }
-    assert_eq!((ended.len(), runner.len(), bench.seen().len()), (50, 0, 50));
+    assert_eq!((ended.len(), runner.len(), service.seen().len()), (50, 0, 50));
 }
 
 #[tokio::test]
-async fn an_integration_that_is_not_there() {
+async fn an_unknown_integration_fails() {
     let integration = testing::integration("webhook_configs: [{url: 'http://127.0.0.1:1'}]");
     let mut runner = runner();
     runner.deliver(notification(7, &integration), ready(()));
@@ -52,8 +52,9 @@ async fn an_integration_that_is_not_there() {
 
 #[tokio::test(start_paused = true)]
 async fn attempts_end_when_cancelled_and_by_their_deadline() {
-    let silence = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let yaml = format!("webhook_configs: [{{url: 'http://{}'}}]", silence.local_addr().unwrap());
+    let unresponsive = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let yaml =
+        format!("webhook_configs: [{{url: 'http://{}'}}]", unresponsive.local_addr().unwrap());
     let integration = Arc::new(testing::integration(&yaml));
     let mut runner = runner();
     runner.apply([Arc::clone(&integration)], |_| false);
@@ -85,13 +86,14 @@ async fn attempts_end_when_cancelled_and_by_their_deadline() {
 
 /// Many attempts at a service that never answers.
 #[tokio::test]
-async fn a_dead_service_holds_up_nobody_else() {
-    let silence = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let bench = Bench::start().await;
-    let dead = format!("webhook_configs: [{{url: 'http://{}'}}]", silence.local_addr().unwrap());
+async fn an_unresponsive_service_does_not_block_others() {
+    let unresponsive = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let service = MockService::start().await;
+    let dead =
+        format!("webhook_configs: [{{url: 'http://{}'}}]", unresponsive.local_addr().unwrap());
     let dead = Arc::new(testing::integration(&dead));
     let alive =
-        format!("webhook_configs: [{{url: 'http://127.0.0.1:1'}}, {{url: '{}'}}]", bench.url());
+        format!("webhook_configs: [{{url: 'http://127.0.0.1:1'}}, {{url: '{}'}}]", service.url());
     let receiver = testing::receiver(&alive);
     let alive = Integration::new("team", &receiver.integrations[1], &testing::context()).unwrap();
     let alive = Arc::new(alive);
@@ -111,9 +113,9 @@ async fn a_dead_service_holds_up_nobody_else() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_service_that_hangs_does_not_hold_up_the_right_one() {
-    let silence = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let address = silence.local_addr().unwrap();
+async fn a_reload_aborts_attempts_of_a_changed_integration() {
+    let unresponsive = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = unresponsive.local_addr().unwrap();
     let of = |extra: &str| {
         Arc::new(testing::integration(&format!(
             "webhook_configs: [{{url: 'http://{address}/{extra}}}]"
@@ -124,37 +126,37 @@ async fn a_service_that_hangs_does_not_hold_up_the_right_one() {
         let old = of("'");
         runner.apply([Arc::clone(&old)], |_| false);
         runner.deliver(notification(0, &old), ready(()));
-        let began = tokio::time::Instant::now();
+        let started = tokio::time::Instant::now();
         runner.apply([of(new)], |_| false);
         let (_, outcome, _) = runner.next().await.unwrap();
         assert!(matches!(outcome, DeliveryOutcome::Retry { unconfirmed: true, .. }), "{outcome:?}");
-        assert_eq!(began.elapsed().as_secs(), lasts, "{new}");
+        assert_eq!(started.elapsed().as_secs(), lasts, "{new}");
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn large_notifications_wait_for_each_other_but_not_for_long() {
-    let text = Arc::new(Semaphore::new(TEXT_AT_ONCE));
-    let began = tokio::time::Instant::now();
-    let room = |bytes| room_for(Arc::clone(&text), bytes);
-    let all = room(usize::MAX).await;
+    let text_budget = Arc::new(Semaphore::new(TEXT_BUDGET_KIB));
+    let started = tokio::time::Instant::now();
+    let reserve = |bytes| reserve_text(Arc::clone(&text_budget), bytes);
+    let all = reserve(usize::MAX).await;
     assert!(all.is_some());
-    room(LARGE - 1).await;
-    assert_eq!(began.elapsed(), Duration::ZERO, "a small one waits for nobody");
-    assert!(room(LARGE).await.is_none());
-    assert_eq!(began.elapsed(), PATIENCE);
+    reserve(LARGE - 1).await;
+    assert_eq!(started.elapsed(), Duration::ZERO, "a small one waits for nobody");
+    assert!(reserve(LARGE).await.is_none());
+    assert_eq!(started.elapsed(), TEXT_BUDGET_TIMEOUT);
     drop(all);
-    assert!(room(LARGE).await.is_some());
-    assert_eq!(began.elapsed(), PATIENCE);
+    assert!(reserve(LARGE).await.is_some());
+    assert_eq!(started.elapsed(), TEXT_BUDGET_TIMEOUT);
 }
 
 #[tokio::test]
-async fn the_answer_of_a_service_does_not_count_for_the_one_in_its_place() {
-    let bench = Bench::start().await;
+async fn a_result_from_a_replaced_integration_is_discarded() {
+    let service = MockService::start().await;
     let at = |path| {
         Arc::new(testing::integration(&format!(
             "webhook_configs: [{{url: '{}/{path}'}}]",
-            bench.url()
+            service.url()
         )))
     };
     for (new, counts) in [("old", true), ("new", false)] {

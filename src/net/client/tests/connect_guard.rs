@@ -16,7 +16,7 @@ async fn post(client: &HttpClient, url: &Url) -> Result<Response, SendError> {
     client.send(request).await
 }
 
-async fn keeps_to_the_open_connection(server: &Server, client: &HttpClient, url: &Url) {
+async fn assert_reuses_connection(server: &Server, client: &HttpClient, url: &Url) {
     for _ in 0..2 {
         assert!(matches!(post(client, url).await, Err(SendError::NoConnection)));
     }
@@ -31,7 +31,7 @@ async fn keeps_to_the_open_connection(server: &Server, client: &HttpClient, url:
 #[tokio::test]
 async fn over_tcp() {
     let server = Server::start(|_| ok("")).await;
-    keeps_to_the_open_connection(&server, &client(&HttpClientConfig::default()), &server.url("/"))
+    assert_reuses_connection(&server, &client(&HttpClientConfig::default()), &server.url("/"))
         .await;
 }
 
@@ -45,7 +45,7 @@ async fn over_tls_with_and_without_http2() {
             TlsConfig { ca: Some(Source::Inline(ca.pem.clone())), ..TlsConfig::default() };
         let config = HttpClientConfig { tls_config, enable_http2, ..HttpClientConfig::default() };
         let url = Url::parse(&format!("https://localhost:{}/", server.address.port())).unwrap();
-        keeps_to_the_open_connection(&server, &client(&config), &url).await;
+        assert_reuses_connection(&server, &client(&config), &url).await;
     }
 }
 
@@ -56,16 +56,12 @@ async fn over_a_unix_socket() {
     let server = Server::start_unix(&path, |_| ok("")).await;
     let client =
         HttpClient::plain(ClientOptions { unix_socket: Some(path), ..ClientOptions::default() });
-    keeps_to_the_open_connection(
-        &server,
-        &client.unwrap(),
-        &Url::parse("http://localhost/").unwrap(),
-    )
-    .await;
+    assert_reuses_connection(&server, &client.unwrap(), &Url::parse("http://localhost/").unwrap())
+        .await;
 }
 
 #[tokio::test]
-async fn and_not_after_the_server_has_closed_it() {
+async fn fails_after_the_server_closes_the_connection() {
     let closes = |_: &_| (200, vec![("connection", "close".to_owned())], String::new());
     let server = Server::start(closes).await;
     let client = client(&HttpClientConfig::default());

@@ -46,16 +46,16 @@ fn file<T>(path: &Path) -> Source<T> {
 }
 
 #[tokio::test]
-async fn a_post_arrives_as_prometheus_sends_it() {
+async fn post_headers_match_prometheus() {
     let server =
         Server::start(|_| (503, vec![("retry-after", "7".to_owned())], "busy".to_owned())).await;
     let options =
         ClientOptions { user_agent: "Prometheus/3.14.0".to_owned(), ..ClientOptions::default() };
     let client = HttpClient::new(&HttpClientConfig::default(), options).unwrap();
-    let answer = post(&client, &server.url("/api/v2/alerts")).await.unwrap();
-    assert_eq!(answer.status_text(), "503 Service Unavailable");
-    assert_eq!((&answer.body[..], answer.truncated), (&b"busy"[..], false));
-    assert_eq!(answer.retry_after(Timestamp::UNIX_EPOCH), Some(Duration::from_secs(7)));
+    let response = post(&client, &server.url("/api/v2/alerts")).await.unwrap();
+    assert_eq!(response.status_text(), "503 Service Unavailable");
+    assert_eq!((&response.body[..], response.truncated), (&b"busy"[..], false));
+    assert_eq!(response.retry_after(Timestamp::UNIX_EPOCH), Some(Duration::from_secs(7)));
     let seen = &server.seen()[0];
     assert_eq!(
         (&seen.method, seen.uri.path(), &seen.body[..]),
@@ -72,7 +72,7 @@ async fn a_post_arrives_as_prometheus_sends_it() {
 
 #[test]
 fn retry_after_may_be_a_date() {
-    let answer = |text: &'static str| Response {
+    let response = |text: &'static str| Response {
         status: ::http::StatusCode::TOO_MANY_REQUESTS,
         headers: [(header::RETRY_AFTER, HeaderValue::from_static(text))].into_iter().collect(),
         body: Bytes::new(),
@@ -80,12 +80,12 @@ fn retry_after_may_be_a_date() {
     };
     let now = Timestamp::parse("1994-11-06T08:49:00Z").unwrap();
     assert_eq!(
-        answer("Sun, 06 Nov 1994 08:49:37 GMT").retry_after(now),
+        response("Sun, 06 Nov 1994 08:49:37 GMT").retry_after(now),
         Some(Duration::from_secs(37))
     );
-    assert_eq!(answer("Sun, 06 Nov 1994 08:48:37 GMT").retry_after(now), Some(Duration::ZERO));
-    assert_eq!(answer("soon").retry_after(now), None);
-    assert_eq!(answer("-1").retry_after(now), None);
+    assert_eq!(response("Sun, 06 Nov 1994 08:48:37 GMT").retry_after(now), Some(Duration::ZERO));
+    assert_eq!(response("soon").retry_after(now), None);
+    assert_eq!(response("-1").retry_after(now), None);
 }
 
 #[tokio::test]
@@ -144,14 +144,14 @@ async fn a_redirected_post_never_becomes_a_get() {
     .await;
     let client = client(&HttpClientConfig::default());
     for status in ["301", "302", "303"] {
-        let answer = post(&client, &server.url(&format!("/{status}"))).await.unwrap();
-        assert_eq!(answer.status.as_str(), status);
-        let answer = get(&client, &server.url(&format!("/{status}"))).await.unwrap();
-        assert_eq!(answer.body, "landed");
+        let response = post(&client, &server.url(&format!("/{status}"))).await.unwrap();
+        assert_eq!(response.status.as_str(), status);
+        let response = get(&client, &server.url(&format!("/{status}"))).await.unwrap();
+        assert_eq!(response.body, "landed");
     }
     for status in ["307", "308"] {
-        let answer = post(&client, &server.url(&format!("/{status}"))).await.unwrap();
-        assert_eq!(answer.body, "landed");
+        let response = post(&client, &server.url(&format!("/{status}"))).await.unwrap();
+        assert_eq!(response.body, "landed");
         let last = server.seen().pop().unwrap();
         assert_eq!((last.method, &last.body[..]), (Method::POST, &b"[]"[..]));
     }
@@ -162,7 +162,7 @@ async fn a_redirected_post_never_becomes_a_get() {
 }
 
 #[tokio::test]
-async fn endless_redirects_end() {
+async fn redirect_loops_and_non_http_targets_fail() {
     let server =
         Server::start(|_| (307, vec![("location", "/again".to_owned())], String::new())).await;
     let error = post(&client(&HttpClientConfig::default()), &server.url("/")).await.unwrap_err();
@@ -175,7 +175,7 @@ async fn endless_redirects_end() {
 }
 
 #[tokio::test]
-async fn credentials_do_not_leave_the_host_and_do_not_come_back() {
+async fn credentials_are_dropped_after_a_cross_host_redirect() {
     let home = Server::start(|_| ok("home")).await;
     let back = home.url("/").to_string();
     let elsewhere =
@@ -208,25 +208,25 @@ async fn credentials_do_not_leave_the_host_and_do_not_come_back() {
 }
 
 #[tokio::test]
-async fn answers_are_bounded() {
+async fn long_responses_are_truncated() {
     let server = Server::start(|_| ok(&"x".repeat(100_000))).await;
     let client = client(&HttpClientConfig::default());
     let mut request = Request::new(Method::GET, server.url("/"), TIMEOUT);
     request.max_answer = 10;
-    let answer = client.send(request).await.unwrap();
-    assert_eq!((&answer.body[..], answer.truncated), (&b"xxxxxxxxxx"[..], true));
+    let response = client.send(request).await.unwrap();
+    assert_eq!((&response.body[..], response.truncated), (&b"xxxxxxxxxx"[..], true));
 }
 
 #[tokio::test]
-async fn failures_have_kinds() {
+async fn send_errors_are_classified() {
     let client = client(&HttpClientConfig::default());
     let silent = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = Url::parse(&format!("http://{}/", silent.local_addr().unwrap())).unwrap();
     let request = Request::new(Method::GET, url, Duration::from_millis(100));
     let error = client.send(request).await.unwrap_err();
     assert_eq!(error.to_string(), "no answer within 100ms");
-    let nobody = Nobody::new();
-    let error = get(&client, &Url::parse(&nobody.url()).unwrap()).await.unwrap_err();
+    let closed_port = Nobody::new();
+    let error = get(&client, &Url::parse(&closed_port.url()).unwrap()).await.unwrap_err();
     assert!(matches!(error, SendError::Refused), "{error:?}");
     assert!(error.to_string().starts_with("connection refused"), "{error}");
     let error =
@@ -246,15 +246,15 @@ async fn failures_have_kinds() {
 }
 
 #[tokio::test]
-async fn a_unix_socket_is_a_server_too() {
+async fn sends_over_a_unix_socket() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("t.sock");
     let server = Server::start_unix(&path, |_| ok("over the socket")).await;
     let options = ClientOptions { unix_socket: Some(path), ..ClientOptions::default() };
     let client = HttpClient::new(&HttpClientConfig::default(), options).unwrap();
-    let answer =
+    let response =
         post(&client, &Url::parse("http://localhost/api/v2/alerts").unwrap()).await.unwrap();
-    assert_eq!(answer.body, "over the socket");
+    assert_eq!(response.body, "over the socket");
     assert_eq!(server.seen()[0].uri.path(), "/api/v2/alerts");
     drop(server);
 }

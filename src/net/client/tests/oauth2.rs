@@ -52,11 +52,11 @@ fn form(seen: &Seen) -> String {
 /// A token server that hands out `token-0`, `token-1`, … and refuses what `refuse` says.
 async fn token_server(
     lifetime: u64,
-    refuse: impl Fn(&Seen) -> bool + Send + Sync + 'static,
+    reject: impl Fn(&Seen) -> bool + Send + Sync + 'static,
 ) -> Server {
     let count = AtomicUsize::new(0);
     Server::start(move |seen| {
-        if refuse(seen) {
+        if reject(seen) {
             return (401, Vec::new(), "{\"error\":\"invalid_client\"}".to_owned());
         }
         let number = count.fetch_add(1, Ordering::Relaxed);
@@ -81,10 +81,10 @@ async fn a_token_is_fetched_once_and_again_for_a_new_secret() {
     let (one, two) = tokio::join!(post(&client, &one), post(&client, &two));
     one.and(two).unwrap();
     assert_eq!(tokens.seen().len(), 1, "two requests at once fetch one token");
-    let asked = &tokens.seen()[0];
+    let request = &tokens.seen()[0];
     // Both parts are escaped before they are joined (RFC 6749 2.3.1).
-    assert_eq!(asked.header("authorization"), Some("Basic aWQlMkYxOnMlMkJ0"));
-    assert_eq!(form(asked), "grant_type=client_credentials&hi=hello&scope=a+b");
+    assert_eq!(request.header("authorization"), Some("Basic aWQlMkYxOnMlMkJ0"));
+    assert_eq!(form(request), "grant_type=client_credentials&hi=hello&scope=a+b");
     assert_eq!(server.seen()[0].header("authorization"), Some("Bearer token-0"));
     std::fs::write(&path, "changed").unwrap();
     post(&client, &server.url("/")).await.unwrap();
@@ -104,7 +104,7 @@ async fn tokens_expire_early() {
 }
 
 #[tokio::test]
-async fn a_refused_token_is_forgotten() {
+async fn a_rejected_token_is_refetched() {
     let tokens = token_server(3600, |_| false).await;
     let server = Server::start(|seen| {
         if seen.header("authorization") == Some("Bearer token-0") {
@@ -120,7 +120,7 @@ async fn a_refused_token_is_forgotten() {
 }
 
 #[tokio::test]
-async fn some_servers_want_the_secret_in_the_form() {
+async fn falls_back_to_credentials_in_the_form() {
     let tokens = token_server(0, |seen| seen.header("authorization").is_some()).await;
     let server = Server::start(|_| ok("")).await;
     let config = config(&tokens, inline());
@@ -134,7 +134,7 @@ async fn some_servers_want_the_secret_in_the_form() {
 }
 
 #[tokio::test]
-async fn a_token_server_that_refuses_is_quoted() {
+async fn token_errors_include_the_response() {
     let tokens = token_server(1, |_| true).await;
     let server = Server::start(|_| ok("")).await;
     let error = post(&client(&config(&tokens, inline())), &server.url("/")).await.unwrap_err();
@@ -150,7 +150,7 @@ async fn a_token_server_that_refuses_is_quoted() {
 }
 
 #[tokio::test]
-async fn fetching_counts_in_the_timeout() {
+async fn token_fetch_counts_toward_the_timeout() {
     let silent = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let tokens = token_server(1, |_| false).await;
     let server = Server::start(|_| ok("")).await;
@@ -166,7 +166,7 @@ async fn fetching_counts_in_the_timeout() {
 }
 
 #[tokio::test]
-async fn a_signed_assertion_is_a_grant() {
+async fn jwt_bearer_grant_sends_a_signed_assertion() {
     let key = rcgen::KeyPair::generate_for(&rcgen::PKCS_RSA_SHA256).unwrap();
     let grant = Grant::JwtBearer(JwtBearer {
         key: Source::Inline(Secret::new(&key.serialize_pem())),

@@ -22,7 +22,7 @@ fn through(proxy_url: &str, no_proxy: &str) -> HttpClientConfig {
 }
 
 #[tokio::test]
-async fn plain_requests_go_to_the_proxy_whole() {
+async fn http_requests_use_the_absolute_form() {
     let proxy = Server::start(|_| ok("from the proxy")).await;
     let config = through(&format!("http://me:pass@{}", proxy.address), "");
     let url = url::Url::parse("http://am.invalid:9093/api/v2/alerts").unwrap();
@@ -34,7 +34,7 @@ async fn plain_requests_go_to_the_proxy_whole() {
 }
 
 #[tokio::test]
-async fn no_proxy_goes_there_directly() {
+async fn no_proxy_connects_directly() {
     let proxy = Server::start(|_| ok("proxy")).await;
     let server = Server::start(|_| ok("direct")).await;
     let config = through(proxy.url("/").as_str(), "127.0.0.1");

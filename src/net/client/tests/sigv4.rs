@@ -50,7 +50,7 @@ fn verifies(seen: &Seen) -> bool {
 }
 
 #[tokio::test]
-async fn the_signature_covers_what_arrives() {
+async fn the_signature_matches_the_received_request() {
     let server =
         Server::start(|seen| (if verifies(seen) { 200 } else { 403 }, Vec::new(), String::new()))
             .await;
@@ -58,8 +58,8 @@ async fn the_signature_covers_what_arrives() {
     let options = ClientOptions { sigv4: Some(config(Some(keys))), ..ClientOptions::default() };
     let client = HttpClient::new(&HttpClientConfig::default(), options).unwrap();
     for path in ["/workspaces/ws-1/alertmanager/api/v2/alerts", "//a/./b/?x=1&a=%20b", "/ä"] {
-        let answer = post(&client, &server.url(path)).await.unwrap();
-        assert_eq!(answer.status.as_u16(), 200, "{path} within {TIMEOUT:?}");
+        let response = post(&client, &server.url(path)).await.unwrap();
+        assert_eq!(response.status.as_u16(), 200, "{path} within {TIMEOUT:?}");
     }
     assert_eq!(server.seen()[1].uri.path(), "/a/b", "the path is cleaned");
 }

@@ -27,7 +27,7 @@ fn write(path: &Path, pair: &Pair) {
 }
 
 #[tokio::test]
-async fn only_the_given_authority_counts() {
+async fn only_the_configured_ca_is_trusted() {
     let ca = Authority::new("ours");
     let server = server(&ca.issue(&["localhost", "127.0.0.1"])).await;
     let ours = client(&trusting(&ca));
@@ -41,13 +41,13 @@ async fn only_the_given_authority_counts() {
     let error =
         post(&client(&HttpClientConfig::default()), &url(&server, "localhost")).await.unwrap_err();
     assert!(matches!(error, SendError::Tls(_)), "{error:?}");
-    let mut careless = HttpClientConfig::default();
-    careless.tls_config.insecure_skip_verify = true;
-    post(&client(&careless), &url(&server, "localhost")).await.unwrap();
+    let mut insecure = HttpClientConfig::default();
+    insecure.tls_config.insecure_skip_verify = true;
+    post(&client(&insecure), &url(&server, "localhost")).await.unwrap();
 }
 
 #[tokio::test]
-async fn a_certificate_that_vouches_for_itself_is_known_when_it_is_given() {
+async fn a_configured_self_signed_certificate_is_trusted() {
     let names = &["localhost"];
     for (pair, host, is_accepted) in [
         (self_signed(names, false), "localhost", true),
@@ -60,8 +60,8 @@ async fn a_certificate_that_vouches_for_itself_is_known_when_it_is_given() {
                 TlsConfig { ca: Some(Source::Inline(pair.cert.clone())), ..TlsConfig::default() };
             client(&HttpClientConfig { tls_config, ..HttpClientConfig::default() })
         };
-        let answer = post(&trusting(&pair), &url(&server, host)).await;
-        assert_eq!(answer.is_ok(), is_accepted, "{host}: {answer:?}");
+        let response = post(&trusting(&pair), &url(&server, host)).await;
+        assert_eq!(response.is_ok(), is_accepted, "{host}: {response:?}");
         let other = post(&trusting(&self_signed(names, false)), &url(&server, host)).await;
         assert!(matches!(other, Err(SendError::Tls(_))), "{other:?}");
     }
@@ -99,7 +99,7 @@ async fn server_name_is_verified_and_sent() {
 }
 
 #[tokio::test]
-async fn changed_client_certificates_and_authorities_are_used_at_once() {
+async fn rotated_certificates_apply_without_a_reload() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("client");
     let ca = Authority::new("server");
@@ -141,7 +141,7 @@ async fn changed_client_certificates_and_authorities_are_used_at_once() {
 }
 
 #[test]
-fn what_cannot_work_fails_the_build() {
+fn invalid_tls_config_fails_the_build() {
     let build = |tls_config: TlsConfig| {
         let config = HttpClientConfig { tls_config, ..HttpClientConfig::default() };
         HttpClient::new(&config, ClientOptions::default()).unwrap_err()
@@ -178,7 +178,7 @@ fn what_cannot_work_fails_the_build() {
 }
 
 #[tokio::test]
-async fn versions_are_bounded() {
+async fn version_limits_are_enforced() {
     let ca = Authority::new("ours");
     let mut config = server_tls(&ca.issue(&["localhost"]));
     config.max_version = TlsVersion::Tls12;

@@ -188,7 +188,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn reads_what_people_write() {
+    fn parses_valid_address_lists() {
         for (text, addresses) in [
             ("a@example.org", &["a@example.org"][..]),
             ("a@example.org, \"B Ö\" <b@example.org>", &["a@example.org", "b@example.org"]),
@@ -213,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn refuses_the_rest() {
+    fn rejects_invalid_address_lists() {
         for (text, problem) in [
             ("", "no address"),
             (" , ", "no address"),

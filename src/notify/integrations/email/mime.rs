@@ -1,9 +1,9 @@
 //! How a mail is written down: encoded words (RFC 2047) and quoted-printable (RFC 2045), as Go's `mime` does it.
 
 /// The longest line of quoted-printable, without its end.
-const MOST_LINE: usize = 76;
+const MAX_LINE_BYTES: usize = 76;
 /// How many bytes of an encoded word are its content.
-const MOST_WORD: usize = 75 - "=?utf-8?q?".len() - "?=".len();
+const MAX_WORD_BYTES: usize = 75 - "=?utf-8?q?".len() - "?=".len();
 
 /// A header's value: as it is if it is printable ASCII, else in encoded words. It never holds a line break.
 pub(super) fn header_value(text: &str) -> String {
@@ -17,7 +17,7 @@ pub(super) fn header_value(text: &str) -> String {
         let bytes = character.encode_utf8(&mut buffer).as_bytes();
         let literal = matches!(character, ' '..='~') && !matches!(character, '=' | '?' | '_');
         let size = if literal { 1 } else { 3 * bytes.len() };
-        if length + size > MOST_WORD {
+        if length + size > MAX_WORD_BYTES {
             value.push_str("?= =?utf-8?q?");
             length = 0;
         }
@@ -48,18 +48,18 @@ pub(super) fn quoted_printable(text: &str) -> String {
 fn push_line(out: &mut String, line: &str) {
     let mut length = 0;
     let last = line.len().saturating_sub(1);
-    for (at, byte) in line.bytes().enumerate() {
+    for (index, byte) in line.bytes().enumerate() {
         let blank = matches!(byte, b' ' | b'\t');
         let literal = blank || (byte.is_ascii_graphic() && byte != b'=');
         // A blank at the end of a line would be lost on the way. It is written like the others first, as Go does, and
         // so breaks the line where they would.
         let size = if literal { 1 } else { 3 };
-        if length + size > MOST_LINE - 1 {
+        if length + size > MAX_LINE_BYTES - 1 {
             out.push_str("=\r\n");
             length = 0;
         }
-        if literal && blank && at == last {
-            if length + 3 > MOST_LINE - 1 {
+        if literal && blank && index == last {
+            if length + 3 > MAX_LINE_BYTES - 1 {
                 out.push_str("=\r\n");
             }
             push_hex(out, byte);

@@ -93,7 +93,7 @@ impl Email {
             // As PLAIN and LOGIN send it.
             let plain = format!("{}\0{}\0{}", self.identity, self.username, password.expose());
             for sent in [plain.as_str(), password.expose()] {
-                attempt.hide(&Secret::new(&STANDARD.encode(sent)));
+                attempt.add_secret(&Secret::new(&STANDARD.encode(sent)));
             }
             credentials.password = Some(password);
         }
@@ -106,21 +106,21 @@ impl Email {
     fn message(&self, attempt: &mut Attempt) -> String {
         let boundary = hex(&std::array::from_fn::<u8, 30, _>(|_| fastrand::u8(..)));
         let head = self.head(attempt, &boundary);
-        let text = attempt.try_field(&self.text);
-        let html = attempt.try_field(&self.html);
+        let text = attempt.try_render(&self.text);
+        let html = attempt.try_render(&self.html);
         let has_text = !self.text.is_empty();
-        let text = match text.filter(|_| attempt.faults().is_empty()) {
+        let text = match text.filter(|_| attempt.template_errors().is_empty()) {
             Some(text) => text,
-            None if has_text || self.html.is_empty() => attempt.plain(),
+            None if has_text || self.html.is_empty() => attempt.plain_message(),
             None => String::new(),
         };
         let html = match html {
-            None => format!("<pre>{}</pre>", plain::escape_html(&attempt.plain())),
-            Some(html) if attempt.faults().is_empty() || html.is_empty() => html,
+            None => format!("<pre>{}</pre>", plain::escape_html(&attempt.plain_message())),
+            Some(html) if attempt.template_errors().is_empty() || html.is_empty() => html,
             Some(html) => {
                 format!(
                     "{html}\n<pre>{}</pre>",
-                    plain::escape_html(&plain::faults(attempt.faults()))
+                    plain::escape_html(&plain::template_errors(attempt.template_errors()))
                 )
             }
         };
@@ -155,7 +155,7 @@ impl Email {
         };
         for (name, field) in &self.headers {
             let value =
-                if name == "Subject" { attempt.headline(field) } else { attempt.field(field) };
+                if name == "Subject" { attempt.render_title(field) } else { attempt.render(field) };
             push(name, &mime::header_value(&value));
         }
         if !self.headers.iter().any(|(name, _)| name == "Message-Id") {
@@ -188,33 +188,33 @@ impl Email {
 /// The addresses in a rendered field.
 fn addresses(name: &str, text: &str) -> Result<Vec<String>, Failure> {
     address::parse_list(text).map_err(|problem| {
-        Failure::lasting(format!("parse '{name}' addresses {text:?}: {problem}"))
+        Failure::permanent(format!("parse '{name}' addresses {text:?}: {problem}"))
     })
 }
 
 impl Notifier for Email {
     fn notify<'a>(&'a self, attempt: &'a mut Attempt) -> BoxFuture<'a, Result<Delivered, Failure>> {
         Box::pin(async move {
-            let from = attempt.needed(&self.from)?;
+            let from = attempt.render_required(&self.from)?;
             let from = match &addresses("from", &from)?[..] {
                 [one] => one.clone(),
                 several => {
                     let error =
                         format!("must be exactly one 'from' address (got: {})", several.len());
-                    return Err(Failure::lasting(error));
+                    return Err(Failure::permanent(error));
                 }
             };
-            let to = addresses("to", &attempt.needed(&self.to)?)?;
+            let to = addresses("to", &attempt.render_required(&self.to)?)?;
             let credentials = self.credentials(attempt).await?;
             let message = self.message(attempt);
             let envelope = Envelope { from: &from, to: &to, message: message.as_bytes() };
             match deliver(&self.server, credentials.as_ref(), envelope).await {
-                Ok(answer) => Ok(Delivered::with_body(answer)),
-                Err(error) if error.is_lasting() => Err(Failure::lasting(error.to_string())),
+                Ok(response) => Ok(Delivered::with_body(response)),
+                Err(error) if error.is_permanent() => Err(Failure::permanent(error.to_string())),
                 Err(error @ SmtpError::Unconfirmed(_)) => {
-                    Err(Failure::retry(error.to_string()).unconfirmed())
+                    Err(Failure::retryable(error.to_string()).unconfirmed())
                 }
-                Err(error) => Err(Failure::retry(error.to_string())),
+                Err(error) => Err(Failure::retryable(error.to_string())),
             }
         })
     }

@@ -30,7 +30,7 @@ threading: {enabled: true, thread_by_date: daily}
 
 /// As Alertmanager 0.33.1 wrote it.
 #[tokio::test]
-async fn a_mail_with_everything() {
+async fn full_email_matches_alertmanager() {
     let mail = MailServer::start(Behaviour::default()).await;
     let delivered = attempt(&integration(&yaml(mail.address, EVERYTHING)), firing()).await.unwrap();
     assert_eq!(delivered.answer(), "250 taken");
@@ -69,7 +69,7 @@ async fn a_mail_with_everything() {
 }
 
 #[tokio::test]
-async fn what_is_left_out_has_defaults() {
+async fn unset_keys_use_defaults() {
     let mail = MailServer::start(Behaviour::default()).await;
     let config =
         yaml(mail.address, "to: a@example.org\nthreading: {enabled: true, thread_by_date: none}");
@@ -110,7 +110,7 @@ async fn a_template_that_fails_still_notifies() {
 }
 
 #[tokio::test]
-async fn addresses_that_are_none() {
+async fn invalid_addresses_fail_permanently() {
     for (to, error) in [
         ("nobody", "parse 'to' addresses \"nobody\": missing '@' or angle-addr"),
         (
@@ -126,14 +126,14 @@ async fn addresses_that_are_none() {
 
 /// 4xx and 5xx alike are tried again, at whatever step; the one at the end is none: the mail was taken.
 #[tokio::test]
-async fn refusals_are_tried_again() {
+async fn smtp_rejections_are_retried() {
     let login = "to: a@example.org\nauth_username: tim\nauth_password: hunter2";
     for step in ["greeting", "EHLO", "STARTTLS", "AUTH", "MAIL", "RCPT", "DATA", ".", "QUIT"] {
-        for answer in ["451 come again", "550 go away"] {
-            let mut answers = BTreeMap::from([(step, answer)]);
+        for response in ["451 come again", "550 go away"] {
+            let mut answers = BTreeMap::from([(step, response)]);
             if step == "EHLO" {
                 // Who knows no EHLO is greeted by HELO.
-                answers.insert("HELO", answer);
+                answers.insert("HELO", response);
             }
             let extensions = vec!["AUTH PLAIN", "STARTTLS"];
             let mail =
@@ -150,7 +150,7 @@ async fn refusals_are_tried_again() {
             }
             let failure = attempted.unwrap_err();
             assert_eq!((failure.retry, failure.reason), (true, FailureReason::Other), "{step}");
-            assert!(failure.error.ends_with(answer), "{step}: {failure:?}");
+            assert!(failure.error.ends_with(response), "{step}: {failure:?}");
             assert_eq!(mail.heard().iter().any(|line| line == "."), step == ".", "{step}");
         }
     }
@@ -164,16 +164,16 @@ async fn refusals_are_tried_again() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_server_that_says_nothing_is_out_of_time() {
-    let silence = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let config = yaml(silence.local_addr().unwrap(), "to: a@example.org");
+async fn an_unresponsive_server_times_out() {
+    let unresponsive = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let config = yaml(unresponsive.local_addr().unwrap(), "to: a@example.org");
     let failure = attempt(&integration(&config), firing()).await.unwrap_err();
     assert_eq!((failure.retry, failure.reason), (true, FailureReason::ContextDeadlineExceeded));
 }
 
 /// The port decides where the key is left out; port 465 here would need privileges, so the key says it.
 #[tokio::test]
-async fn port_465_is_tls_from_the_start() {
+async fn port_465_uses_implicit_tls() {
     let server =
         |port: &str, more: &str| format!("{:?}", integration(&yaml(format!("mail:{port}"), more)));
     assert!(server("465", "to: a@x.org").contains("implicit_tls: true"));
@@ -189,12 +189,12 @@ async fn port_465_is_tls_from_the_start() {
 
 /// A server that repeats what it heard brings no secret into an error, in base64 neither.
 #[tokio::test]
-async fn a_server_that_repeats_secrets() {
-    for (mechanism, said) in [
+async fn echoed_secrets_are_redacted() {
+    for (mechanism, reply) in [
         ("AUTH PLAIN", "535 hunter2, AUTH PLAIN AHRpbQBodW50ZXIy"),
         ("AUTH LOGIN", "535 hunter2, aHVudGVyMg=="),
     ] {
-        let answers = BTreeMap::from([("AUTH", said)]);
+        let answers = BTreeMap::from([("AUTH", reply)]);
         let mail = MailServer::start(Behaviour {
             extensions: vec![mechanism],
             answers,
@@ -204,7 +204,7 @@ async fn a_server_that_repeats_secrets() {
         let config =
             yaml(mail.address, "to: a@example.org\nauth_username: tim\nauth_password: hunter2");
         let failure = attempt(&integration(&config), firing()).await.unwrap_err();
-        let shown = said.replace("hunter2", "<redacted>");
+        let shown = reply.replace("hunter2", "<redacted>");
         let shown =
             shown.replace("AHRpbQBodW50ZXIy", "<redacted>").replace("aHVudGVyMg==", "<redacted>");
         assert!(failure.error.ends_with(&shown), "{failure:?}");
@@ -266,7 +266,7 @@ impl RealServer {
 
 #[tokio::test]
 #[ignore = "needs python3-aiosmtpd"]
-async fn a_real_server() {
+async fn delivers_to_aiosmtpd() {
     let login = "auth_username: tim\nauth_password: hunter2";
     for (mode, keys, tls, user) in [
         ("plain", "", false, None),

@@ -2,9 +2,9 @@
 
 use crate::model::{FailureReason, Notification};
 use crate::net::testing::{Answer, Seen, ok};
-use crate::notify::testing::{self, Sent, firing, resolved, wordy};
+use crate::notify::testing::{self, Sent, firing, resolved, with_long_text};
 
-const PLAIN: &str = "jira_configs: [{api_url: '$URL/rest/api/2', project: OPS, issue_type: Bug, description: 'on fire'}]";
+const MINIMAL_CONFIG: &str = "jira_configs: [{api_url: '$URL/rest/api/2', project: OPS, issue_type: Bug, description: 'on fire'}]";
 /// Stands for the hash of the group's key.
 const HASH: &str = "HASH";
 
@@ -28,7 +28,7 @@ fn jira(category: Option<&'static str>) -> impl Fn(&Seen) -> Answer + Send + Syn
 }
 
 async fn sent(yaml: &str, notification: Notification, category: Option<&'static str>) -> Sent {
-    testing::send_answered(yaml, notification, jira(category)).await
+    testing::send_with_handler(yaml, notification, jira(category)).await
 }
 
 /// The requests, one line each: method, path and body.
@@ -56,8 +56,8 @@ fn search(condition: &str) -> String {
 const OPEN: &str = "statusCategory != Done and ";
 
 #[tokio::test]
-async fn a_group_that_fires_gets_an_issue() {
-    let sent = sent(PLAIN, firing(), None).await;
+async fn a_firing_group_creates_an_issue() {
+    let sent = sent(MINIMAL_CONFIG, firing(), None).await;
     let issue = format!(
         r#"POST /rest/api/2/issue {{"fields":{{"description":"on fire","issuetype":{{"name":"Bug"}},"labels":["ALERT{{{HASH}}}"],"priority":{{"name":"High"}},"project":{{"key":"OPS"}},"summary":"[FIRING:1] HighCPU (\u003ceu\u003e critical)"}}}}"#
     );
@@ -67,7 +67,7 @@ async fn a_group_that_fires_gets_an_issue() {
 
 #[tokio::test]
 async fn nothing_is_created_for_resolved_alerts() {
-    let sent = sent(PLAIN, resolved(), None).await;
+    let sent = sent(MINIMAL_CONFIG, resolved(), None).await;
     assert_eq!(lines(&sent), [search(OPEN)]);
     assert!(sent.result.is_ok());
 }
@@ -125,12 +125,12 @@ async fn an_issue_is_resolved() {
 }
 
 #[tokio::test]
-async fn an_issue_that_is_where_it_belongs_stays_there() {
+async fn no_transition_unless_needed_and_configured() {
     for (yaml, notification, category) in [
         (FULL, firing(), "new"),
         (FULL, resolved(), "done"),
-        (PLAIN, resolved(), "new"),
-        (PLAIN, firing(), "done"),
+        (MINIMAL_CONFIG, resolved(), "new"),
+        (MINIMAL_CONFIG, firing(), "done"),
     ] {
         let sent = sent(yaml, notification, Some(category)).await;
         assert_eq!(sent.seen.len(), 2);
@@ -147,15 +147,15 @@ async fn a_transition_must_exist() {
 }
 
 #[tokio::test]
-async fn the_cloud_searches_elsewhere() {
-    for (api, wanted) in [
+async fn jira_cloud_uses_its_own_search_endpoint() {
+    for (api, expected) in [
         ("api_type: cloud", "/rest/api/3/search/jql"),
         ("api_type: datacenter", "/rest/api/2/search"),
         ("api_type: auto", "/rest/api/2/search"),
     ] {
-        let yaml = PLAIN.replace("project:", &format!("{api}, project:"));
+        let yaml = MINIMAL_CONFIG.replace("project:", &format!("{api}, project:"));
         let sent = sent(&yaml, firing(), None).await;
-        assert_eq!(sent.seen[0].uri, wanted);
+        assert_eq!(sent.seen[0].uri, expected);
         assert_eq!(sent.seen[1].uri, "/rest/api/2/issue");
     }
     let at =
@@ -168,7 +168,7 @@ async fn the_cloud_searches_elsewhere() {
 }
 
 #[tokio::test]
-async fn version_3_takes_a_document() {
+async fn api_v3_sends_the_description_as_a_document() {
     let yaml = r#"jira_configs:
 - api_url: '$URL/rest/api/3'
   project: OPS
@@ -194,10 +194,10 @@ async fn version_3_takes_a_document() {
 }
 
 #[tokio::test]
-async fn long_texts_are_cut() {
+async fn long_text_is_truncated() {
     let yaml = "jira_configs: [{api_url: '$URL/rest/api/2', project: OPS, issue_type: Bug, \
         summary: '{{ .CommonAnnotations.text }}', description: '{{ .CommonAnnotations.text }}'}]";
-    let sent = sent(yaml, wordy(40_000), None).await;
+    let sent = sent(yaml, with_long_text(40_000), None).await;
     let body: serde_json::Value = serde_json::from_slice(&sent.seen[1].body).unwrap();
     let text = |name: &str| body["fields"][name].as_str().unwrap().to_owned();
     assert_eq!(text("summary"), format!("{}…", "汉".repeat(254)));
@@ -205,7 +205,7 @@ async fn long_texts_are_cut() {
 }
 
 #[tokio::test]
-async fn templates_that_fail() {
+async fn failing_templates_are_handled() {
     let yaml = "jira_configs: [{api_url: '$URL/rest/api/2', project: OPS, issue_type: Bug, \
         summary: '{{ .Nope }}', labels: ['{{ .Nope }}'], description: 'fine'}]";
     let posted = sent(yaml, firing(), None).await;
@@ -220,22 +220,25 @@ async fn templates_that_fail() {
 }
 
 #[tokio::test]
-async fn statuses_and_secrets() {
-    testing::verdicts(PLAIN, &[]).await;
-    let yaml = PLAIN.replace(
+async fn classifies_statuses_and_redacts_secrets() {
+    testing::assert_status_handling(MINIMAL_CONFIG, &[]).await;
+    let yaml = MINIMAL_CONFIG.replace(
         "project:",
         "http_config: {basic_auth: {username: u, password: hunter2}}, project:",
     );
-    testing::redacts(&yaml, &["hunter2", "dTpodW50ZXIy"]).await;
+    testing::assert_redacts(&yaml, &["hunter2", "dTpodW50ZXIy"]).await;
     // The search may work and the rest fail.
-    let answer = |seen: &Seen| match seen.uri.path() {
+    let response = |seen: &Seen| match seen.uri.path() {
         "/rest/api/2/search" => ok(r#"{"issues":[]}"#),
         _ => (429, Vec::new(), "slow down".to_owned()),
     };
-    let failure = testing::send_answered(PLAIN, firing(), answer).await.result.unwrap_err();
+    let failure =
+        testing::send_with_handler(MINIMAL_CONFIG, firing(), response).await.result.unwrap_err();
     assert_eq!((failure.retry, failure.reason), (true, FailureReason::RateLimited));
     assert_eq!(failure.error, "failed to create the issue: unexpected status code 429: slow down");
-    let failure =
-        testing::send_answered(PLAIN, firing(), |_| ok("<html>")).await.result.unwrap_err();
+    let failure = testing::send_with_handler(MINIMAL_CONFIG, firing(), |_| ok("<html>"))
+        .await
+        .result
+        .unwrap_err();
     assert!(!failure.retry && failure.error.contains("unexpected answer"), "{failure:?}");
 }

@@ -1,12 +1,12 @@
 //! The requests, with one attachment and with several.
 
-use crate::notify::testing::{self, firing, wordy};
+use crate::notify::testing::{self, firing, with_long_text};
 
-const PLAIN: &str = "mattermost_configs: [{webhook_url: '$URL/hooks/hunter2'}]";
+const MINIMAL_CONFIG: &str = "mattermost_configs: [{webhook_url: '$URL/hooks/hunter2'}]";
 
 #[tokio::test]
 async fn posts_an_attachment() {
-    let sent = testing::send(PLAIN, firing()).await;
+    let sent = testing::send(MINIMAL_CONFIG, firing()).await;
     sent.post("/hooks/hunter2", "application/json");
     let link = "http://am.example/#/alerts?receiver=team";
     assert_eq!(
@@ -25,7 +25,7 @@ async fn posts_an_attachment() {
 }
 
 #[tokio::test]
-async fn every_key() {
+async fn every_config_key_is_applied() {
     let yaml = "mattermost_configs:
 - webhook_url: '$URL/'
   channel: '{{ .Status }}'
@@ -66,7 +66,7 @@ async fn every_key() {
 }
 
 #[tokio::test]
-async fn attachments_of_their_own() {
+async fn explicit_attachments_are_sent() {
     let yaml = "mattermost_configs: [{webhook_url: '$URL/', text: 'hello {{ .Status }}', title: unused, username: '', \
         attachments: [{text: a, title: '{{ .Status }}', fields: [{title: x, value: y}]}, {color: red}]}]";
     assert_eq!(
@@ -77,8 +77,8 @@ async fn attachments_of_their_own() {
 }
 
 #[tokio::test]
-async fn a_priority_that_allows_less() {
-    for (priority, wanted) in [
+async fn lower_priorities_drop_unsupported_options() {
+    for (priority, expected) in [
         ("Important", r#"{"priority":"important","requested_ack":true}"#),
         ("standard", r#"{"priority":"standard"}"#),
         ("whatever", r#"{"priority":"standard"}"#),
@@ -86,42 +86,49 @@ async fn a_priority_that_allows_less() {
         let set = format!(
             "priority: {{priority: {priority}, requested_ack: true, persistent_notifications: true}}, webhook_url:"
         );
-        let body = testing::send(&PLAIN.replace("webhook_url:", &set), firing()).await.body();
-        assert!(body.ends_with(&format!(",\"priority\":{wanted}}}\n")), "{body}");
+        let body =
+            testing::send(&MINIMAL_CONFIG.replace("webhook_url:", &set), firing()).await.body();
+        assert!(body.ends_with(&format!(",\"priority\":{expected}}}\n")), "{body}");
     }
 }
 
 #[tokio::test]
-async fn long_texts_are_cut() {
+async fn long_text_is_truncated() {
     let cut = format!("{}…", "汉".repeat(16_382));
     let text = "text: '{{ .CommonAnnotations.text }}', webhook_url:";
-    let body = testing::send(&PLAIN.replace("webhook_url:", text), wordy(16_384)).await.json();
+    let body = testing::send(&MINIMAL_CONFIG.replace("webhook_url:", text), with_long_text(16_384))
+        .await
+        .json();
     assert_eq!(body["attachments"][0]["text"], cut);
-    let own = PLAIN.replace("webhook_url:", &format!("attachments: [{{title: x}}], {text}"));
-    assert_eq!(testing::send(&own, wordy(16_384)).await.json()["text"], cut);
-    assert_eq!(testing::send(&own, wordy(16_383)).await.json()["text"], "汉".repeat(16_383));
+    let own =
+        MINIMAL_CONFIG.replace("webhook_url:", &format!("attachments: [{{title: x}}], {text}"));
+    assert_eq!(testing::send(&own, with_long_text(16_384)).await.json()["text"], cut);
+    assert_eq!(
+        testing::send(&own, with_long_text(16_383)).await.json()["text"],
+        "汉".repeat(16_383)
+    );
 }
 
 #[tokio::test]
 async fn a_template_that_fails_still_notifies() {
-    let yaml =
-        PLAIN.replace("webhook_url:", "title: '{{ .Nope }}', text: '{{ .Nope }}', webhook_url:");
+    let yaml = MINIMAL_CONFIG
+        .replace("webhook_url:", "title: '{{ .Nope }}', text: '{{ .Nope }}', webhook_url:");
     let body = testing::send(&yaml, firing()).await.json();
     assert_eq!(body["attachments"][0]["title"], "[FIRING:1] HighCPU");
     let text = body["attachments"][0]["text"].as_str().unwrap();
     assert!(text.contains("title failed") && text.contains("text failed"), "{text}");
-    let own = PLAIN
+    let own = MINIMAL_CONFIG
         .replace("webhook_url:", "text: x, attachments: [{text: '{{ .Nope }}'}], webhook_url:");
     let text = testing::send(&own, firing()).await.json()["text"].as_str().unwrap().to_owned();
     assert!(text.starts_with("x\n\nThe template of attachments[0].text failed"), "{text}");
 }
 
 #[tokio::test]
-async fn statuses_and_secrets() {
-    testing::verdicts(PLAIN, &[]).await;
-    testing::redacts(PLAIN, &["hunter2"]).await;
-    let yaml = PLAIN.replace("webhook_url:", "channel: ops, webhook_url:");
+async fn classifies_statuses_and_redacts_secrets() {
+    testing::assert_status_handling(MINIMAL_CONFIG, &[]).await;
+    testing::assert_redacts(MINIMAL_CONFIG, &["hunter2"]).await;
+    let yaml = MINIMAL_CONFIG.replace("webhook_url:", "channel: ops, webhook_url:");
     let sent =
-        testing::send_answered(&yaml, firing(), |_| (404, Vec::new(), "gone".to_owned())).await;
+        testing::send_with_handler(&yaml, firing(), |_| (404, Vec::new(), "gone".to_owned())).await;
     assert_eq!(sent.result.unwrap_err().error, "channel \"ops\": unexpected status code 404: gone");
 }

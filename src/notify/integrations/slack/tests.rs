@@ -7,13 +7,16 @@ use crate::config::alertmanager::Integration as Settings;
 use crate::model::Notification;
 use crate::net::testing::Answer;
 use crate::notify::Integration;
-use crate::notify::testing::{self, Bench, firing, resolved, send, send_answered, wordy};
+use crate::notify::testing::{
+    self, MockService, firing, resolved, send, send_with_handler, with_long_text,
+};
 
-const PLAIN: &str = "slack_configs: [{api_url: '$URL/services/T0/hunter2', channel: '#ops'}]";
+const MINIMAL_CONFIG: &str =
+    "slack_configs: [{api_url: '$URL/services/T0/hunter2', channel: '#ops'}]";
 
 /// As Alertmanager 0.33.1 sent it.
 #[tokio::test]
-async fn a_message_by_default() {
+async fn default_request_matches_alertmanager() {
     let yaml = "slack_configs:\n- {api_url: '$URL/slack', fields: [{title: t, value: v}], \
                 actions: [{type: button, text: t, url: 'http://x', name: n}]}";
     let sent = send(yaml, firing()).await;
@@ -34,7 +37,7 @@ async fn a_message_by_default() {
 }
 
 #[tokio::test]
-async fn every_key() {
+async fn every_config_key_is_applied() {
     let yaml = r#"slack_configs:
 - api_url: '$URL/'
   channel: '#{{ .Status }}'
@@ -58,7 +61,7 @@ async fn every_key() {
   mrkdwn_in: [text]
   actions: [{type: button, text: x, name: n, value: v, style: danger, confirm: {text: sure, title: s, ok_text: o, dismiss_text: d}}]
 "#;
-    let body = send(yaml, wordy(1025)).await.json();
+    let body = send(yaml, with_long_text(1025)).await.json();
     assert_eq!(
         body,
         serde_json::json!({"channel": "#firing", "username": "u", "icon_emoji": ":x:", "icon_url": "iu",
@@ -90,9 +93,9 @@ fn json(body: &str) -> Answer {
 }
 
 #[tokio::test]
-async fn replies() {
-    let failure = async |answer: Answer| {
-        let sent = send_answered(PLAIN, firing(), move |_| answer.clone()).await;
+async fn replies_are_classified() {
+    let failure = async |response: Answer| {
+        let sent = send_with_handler(MINIMAL_CONFIG, firing(), move |_| response.clone()).await;
         sent.result.map_err(|failure| (failure.retry, failure.reason, failure.error))
     };
     assert!(failure(json("{\"ok\":true}")).await.is_ok());
@@ -121,20 +124,20 @@ async fn replies() {
 }
 
 #[tokio::test]
-async fn verdicts_and_secrets() {
-    testing::verdicts(PLAIN, &[]).await;
-    testing::redacts(PLAIN, &["hunter2"]).await;
+async fn classifies_statuses_and_redacts_secrets() {
+    testing::assert_status_handling(MINIMAL_CONFIG, &[]).await;
+    testing::assert_redacts(MINIMAL_CONFIG, &["hunter2"]).await;
     let token = "slack_configs: [{app_token: xoxb-hunter2, app_url: '$URL/api', channel: c}]";
-    testing::redacts(token, &["xoxb-hunter2"]).await;
+    testing::assert_redacts(token, &["xoxb-hunter2"]).await;
     let sent = send(token, firing()).await;
     assert_eq!(sent.seen[0].header("authorization"), Some("Bearer xoxb-hunter2"));
     assert_eq!(sent.seen[0].uri.path(), "/api");
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_attempt_has_its_own_time_limit() {
+async fn the_configured_timeout_applies() {
     let yaml = "slack_configs: [{api_url: '$URL/', timeout: 1s}]";
-    let failure = testing::send_to_silence(yaml, firing()).await.unwrap_err();
+    let failure = testing::send_to_unresponsive(yaml, firing()).await.unwrap_err();
     assert!(
         failure.retry && failure.error.ends_with("configured slack timeout reached (1s)"),
         "{failure:?}"
@@ -145,20 +148,20 @@ async fn an_attempt_has_its_own_time_limit() {
 fn replacing(url: &str) -> Integration {
     let yaml = "slack_configs: [{api_url: 'https://slack.com/api/chat.postMessage', channel: '#ops', update_message: true, \
                 http_config: {authorization: {credentials: xoxb}}}]";
-    testing::integration_of(yaml, |settings, build| {
+    testing::integration_with(yaml, |settings, build| {
         let Settings::Slack(config) = settings else { panic!("Slack") };
-        let made = Slack::new(config, build).unwrap();
-        assert_eq!(made.update_url, "https://slack.com/api/chat.update");
+        let notifier = Slack::new(config, build).unwrap();
+        assert_eq!(notifier.update_url, "https://slack.com/api/chat.update");
         let api_url =
             crate::config::Source::Inline(crate::config::Secret::new(&format!("{url}/post")));
         let api_url = SecretField::literal("api_url", &api_url);
-        Box::new(Slack { api_url, update_url: format!("{url}/update"), ..made })
+        Box::new(Slack { api_url, update_url: format!("{url}/update"), ..notifier })
     })
 }
 
 #[tokio::test]
-async fn a_message_that_cannot_be_changed_any_more_is_followed_by_a_new_one() {
-    let bench = Bench::answering(|seen| match seen.uri.path() {
+async fn an_uneditable_message_is_posted_again() {
+    let service = MockService::with_handler(|seen| match seen.uri.path() {
         "/update" => json(r#"{"ok":false,"error":"message_not_found"}"#),
         _ => json(r#"{"ok":true,"ts":"18.5","channel":"C024"}"#),
     })
@@ -167,16 +170,17 @@ async fn a_message_that_cannot_be_changed_any_more_is_followed_by_a_new_one() {
     let kept =
         [("channelId".to_owned(), text("C024")), ("threadTs".to_owned(), text("17.5"))].into();
     let later = Notification { receiver_data: Some(Arc::new(kept)), ..firing() };
-    let again = testing::attempt(&replacing(&bench.url()), later).await.unwrap();
+    let again = testing::attempt(&replacing(&service.url()), later).await.unwrap();
     assert_eq!(again.receiver_data.unwrap()["threadTs"], text("18.5"));
-    let body: serde_json::Value = serde_json::from_slice(&bench.seen()[1].body).unwrap();
+    let body: serde_json::Value = serde_json::from_slice(&service.seen()[1].body).unwrap();
     assert_eq!((&body["channel"], &body["ts"]), (&"#ops".into(), &serde_json::Value::Null));
 }
 
 #[tokio::test]
 async fn a_later_notification_replaces_the_message() {
-    let bench = Bench::answering(|_| json(r#"{"ok":true,"ts":"17.5","channel":"C024"}"#)).await;
-    let integration = replacing(&bench.url());
+    let service =
+        MockService::with_handler(|_| json(r#"{"ok":true,"ts":"17.5","channel":"C024"}"#)).await;
+    let integration = replacing(&service.url());
     let kept = testing::attempt(&integration, firing()).await.unwrap().receiver_data.unwrap();
     let text = |text: &str| ReceiverValue::Text(text.to_owned());
     assert_eq!(
@@ -187,8 +191,8 @@ async fn a_later_notification_replaces_the_message() {
     let again = testing::attempt(&integration, later).await.unwrap();
     assert_eq!(again.receiver_data, Some(kept));
     let bodies: Vec<serde_json::Value> =
-        bench.seen().iter().map(|seen| serde_json::from_slice(&seen.body).unwrap()).collect();
-    assert_eq!((bench.seen()[0].uri.path(), bench.seen()[1].uri.path()), ("/post", "/update"));
+        service.seen().iter().map(|seen| serde_json::from_slice(&seen.body).unwrap()).collect();
+    assert_eq!((service.seen()[0].uri.path(), service.seen()[1].uri.path()), ("/post", "/update"));
     assert_eq!(
         (&bodies[0]["channel"], &bodies[0]["ts"]),
         (&"#ops".into(), &serde_json::Value::Null)
@@ -198,5 +202,5 @@ async fn a_later_notification_replaces_the_message() {
     let half = [("threadTs".to_owned(), text("17.5"))].into();
     let new = Notification { receiver_data: Some(Arc::new(half)), ..firing() };
     testing::attempt(&integration, new).await.unwrap();
-    assert_eq!(bench.seen()[2].uri.path(), "/post");
+    assert_eq!(service.seen()[2].uri.path(), "/post");
 }

@@ -2,9 +2,9 @@
 
 use crate::config::{HttpClientConfig, Source, TlsConfig};
 use crate::model::FailureReason;
-use crate::notify::testing::{self, firing, mixed, wordy};
+use crate::notify::testing::{self, firing, mixed, with_long_text};
 
-const PLAIN: &str = "sns_configs: [{api_url: '$URL/', topic_arn: 'arn:aws:sns:us-east-1:1:ops', \
+const MINIMAL_CONFIG: &str = "sns_configs: [{api_url: '$URL/', topic_arn: 'arn:aws:sns:us-east-1:1:ops', \
     sigv4: {region: us-east-1, access_key: AKID, secret_key: hunter2}}]";
 const FORM: &str = "application/x-www-form-urlencoded";
 
@@ -17,7 +17,7 @@ fn parameters(sent: &testing::Sent) -> Vec<String> {
 
 #[tokio::test]
 async fn publishes_to_a_topic() {
-    let sent = testing::send(PLAIN, firing()).await;
+    let sent = testing::send(MINIMAL_CONFIG, firing()).await;
     sent.post("/", FORM);
     assert_eq!(
         sent.body(),
@@ -41,7 +41,7 @@ async fn publishes_to_a_topic() {
 
 #[tokio::test]
 async fn a_fifo_topic_gets_the_groups_hash() {
-    let yaml = PLAIN.replace(":ops'", ":{{ .Status }}.fifo', message: m, subject: ''");
+    let yaml = MINIMAL_CONFIG.replace(":ops'", ":{{ .Status }}.fifo', message: m, subject: ''");
     let sent = testing::send(&yaml, firing()).await;
     let hash = crate::notify::data::key_hash(&firing().group_key);
     assert_eq!(
@@ -60,11 +60,12 @@ async fn a_fifo_topic_gets_the_groups_hash() {
 #[tokio::test]
 async fn phones_and_other_targets_with_attributes() {
     let topic = "topic_arn: 'arn:aws:sns:us-east-1:1:ops'";
-    let yaml = PLAIN.replace(topic, "phone_number: '+1{{ len .Alerts }}', message: m, subject: s");
-    let wanted =
+    let yaml = MINIMAL_CONFIG
+        .replace(topic, "phone_number: '+1{{ len .Alerts }}', message: m, subject: s");
+    let expected =
         ["Action=Publish", "Message=m", "PhoneNumber=+12", "Subject=s", "Version=2010-03-31"];
-    assert_eq!(parameters(&testing::send(&yaml, mixed()).await), wanted);
-    let yaml = PLAIN.replace(
+    assert_eq!(parameters(&testing::send(&yaml, mixed()).await), expected);
+    let yaml = MINIMAL_CONFIG.replace(
         topic,
         "target_arn: 'arn:t', message: m, subject: '', attributes: {'b{{ .Status }}': '{{ .Receiver }}', a: x}",
     );
@@ -86,18 +87,18 @@ async fn phones_and_other_targets_with_attributes() {
 }
 
 #[tokio::test]
-async fn long_messages_are_cut_between_characters() {
+async fn long_messages_are_truncated_at_a_character_boundary() {
     let message = "message: '{{ .CommonAnnotations.text }}', subject: ''";
     for (target, whole, cut) in [
         ("phone_number: '+1'", 533, 1599),
         ("topic_arn: t", 87_381, 262_143),
         ("target_arn: t", 87_381, 262_143),
     ] {
-        let yaml = PLAIN
+        let yaml = MINIMAL_CONFIG
             .replace("topic_arn: 'arn:aws:sns:us-east-1:1:ops'", &format!("{target}, {message}"));
-        let sent = testing::send(&yaml, wordy(whole)).await;
+        let sent = testing::send(&yaml, with_long_text(whole)).await;
         assert_eq!(parameters(&sent)[1].len(), "Message=".len() + whole * 3);
-        let sent = testing::send(&yaml, wordy(whole + 1)).await;
+        let sent = testing::send(&yaml, with_long_text(whole + 1)).await;
         let parameters = parameters(&sent);
         assert_eq!(parameters[1], format!("Message={}", "汉".repeat(cut / 3)));
         assert_eq!(parameters[2], "MessageAttributes.entry.1.Name=truncated");
@@ -106,20 +107,20 @@ async fn long_messages_are_cut_between_characters() {
 }
 
 #[tokio::test]
-async fn templates_that_fail() {
-    let yaml = PLAIN
+async fn failing_templates_are_handled() {
+    let yaml = MINIMAL_CONFIG
         .replace("api_url:", "subject: '{{ .Nope }}', attributes: {a: '{{ .Nope }}'}, api_url:");
     let parameters = parameters(&testing::send(&yaml, firing()).await);
     assert!(
         parameters[1].contains("subject failed") && parameters[1].contains("attributes.a failed")
     );
     assert_eq!(parameters[2], "Subject=[FIRING:1] HighCPU");
-    let yaml = PLAIN.replace(":ops'", ":{{ .Nope }}'");
+    let yaml = MINIMAL_CONFIG.replace(":ops'", ":{{ .Nope }}'");
     assert!(!testing::send(&yaml, firing()).await.result.unwrap_err().retry);
 }
 
 #[tokio::test]
-async fn errors_are_aws_own() {
+async fn aws_errors_are_parsed() {
     let error = |code: &str| {
         format!(
             "<ErrorResponse><Error><Code>{code}</Code><Message>no &lt;way&gt;</Message></Error></ErrorResponse>"
@@ -133,9 +134,10 @@ async fn errors_are_aws_own() {
         (500, "InternalError", true, FailureReason::ServerError),
     ] {
         let body = error(code);
-        let sent =
-            testing::send_answered(PLAIN, firing(), move |_| (status, Vec::new(), body.clone()))
-                .await;
+        let sent = testing::send_with_handler(MINIMAL_CONFIG, firing(), move |_| {
+            (status, Vec::new(), body.clone())
+        })
+        .await;
         let failure = sent.result.unwrap_err();
         assert_eq!((failure.retry, failure.reason), (retry, reason), "{code}");
         assert_eq!(failure.error, format!("unexpected status code {status}: no <way>"));
@@ -143,26 +145,27 @@ async fn errors_are_aws_own() {
 }
 
 #[tokio::test]
-async fn statuses_and_secrets() {
-    testing::verdicts(PLAIN, &[]).await;
-    testing::redacts(PLAIN, &["hunter2"]).await;
+async fn classifies_statuses_and_redacts_secrets() {
+    testing::assert_status_handling(MINIMAL_CONFIG, &[]).await;
+    testing::assert_redacts(MINIMAL_CONFIG, &["hunter2"]).await;
 }
 
 #[test]
-fn of_the_client_aws_takes_tls_and_proxy() {
+fn aws_client_keeps_only_tls_and_proxy_settings() {
     let tls_config = TlsConfig { server_name: Some("x".to_owned()), ..TlsConfig::default() };
     let http =
         HttpClientConfig { tls_config, follow_redirects: false, ..HttpClientConfig::default() };
-    let made = super::as_aws_does(http, Some("/ca.pem".into()));
-    assert!(made.follow_redirects);
-    assert_eq!(made.tls_config.server_name.as_deref(), Some("x"));
-    assert_eq!(made.tls_config.ca, Some(Source::File("/ca.pem".into())));
+    let notifier = super::aws_client_config(http, Some("/ca.pem".into()));
+    assert!(notifier.follow_redirects);
+    assert_eq!(notifier.tls_config.server_name.as_deref(), Some("x"));
+    assert_eq!(notifier.tls_config.ca, Some(Source::File("/ca.pem".into())));
 }
 
 /// Without `api_url` the service's own address in the region is called.
 #[test]
-fn the_region_has_an_address() {
-    let config = testing::receiver(&PLAIN.replace("api_url: '$URL/', ", "")).integrations.remove(0);
+fn the_default_endpoint_is_regional() {
+    let config =
+        testing::receiver(&MINIMAL_CONFIG.replace("api_url: '$URL/', ", "")).integrations.remove(0);
     let crate::config::alertmanager::Integration::Sns(settings) = &config.settings else {
         panic!()
     };

@@ -11,7 +11,7 @@ use crate::notify::failure::Failure;
 
 /// How a robot answers.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Codes {
+pub(super) struct ErrorCodes {
     /// The members that may hold the code; 0 is success.
     pub(super) code: &'static [&'static str],
     /// The members that may hold the text.
@@ -20,35 +20,35 @@ pub(super) struct Codes {
     pub(super) retried: &'static [i64],
 }
 
-impl Codes {
+impl ErrorCodes {
     /// Whether an answer, whatever its status, asks to try again.
-    pub(super) fn is_retried(&self, answer: &Response) -> bool {
-        self.said(answer).0.is_some_and(|code| self.retried.contains(&code))
+    pub(super) fn is_retried(&self, response: &Response) -> bool {
+        self.parse(response).0.is_some_and(|code| self.retried.contains(&code))
     }
 
     /// Judges an answer with status 2xx.
-    pub(super) fn check(&self, answer: &Response) -> Result<(), Failure> {
-        let (code, text) = self.said(answer);
+    pub(super) fn check(&self, response: &Response) -> Result<(), Failure> {
+        let (code, text) = self.parse(response);
         let Some(code) = code else {
-            let body = String::from_utf8_lossy(&answer.body);
-            return Err(Failure::retry(format!("unexpected answer: {body}")));
+            let body = String::from_utf8_lossy(&response.body);
+            return Err(Failure::retryable(format!("unexpected answer: {body}")));
         };
         if code == 0 {
             return Ok(());
         }
         let error = format!("refused with code {code}: {text}");
         if self.retried.contains(&code) {
-            return Err(Failure::retry(error).because(FailureReason::RateLimited));
+            return Err(Failure::retryable(error).with_reason(FailureReason::RateLimited));
         }
-        Err(Failure::lasting(error).because(FailureReason::ClientError))
+        Err(Failure::permanent(error).with_reason(FailureReason::ClientError))
     }
 
     /// The code and the text of an answer.
-    fn said(&self, answer: &Response) -> (Option<i64>, String) {
-        let said: Value = serde_json::from_slice(&answer.body).unwrap_or_default();
-        let member = |names: &[&str]| names.iter().find_map(|name| said.get(name));
-        let text = member(self.text).and_then(Value::as_str).unwrap_or_default().to_owned();
-        (member(self.code).and_then(Value::as_i64), text)
+    fn parse(&self, response: &Response) -> (Option<i64>, String) {
+        let body: Value = serde_json::from_slice(&response.body).unwrap_or_default();
+        let field = |names: &[&str]| names.iter().find_map(|name| body.get(name));
+        let text = field(self.text).and_then(Value::as_str).unwrap_or_default().to_owned();
+        (field(self.code).and_then(Value::as_i64), text)
     }
 }
 

@@ -10,10 +10,10 @@ use ::http::Method;
 use serde_json::Value;
 use url::Url;
 
-use super::error_codes::Codes;
+use super::error_codes::ErrorCodes;
 use crate::config::Secret;
 use crate::notify::attempt::Attempt;
-use crate::notify::failure::{Verdict, body_text};
+use crate::notify::failure::{StatusPolicy, body_text};
 use crate::notify::truncate;
 
 use crate::net::Response;
@@ -41,10 +41,10 @@ pub(super) enum Limit {
 }
 
 impl Limit {
-    pub(super) fn cut(self, text: &str) -> String {
+    pub(super) fn truncate(self, text: &str) -> String {
         match self {
-            Self::Bytes(most) => truncate::bytes(text, most),
-            Self::Characters(most) => truncate::runes(text, most),
+            Self::Bytes(max) => truncate::bytes(text, max),
+            Self::Characters(max) => truncate::chars(text, max),
         }
     }
 }
@@ -71,7 +71,7 @@ pub(super) trait Preset: fmt::Debug + Send + Sync {
     }
 
     /// The members that the configuration has to give.
-    fn demanded(&self) -> &'static [&'static str] {
+    fn required(&self) -> &'static [&'static str] {
         &[]
     }
 
@@ -94,7 +94,7 @@ pub(super) trait Preset: fmt::Debug + Send + Sync {
     fn finish(&self, _attempt: &mut Attempt, _secret: Option<&Secret>, _draft: &mut Draft) {}
 
     /// How the service refuses with status 200, if it does.
-    fn codes(&self) -> Option<Codes> {
+    fn codes(&self) -> Option<ErrorCodes> {
         None
     }
 
@@ -103,16 +103,19 @@ pub(super) trait Preset: fmt::Debug + Send + Sync {
         body_text
     }
 
-    fn verdict(&self) -> Verdict {
-        Verdict { details: self.details(), ..Verdict::default() }
+    fn policy(&self) -> StatusPolicy {
+        StatusPolicy { details: self.details(), ..StatusPolicy::default() }
     }
 }
 
 /// Checks that the configuration gives what it has to.
-pub(super) fn demand(preset: &dyn Preset, is_given: impl Fn(&str) -> bool) -> Result<(), String> {
+pub(super) fn check_required(
+    preset: &dyn Preset,
+    is_given: impl Fn(&str) -> bool,
+) -> Result<(), String> {
     let key = if preset.is_form() { "form" } else { "payload" };
     let missing: Vec<&str> =
-        preset.demanded().iter().copied().filter(|name| !is_given(name)).collect();
+        preset.required().iter().copied().filter(|name| !is_given(name)).collect();
     match missing[..] {
         [] => Ok(()),
         _ => Err(format!("the preset needs {} in {key}", missing.join(" and "))),
@@ -120,7 +123,7 @@ pub(super) fn demand(preset: &dyn Preset, is_given: impl Fn(&str) -> bool) -> Re
 }
 
 /// The fields of a form.
-pub(super) fn texts(preset: &dyn Preset) -> impl Iterator<Item = (String, String)> + use<> {
+pub(super) fn form_fields(preset: &dyn Preset) -> impl Iterator<Item = (String, String)> + use<> {
     let fields = match preset.body() {
         Value::Object(fields) => fields,
         _ => serde_json::Map::new(),
@@ -137,8 +140,8 @@ pub(super) fn merged(base: Value, over: Value) -> Value {
         (base, Value::Null) => base,
         (Value::Object(mut base), Value::Object(over)) => {
             for (name, value) in over {
-                let below = base.remove(&name).unwrap_or_default();
-                base.insert(name, merged(below, value));
+                let nested = base.remove(&name).unwrap_or_default();
+                base.insert(name, merged(nested, value));
             }
             Value::Object(base)
         }
@@ -148,7 +151,7 @@ pub(super) fn merged(base: Value, over: Value) -> Value {
 
 /// How long the text at `pointer` may be.
 pub(super) fn limit(preset: &dyn Preset, pointer: &str) -> Option<Limit> {
-    preset.limits().iter().find(|(at, _)| *at == pointer).map(|(_, limit)| *limit)
+    preset.limits().iter().find(|(path, _)| *path == pointer).map(|(_, limit)| *limit)
 }
 
 /// Makes of a rendered body what the service takes.
@@ -160,15 +163,15 @@ pub(super) fn complete(
 ) {
     for (pointer, limit) in preset.limits() {
         if let Some(Value::String(text)) = draft.body.pointer_mut(pointer) {
-            *text = limit.cut(text);
+            *text = limit.truncate(text);
         }
     }
-    if let Value::Object(members) = &mut draft.body {
+    if let Value::Object(fields) = &mut draft.body {
         for name in preset.numbers() {
-            let Some(Value::String(text)) = members.get(*name) else { continue };
+            let Some(Value::String(text)) = fields.get(*name) else { continue };
             match text.trim().parse::<i64>() {
-                Ok(number) => members.insert((*name).to_owned(), number.into()),
-                Err(_) => members.remove(*name),
+                Ok(number) => fields.insert((*name).to_owned(), number.into()),
+                Err(_) => fields.remove(*name),
             };
         }
     }
@@ -177,8 +180,8 @@ pub(super) fn complete(
 
 /// `value` as a member of the body, if that is JSON of this preset.
 pub(super) fn set(draft: &mut Draft, name: &str, value: impl Into<Value>) {
-    if let Value::Object(members) = &mut draft.body {
-        members.insert(name.to_owned(), value.into());
+    if let Value::Object(fields) = &mut draft.body {
+        fields.insert(name.to_owned(), value.into());
     }
 }
 
@@ -189,18 +192,18 @@ mod tests {
     use crate::notify::testing::{self, firing};
 
     #[test]
-    fn mappings_are_laid_into_mappings() {
+    fn objects_are_merged_recursively() {
         let base = json!({"a": {"b": 1, "c": [1, 2]}, "d": "x"});
         let over = json!({"a": {"c": [3], "e": null}, "d": {"f": 1}, "g": true});
-        let wanted = json!({"a": {"b": 1, "c": [3], "e": null}, "d": {"f": 1}, "g": true});
-        assert_eq!(super::merged(base.clone(), over), wanted);
+        let expected = json!({"a": {"b": 1, "c": [3], "e": null}, "d": {"f": 1}, "g": true});
+        assert_eq!(super::merged(base.clone(), over), expected);
         assert_eq!(super::merged(base.clone(), json!(null)), base);
         assert_eq!(super::merged(base, json!([1])), json!([1]));
     }
 
     /// What the keys beside the preset say counts.
     #[tokio::test]
-    async fn a_request_may_be_another() {
+    async fn request_keys_override_the_preset() {
         let yaml = "webhook_configs: [{url: '$URL/x', preset: gotify, method: put, query: {token: t}, \
             headers: {X-A: '{{ .Status }}'}, content_type: text/x, body: 'hello'}]";
         let sent = testing::send(yaml, firing()).await;
@@ -217,7 +220,7 @@ mod tests {
 
     /// A text that looks like YAML stays a text, unlike in a plain payload.
     #[tokio::test]
-    async fn texts_stay_texts() {
+    async fn preset_strings_are_not_parsed_as_yaml() {
         let yaml = "webhook_configs: [{url: '$URL/x', preset: gotify, payload: {message: 'a: b'}}]";
         assert_eq!(testing::send(yaml, firing()).await.json()["message"], "a: b");
     }

@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use crate::model::FailureReason;
 use crate::net::testing::Seen;
-use crate::notify::testing::{self, Bench, alert, firing, mixed, notification};
+use crate::notify::testing::{self, MockService, alert, firing, mixed, notification};
 
-const PLAIN: &str = "webhook_configs: [{url: '$URL/hook'}]";
+const MINIMAL_CONFIG: &str = "webhook_configs: [{url: '$URL/hook'}]";
 
 /// As Alertmanager 0.33.1 sent it, with the member that 0.34 added.
 #[tokio::test]
 async fn posts_alertmanagers_json() {
-    let sent = testing::send(PLAIN, firing()).await;
+    let sent = testing::send(MINIMAL_CONFIG, firing()).await;
     sent.post("/hook", "application/json");
     assert_eq!(
             sent.body(),
@@ -29,11 +29,11 @@ async fn posts_alertmanagers_json() {
 }
 
 #[tokio::test]
-async fn the_message_begins_as_templates_write_its_data() {
+async fn the_body_starts_with_the_template_data_json() {
     let written =
         testing::send("webhook_configs: [{url: '$URL', body: '{{ toJson . }}'}]", mixed()).await;
     let written = written.body();
-    let message = testing::send(PLAIN, mixed()).await;
+    let message = testing::send(MINIMAL_CONFIG, mixed()).await;
     assert!(
         message.body().starts_with(&format!(r#"{},"version""#, &written[..written.len() - 1])),
         "{written}"
@@ -42,7 +42,7 @@ async fn the_message_begins_as_templates_write_its_data() {
 
 /// The alerts beyond are counted, and part of nothing else.
 #[tokio::test]
-async fn shows_the_first_alerts() {
+async fn max_alerts_truncates_the_alert_list() {
     let sent = testing::send("webhook_configs: [{url: '$URL/hook', max_alerts: 1}]", mixed()).await;
     let body = sent.json();
     assert_eq!(
@@ -107,22 +107,22 @@ async fn without_a_url_nothing_is_sent() {
 }
 
 #[tokio::test]
-async fn the_url_may_stand_in_a_file() {
+async fn the_url_is_read_from_a_file() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("url");
-    let bench = Bench::start().await;
+    let service = MockService::start().await;
     let yaml = format!("webhook_configs: [{{url_file: '{}'}}]", path.display());
-    let failure = bench.send(&yaml, firing()).await.unwrap_err();
+    let failure = service.send(&yaml, firing()).await.unwrap_err();
     assert!(failure.retry && failure.error.contains("could not read"), "{failure:?}");
-    std::fs::write(&path, format!("  {}/{{{{ .Status }}}}\n", bench.url())).unwrap();
-    bench.send(&yaml, firing()).await.unwrap();
-    assert_eq!(bench.seen()[0].uri.path(), "/firing");
+    std::fs::write(&path, format!("  {}/{{{{ .Status }}}}\n", service.url())).unwrap();
+    service.send(&yaml, firing()).await.unwrap();
+    assert_eq!(service.seen()[0].uri.path(), "/firing");
 }
 
 #[tokio::test]
-async fn statuses_and_secrets() {
-    testing::verdicts(PLAIN, &[]).await;
-    testing::redacts(
+async fn classifies_statuses_and_redacts_secrets() {
+    testing::assert_status_handling(MINIMAL_CONFIG, &[]).await;
+    testing::assert_redacts(
         "webhook_configs: [{url: '$URL/services/hunter2?key=k3y-'}]",
         &["hunter2", "k3y-"],
     )
@@ -132,7 +132,7 @@ async fn statuses_and_secrets() {
 /// A service that repeats the headers it got: basic authentication, a token, headers of one's own, and a login in the
 /// URL.
 #[tokio::test]
-async fn what_the_client_adds_is_hidden_too() {
+async fn http_config_secrets_are_redacted() {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("password");
     std::fs::write(&file, "hunter2\n").unwrap();
@@ -147,33 +147,36 @@ async fn what_the_client_adds_is_hidden_too() {
         "oauth2: {client_id: tim, client_secret: hunter2, token_url: '$URL/token'}".to_owned(),
     ] {
         let yaml = format!("webhook_configs: [{{url: '$URL/', http_config: {{{http_config}}}}}]");
-        testing::redacts(&yaml, &["hunter2", encoded]).await;
+        testing::assert_redacts(&yaml, &["hunter2", encoded]).await;
     }
-    let bench = Bench::answering(|seen| (400, Vec::new(), format!("{:?}", seen.headers))).await;
-    let yaml =
-        format!("webhook_configs: [{{url: '{}'}}]", bench.url().replace("//", "//tim:hunter%32@"));
-    let failure = bench.send(&yaml, firing()).await.unwrap_err();
+    let service =
+        MockService::with_handler(|seen| (400, Vec::new(), format!("{:?}", seen.headers))).await;
+    let yaml = format!(
+        "webhook_configs: [{{url: '{}'}}]",
+        service.url().replace("//", "//tim:hunter%32@")
+    );
+    let failure = service.send(&yaml, firing()).await.unwrap_err();
     assert!(!failure.error.contains("hunter") && !failure.error.contains(encoded), "{failure:?}");
     assert!(failure.error.contains("Basic <redacted>"), "{failure:?}");
 }
 
 /// The cut of a long answer goes through no secret, and of two secrets the longer one goes first.
 #[tokio::test]
-async fn no_half_of_a_secret_is_left() {
+async fn truncation_leaves_no_partial_secret() {
     for before in 970..1000 {
-        let answer =
+        let response =
             move |_: &Seen| (400, Vec::new(), format!("{}hunter2-of-three", "x".repeat(before)));
-        let bench = Bench::answering(answer).await;
+        let service = MockService::with_handler(response).await;
         let yaml = "http_headers: {X-A: {secrets: [hunter2]}, X-B: {secrets: [hunter2-of-three]}}";
         let yaml =
-            format!("webhook_configs: [{{url: '{}', http_config: {{{yaml}}}}}]", bench.url());
-        let failure = bench.send(&yaml, firing()).await.unwrap_err();
+            format!("webhook_configs: [{{url: '{}', http_config: {{{yaml}}}}}]", service.url());
+        let failure = service.send(&yaml, firing()).await.unwrap_err();
         assert!(!failure.error.contains("hu") && !failure.error.contains("three"), "{failure:?}");
     }
 }
 
 #[tokio::test]
-async fn a_sloppy_answer_counts_by_its_status() {
+async fn a_malformed_2xx_response_is_delivered() {
     use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
     for (rest, closes) in [
         ("Content-Length: 9\r\n\r\nshort", true),
@@ -181,7 +184,8 @@ async fn a_sloppy_answer_counts_by_its_status() {
         ("A: folded\r\n line\r\nB : b\r\nC c: c\r\nContent-Length: 0\r\n\r\n", false),
     ] {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let yaml = PLAIN.replace("$URL", &format!("http://{}", listener.local_addr().unwrap()));
+        let yaml =
+            MINIMAL_CONFIG.replace("$URL", &format!("http://{}", listener.local_addr().unwrap()));
         let serve = async {
             let (mut stream, _) = listener.accept().await.unwrap();
             while stream.read_u8().await.unwrap() != b'{' {}
@@ -191,7 +195,7 @@ async fn a_sloppy_answer_counts_by_its_status() {
             }
             stream
         };
-        let (_open, result) = tokio::join!(serve, testing::send_to_silence(&yaml, firing()));
+        let (_open, result) = tokio::join!(serve, testing::send_to_unresponsive(&yaml, firing()));
         assert!(result.is_ok(), "{rest:?}: {result:?}");
     }
 }
@@ -206,15 +210,16 @@ async fn only_the_body_of_a_response_is_redacted() {
         (200, "token Accepted", "200 OK: token <redacted>"),
         (202, "token Accepted", "202 Accepted: token <redacted>"),
     ] {
-        let bench = Bench::answering(move |_| (status, Vec::new(), body.to_owned())).await;
-        assert_eq!(bench.send(yaml, firing()).await.unwrap().answer(), shown);
+        let service =
+            MockService::with_handler(move |_| (status, Vec::new(), body.to_owned())).await;
+        assert_eq!(service.send(yaml, firing()).await.unwrap().answer(), shown);
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_attempt_has_its_own_time_limit() {
+async fn the_configured_timeout_applies() {
     let yaml = "webhook_configs: [{url: '$URL/', timeout: 1s}]";
-    let failure = testing::send_to_silence(yaml, firing()).await.unwrap_err();
+    let failure = testing::send_to_unresponsive(yaml, firing()).await.unwrap_err();
     assert_eq!(
         (failure.retry, failure.reason, failure.unconfirmed),
         (true, FailureReason::Other, true)
@@ -222,7 +227,7 @@ async fn an_attempt_has_its_own_time_limit() {
     let end = ": no answer within 1s: configured webhook timeout reached (1s)";
     assert!(failure.error.starts_with("Post \"<redacted>\": 127.0.0.1:"), "{failure:?}");
     assert!(failure.error.ends_with(end), "{failure:?}");
-    let failure = testing::send_to_silence(PLAIN, firing()).await.unwrap_err();
+    let failure = testing::send_to_unresponsive(MINIMAL_CONFIG, firing()).await.unwrap_err();
     assert_eq!((failure.retry, failure.reason), (true, FailureReason::ContextDeadlineExceeded));
 }
 
@@ -232,7 +237,7 @@ async fn route_labels_are_rendered() {
     let labels = [("owner", "{{ .GroupLabels.alertname }}-team"), ("broken", "{{ .Nope }}")];
     let labels = labels.map(|(name, value)| (name.into(), value.to_owned()));
     notification.route_labels = std::sync::Arc::new(labels.into_iter().collect());
-    let sent = testing::send(PLAIN, notification).await;
+    let sent = testing::send(MINIMAL_CONFIG, notification).await;
     assert_eq!(sent.json()["routeLabels"], serde_json::json!({"owner": "A-team"}));
 }
 
@@ -261,7 +266,7 @@ async fn method_headers_query_and_text() {
     assert!(plain.body().starts_with("[FIRING:1] HighCPU\n"), "{}", plain.body());
     let yaml =
         "webhook_configs: [{url: '$URL/', headers: {X-Token: 'hunter2'}, query: {key: 'k 3y'}}]";
-    testing::redacts(yaml, &["hunter2", "k 3y", "k+3y"]).await;
+    testing::assert_redacts(yaml, &["hunter2", "k 3y", "k+3y"]).await;
     let failing = "webhook_configs: [{url: '$URL/', headers: {X-Token: 'hunter2{{ .Nope }}'}}]";
     let failure = testing::send(failing, firing()).await.result.unwrap_err();
     assert_eq!(failure.error, "headers.X-Token: the template fails at 1:10");

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use crate::config::Secret;
 use crate::notify::attempt::Attempt;
-use crate::notify::integrations::webhook::error_codes::{Codes, signature};
+use crate::notify::integrations::webhook::error_codes::{ErrorCodes, signature};
 use crate::notify::integrations::webhook::preset::{Draft, Limit, MARKDOWN, Preset, TITLE};
 
 #[derive(Debug)]
@@ -32,22 +32,22 @@ impl Preset for DingTalk {
     }
 
     /// Busy, and twice asked too often.
-    fn codes(&self) -> Option<Codes> {
-        Some(Codes { code: &["errcode"], text: &["errmsg"], retried: &[-1, 130_101, 410_100] })
+    fn codes(&self) -> Option<ErrorCodes> {
+        Some(ErrorCodes { code: &["errcode"], text: &["errmsg"], retried: &[-1, 130_101, 410_100] })
     }
 }
 
 #[cfg(test)]
 mod tests {
     use crate::net::testing::ok;
-    use crate::notify::testing::{self, firing, wordy};
+    use crate::notify::testing::{self, firing, with_long_text};
 
-    const PLAIN: &str = "webhook_configs: [{preset: dingtalk, url: '$URL/robot/send?access_token=hunter2-hunter2'}]";
+    const MINIMAL_CONFIG: &str = "webhook_configs: [{preset: dingtalk, url: '$URL/robot/send?access_token=hunter2-hunter2'}]";
     const OK: &str = r#"{"errcode":0,"errmsg":"ok"}"#;
 
     #[tokio::test]
     async fn posts_markdown() {
-        let sent = testing::send_answered(PLAIN, firing(), |_| ok(OK)).await;
+        let sent = testing::send_with_handler(MINIMAL_CONFIG, firing(), |_| ok(OK)).await;
         sent.post("/robot/send?access_token=hunter2-hunter2", "application/json");
         assert_eq!(
             sent.body(),
@@ -62,10 +62,10 @@ mod tests {
 
     /// The signature is what `openssl dgst -sha256 -hmac` gives for the same key and text.
     #[tokio::test]
-    async fn requests_are_signed_and_members_replaced() {
+    async fn requests_are_signed_and_fields_overridden() {
         let yaml = "webhook_configs: [{preset: dingtalk, url: '$URL/robot/send?access_token=t', secret: SECabc, \
             payload: {markdown: {text: '{{ .Status }}'}, at: {atMobiles: ['{{ .CommonLabels.severity }}'], isAtAll: true}}}]";
-        let sent = testing::send_answered(yaml, firing(), |_| ok(OK)).await;
+        let sent = testing::send_with_handler(yaml, firing(), |_| ok(OK)).await;
         sent.post(
             "/robot/send?access_token=t&timestamp=1795269610000&sign=v6hnr1OuJkxJaP7lQZ3zKRAqF%2BD3E9WUA0yz2fjMuLQ%3D",
             "application/json",
@@ -79,7 +79,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn refusals_come_with_status_200() {
+    async fn errors_in_a_200_response_are_failures() {
         for (body, retry, error) in [
             (
                 r#"{"errcode":310000,"errmsg":"sign not match"}"#,
@@ -93,7 +93,7 @@ mod tests {
             ),
             ("<html>", true, "unexpected answer: <html>"),
         ] {
-            let failure = testing::send_answered(PLAIN, firing(), move |_| ok(body))
+            let failure = testing::send_with_handler(MINIMAL_CONFIG, firing(), move |_| ok(body))
                 .await
                 .result
                 .unwrap_err();
@@ -102,17 +102,24 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn long_texts_are_cut() {
+    async fn long_text_is_truncated() {
         let text = "payload: {markdown: {text: 'x{{ .CommonAnnotations.text }}'}}, url:";
-        let sent =
-            testing::send_answered(&PLAIN.replace("url:", text), wordy(6000), |_| ok(OK)).await;
+        let sent = testing::send_with_handler(
+            &MINIMAL_CONFIG.replace("url:", text),
+            with_long_text(6000),
+            |_| ok(OK),
+        )
+        .await;
         assert_eq!(sent.json()["markdown"]["text"], format!("x{}…", "汉".repeat(5998)));
     }
 
     #[tokio::test]
-    async fn statuses_and_secrets() {
-        testing::verdicts(PLAIN, &[]).await;
-        testing::redacts(&PLAIN.replace("url:", "secret: SECabc, url:"), &["hunter2", "SECabc"])
-            .await;
+    async fn classifies_statuses_and_redacts_secrets() {
+        testing::assert_status_handling(MINIMAL_CONFIG, &[]).await;
+        testing::assert_redacts(
+            &MINIMAL_CONFIG.replace("url:", "secret: SECabc, url:"),
+            &["hunter2", "SECabc"],
+        )
+        .await;
     }
 }

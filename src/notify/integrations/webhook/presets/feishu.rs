@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use crate::config::Secret;
 use crate::notify::attempt::Attempt;
-use crate::notify::integrations::webhook::error_codes::{Codes, signature};
+use crate::notify::integrations::webhook::error_codes::{ErrorCodes, signature};
 use crate::notify::integrations::webhook::preset::{
     Draft, Limit, MARKDOWN, Preset, TITLE, by_status, set,
 };
@@ -44,8 +44,8 @@ impl Preset for Feishu {
     }
 
     /// In its newer and its older form: a fault of its own, and three times asked too often.
-    fn codes(&self) -> Option<Codes> {
-        Some(Codes {
+    fn codes(&self) -> Option<ErrorCodes> {
+        Some(ErrorCodes {
             code: &["code", "StatusCode"],
             text: &["msg", "StatusMessage"],
             retried: &[2200, 9499, 11_232, 11_233],
@@ -56,15 +56,15 @@ impl Preset for Feishu {
 #[cfg(test)]
 mod tests {
     use crate::net::testing::ok;
-    use crate::notify::testing::{self, firing, wordy};
+    use crate::notify::testing::{self, firing, with_long_text};
 
-    const PLAIN: &str =
+    const MINIMAL_CONFIG: &str =
         "webhook_configs: [{preset: feishu, url: '$URL/open-apis/bot/v2/hook/hunter2'}]";
     const OK: &str = r#"{"code":0,"data":{},"msg":"success"}"#;
 
     #[tokio::test]
     async fn posts_a_card() {
-        let sent = testing::send_answered(PLAIN, firing(), |_| ok(OK)).await;
+        let sent = testing::send_with_handler(MINIMAL_CONFIG, firing(), |_| ok(OK)).await;
         sent.post("/open-apis/bot/v2/hook/hunter2", "application/json");
         assert_eq!(
             sent.body(),
@@ -80,11 +80,14 @@ mod tests {
 
     /// The signature is what Python's `hmac` gives for the same key and no text.
     #[tokio::test]
-    async fn requests_are_signed_and_the_body_may_be_another() {
+    async fn requests_are_signed_and_the_body_overridden() {
         let keys = "secret: abcd, payload: {msg_type: text, card: [], content: {text: '{{ .Status }}'}}, url:";
-        let answer = r#"{"StatusCode":0,"StatusMessage":"success"}"#;
+        let response = r#"{"StatusCode":0,"StatusMessage":"success"}"#;
         let sent =
-            testing::send_answered(&PLAIN.replace("url:", keys), firing(), |_| ok(answer)).await;
+            testing::send_with_handler(&MINIMAL_CONFIG.replace("url:", keys), firing(), |_| {
+                ok(response)
+            })
+            .await;
         assert_eq!(
             sent.body(),
             r#"{"card":[],"content":{"text":"firing"},"msg_type":"text","#.to_owned()
@@ -94,7 +97,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn refusals_come_with_status_200() {
+    async fn errors_in_a_200_response_are_failures() {
         for (body, retry, error) in [
             (
                 r#"{"code":19021,"msg":"sign match fail"}"#,
@@ -109,7 +112,7 @@ mod tests {
             (r#"{"StatusCode":1,"StatusMessage":"no"}"#, false, "refused with code 1: no"),
             ("", true, "unexpected answer: "),
         ] {
-            let failure = testing::send_answered(PLAIN, firing(), move |_| ok(body))
+            let failure = testing::send_with_handler(MINIMAL_CONFIG, firing(), move |_| ok(body))
                 .await
                 .result
                 .unwrap_err();
@@ -119,12 +122,13 @@ mod tests {
 
     /// It says with status 400 too that it was asked too often.
     #[tokio::test]
-    async fn asked_too_often() {
+    async fn rate_limit_codes_in_a_400_are_retried() {
         for (code, retry) in [(11232, true), (19001, false)] {
             let body = format!(r#"{{"code":{code},"msg":"no"}}"#);
-            let sent =
-                testing::send_answered(PLAIN, firing(), move |_| (400, Vec::new(), body.clone()))
-                    .await;
+            let sent = testing::send_with_handler(MINIMAL_CONFIG, firing(), move |_| {
+                (400, Vec::new(), body.clone())
+            })
+            .await;
             let failure = sent.result.unwrap_err();
             assert_eq!(failure.retry, retry);
             assert!(failure.error.starts_with("unexpected status code 400: {"), "{failure:?}");
@@ -132,10 +136,14 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn long_texts_are_cut() {
+    async fn long_text_is_truncated() {
         let text = "payload: {card: {elements: [{tag: markdown, content: 'x{{ .CommonAnnotations.text }}'}]}}, url:";
-        let sent =
-            testing::send_answered(&PLAIN.replace("url:", text), wordy(6000), |_| ok(OK)).await;
+        let sent = testing::send_with_handler(
+            &MINIMAL_CONFIG.replace("url:", text),
+            with_long_text(6000),
+            |_| ok(OK),
+        )
+        .await;
         assert_eq!(
             sent.json()["card"]["elements"][0]["content"],
             format!("x{}…", "汉".repeat(5998))
@@ -143,8 +151,12 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn statuses_and_secrets() {
-        testing::verdicts(PLAIN, &[]).await;
-        testing::redacts(&PLAIN.replace("url:", "secret: abcd, url:"), &["hunter2", "abcd"]).await;
+    async fn classifies_statuses_and_redacts_secrets() {
+        testing::assert_status_handling(MINIMAL_CONFIG, &[]).await;
+        testing::assert_redacts(
+            &MINIMAL_CONFIG.replace("url:", "secret: abcd, url:"),
+            &["hunter2", "abcd"],
+        )
+        .await;
     }
 }

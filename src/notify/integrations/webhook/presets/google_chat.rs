@@ -40,13 +40,13 @@ impl Preset for GoogleChat {
 #[cfg(test)]
 mod tests {
     use crate::notify::data::key_hash;
-    use crate::notify::testing::{self, firing, wordy};
+    use crate::notify::testing::{self, firing, with_long_text};
 
-    const PLAIN: &str = "webhook_configs: [{preset: google_chat, url: '$URL/v1/spaces/S/messages?key=k&token=hunter2-hunter2'}]";
+    const MINIMAL_CONFIG: &str = "webhook_configs: [{preset: google_chat, url: '$URL/v1/spaces/S/messages?key=k&token=hunter2-hunter2'}]";
 
     #[tokio::test]
     async fn posts_to_a_thread() {
-        let sent = testing::send(PLAIN, firing()).await;
+        let sent = testing::send(MINIMAL_CONFIG, firing()).await;
         let path = "/v1/spaces/S/messages?key=k&token=hunter2-hunter2\
             &messageReplyOption=REPLY_MESSAGE_FALLBACK_TO_NEW_THREAD";
         sent.post(path, "application/json");
@@ -61,8 +61,8 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn thread_and_option_may_be_others() {
-        let yaml = PLAIN.replace(
+    async fn thread_and_reply_option_can_be_overridden() {
+        let yaml = MINIMAL_CONFIG.replace(
             "preset:",
             "query: {messageReplyOption: X}, payload: {text: '{{ .Status }}', thread: {threadKey: k}}, preset:",
         );
@@ -75,16 +75,16 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn long_texts_are_cut() {
-        let yaml =
-            PLAIN.replace("preset:", "payload: {text: 'x{{ .CommonAnnotations.text }}'}, preset:");
-        let body = testing::send(&yaml, wordy(10_000)).await.json();
+    async fn long_text_is_truncated() {
+        let yaml = MINIMAL_CONFIG
+            .replace("preset:", "payload: {text: 'x{{ .CommonAnnotations.text }}'}, preset:");
+        let body = testing::send(&yaml, with_long_text(10_000)).await.json();
         assert_eq!(body["text"], format!("x{}…", "汉".repeat(9998)));
     }
 
     #[tokio::test]
-    async fn statuses_and_secrets() {
-        testing::verdicts(PLAIN, &[]).await;
-        testing::redacts(PLAIN, &["hunter2"]).await;
+    async fn classifies_statuses_and_redacts_secrets() {
+        testing::assert_status_handling(MINIMAL_CONFIG, &[]).await;
+        testing::assert_redacts(MINIMAL_CONFIG, &["hunter2"]).await;
     }
 }

@@ -29,13 +29,13 @@ impl Preset for Gotify {
 
 #[cfg(test)]
 mod tests {
-    use crate::notify::testing::{self, firing, wordy};
+    use crate::notify::testing::{self, firing, with_long_text};
 
-    const PLAIN: &str = "webhook_configs: [{preset: gotify, url: '$URL/message', headers: {X-Gotify-Key: hunter2}}]";
+    const MINIMAL_CONFIG: &str = "webhook_configs: [{preset: gotify, url: '$URL/message', headers: {X-Gotify-Key: hunter2}}]";
 
     #[tokio::test]
     async fn posts_a_message() {
-        let sent = testing::send(PLAIN, firing()).await;
+        let sent = testing::send(MINIMAL_CONFIG, firing()).await;
         sent.post("/message", "application/json");
         assert_eq!(sent.seen[0].header("x-gotify-key"), Some("hunter2"));
         assert_eq!(
@@ -48,27 +48,27 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn members_may_be_others() {
+    async fn payload_overrides_preset_fields() {
         let keys = "payload: {title: t, message: '{{ .Status }}', priority: '{{ len .Alerts }}', \
             extras: {'client::display': {contentType: text/markdown}, 'client::notification': {click: {url: x}}}}, url:";
         assert_eq!(
-            testing::send(&PLAIN.replace("url:", keys), firing()).await.body(),
+            testing::send(&MINIMAL_CONFIG.replace("url:", keys), firing()).await.body(),
             r#"{"extras":{"client::display":{"contentType":"text/markdown"},"client::notification":{"click":{"url":"x"}}},"#.to_owned()
                 + "\"message\":\"firing\",\"priority\":1,\"title\":\"t\"}\n"
         );
     }
 
     #[tokio::test]
-    async fn long_texts_are_cut() {
-        let yaml =
-            PLAIN.replace("url:", "payload: {message: '{{ .CommonAnnotations.text }}'}, url:");
-        let body = testing::send(&yaml, wordy(30_000)).await.json();
+    async fn long_text_is_truncated() {
+        let yaml = MINIMAL_CONFIG
+            .replace("url:", "payload: {message: '{{ .CommonAnnotations.text }}'}, url:");
+        let body = testing::send(&yaml, with_long_text(30_000)).await.json();
         assert_eq!(body["message"], format!("{}…", "汉".repeat(21_844)));
     }
 
     #[tokio::test]
-    async fn statuses_and_secrets() {
-        testing::verdicts(PLAIN, &[]).await;
-        testing::redacts(PLAIN, &["hunter2"]).await;
+    async fn classifies_statuses_and_redacts_secrets() {
+        testing::assert_status_handling(MINIMAL_CONFIG, &[]).await;
+        testing::assert_redacts(MINIMAL_CONFIG, &["hunter2"]).await;
     }
 }

@@ -12,7 +12,7 @@ use crate::notify::data::key_hash;
 use crate::notify::integrations::webhook::preset::{Draft, Limit, Preset, TEXT, TITLE};
 
 /// How many bytes of text are sent, and of HTML: an event with all in it may have 65,536.
-const MOST: usize = 20_000;
+const MAX_TEXT_BYTES: usize = 20_000;
 
 const HTML: &str = "<b>{{ template \"__subject\" . }}</b><ul>{{ range .Alerts }}<li><b>{{ .Status | toUpper }}</b> \
     {{ .Labels.SortedPairs.Values | join \" \" }}{{ range .Annotations.SortedPairs }}<br>{{ .Name }}: {{ .Value }}{{ end }}\
@@ -40,16 +40,19 @@ impl Preset for Matrix {
     }
 
     fn limits(&self) -> &'static [(&'static str, Limit)] {
-        &[("/body", Limit::Bytes(MOST))]
+        &[("/body", Limit::Bytes(MAX_TEXT_BYTES))]
     }
 
     fn finish(&self, attempt: &mut Attempt, _secret: Option<&Secret>, draft: &mut Draft) {
-        if let Value::Object(members) = &mut draft.body {
+        if let Value::Object(fields) = &mut draft.body {
             // HTML cannot be cut, and where a template failed the text alone says so.
-            let html = members.get("formatted_body").and_then(Value::as_str).unwrap_or_default();
-            if html.is_empty() || html.len() > MOST || !attempt.faults().is_empty() {
-                members.remove("format");
-                members.remove("formatted_body");
+            let html = fields.get("formatted_body").and_then(Value::as_str).unwrap_or_default();
+            if html.is_empty()
+                || html.len() > MAX_TEXT_BYTES
+                || !attempt.template_errors().is_empty()
+            {
+                fields.remove("format");
+                fields.remove("formatted_body");
             }
         }
         let path = draft.url.path().trim_end_matches('/');
@@ -75,16 +78,18 @@ fn transaction(attempt: &Attempt) -> String {
 }
 
 /// What the homeserver says is wrong.
-fn details(answer: &Response) -> String {
+fn details(response: &Response) -> String {
     #[derive(Default, Deserialize)]
     #[serde(default)]
-    struct Refusal {
+    struct ErrorResponse {
         errcode: String,
         error: String,
     }
-    match serde_json::from_slice(&answer.body) {
-        Ok(Refusal { errcode, error }) if !errcode.is_empty() => format!("{errcode}: {error}"),
-        _ => String::from_utf8_lossy(&answer.body).into_owned(),
+    match serde_json::from_slice(&response.body) {
+        Ok(ErrorResponse { errcode, error }) if !errcode.is_empty() => {
+            format!("{errcode}: {error}")
+        }
+        _ => String::from_utf8_lossy(&response.body).into_owned(),
     }
 }
 
@@ -93,14 +98,14 @@ mod tests {
     use std::time::Duration;
 
     use crate::model::DeliveryId;
-    use crate::notify::testing::{self, Bench, firing, wordy};
+    use crate::notify::testing::{self, MockService, firing, with_long_text};
 
-    const PLAIN: &str = "webhook_configs: [{preset: matrix, url: '$URL/!r:example.org', \
+    const MINIMAL_CONFIG: &str = "webhook_configs: [{preset: matrix, url: '$URL/!r:example.org', \
         http_config: {authorization: {credentials: hunter2}}}]";
 
     #[tokio::test]
     async fn puts_an_event() {
-        let sent = testing::send(PLAIN, firing()).await;
+        let sent = testing::send(MINIMAL_CONFIG, firing()).await;
         let seen = &sent.seen[0];
         let (path, transaction) = seen.uri.path().rsplit_once('/').unwrap();
         assert_eq!(seen.method.as_str(), "PUT");
@@ -122,9 +127,9 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn attempts_at_one_delivery_have_one_name() {
-        let bench = Bench::start().await;
-        let integration = testing::integration(&PLAIN.replace("$URL", &bench.url()));
+    async fn retries_reuse_the_transaction_id() {
+        let service = MockService::start().await;
+        let integration = testing::integration(&MINIMAL_CONFIG.replace("$URL", &service.url()));
         let mut notification = firing();
         testing::attempt(&integration, notification.clone()).await.unwrap();
         (notification.attempt, notification.deadline) =
@@ -132,16 +137,17 @@ mod tests {
         testing::attempt(&integration, notification.clone()).await.unwrap();
         notification.delivery = DeliveryId(2);
         testing::attempt(&integration, notification).await.unwrap();
-        let seen = bench.seen();
+        let seen = service.seen();
         assert_eq!(seen[0].uri, seen[1].uri);
         assert_ne!(seen[0].uri, seen[2].uri);
     }
 
     #[tokio::test]
-    async fn members_may_be_others() {
+    async fn payload_overrides_preset_fields() {
         let keys = "payload: {msgtype: m.notice, body: '{{ .Status }}', formatted_body: ''}, url: '$URL/base/%23{{ .Status }}/'";
         let sent =
-            testing::send(&PLAIN.replace("url: '$URL/!r:example.org'", keys), firing()).await;
+            testing::send(&MINIMAL_CONFIG.replace("url: '$URL/!r:example.org'", keys), firing())
+                .await;
         let path = sent.seen[0].uri.path();
         assert!(
             path.starts_with("/base/_matrix/client/v3/rooms/%23firing/send/m.room.message/"),
@@ -151,9 +157,10 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn long_texts_are_cut_and_long_html_is_left_out() {
+    async fn long_text_is_truncated_and_long_html_omitted() {
         let text = "payload: {body: 'x{{ .CommonAnnotations.text }}', formatted_body: '{{ .CommonAnnotations.text }}'}, url:";
-        let body = testing::send(&PLAIN.replace("url:", text), wordy(7000)).await.json();
+        let body =
+            testing::send(&MINIMAL_CONFIG.replace("url:", text), with_long_text(7000)).await.json();
         assert_eq!(body["body"], format!("x{}…", "汉".repeat(6665)));
         assert_eq!((body.get("formatted_body"), body.get("format")), (None, None));
     }
@@ -161,16 +168,16 @@ mod tests {
     #[tokio::test]
     async fn a_template_that_fails_still_notifies() {
         let keys = "payload: {formatted_body: '{{ .Nope }}'}, url:";
-        let body = testing::send(&PLAIN.replace("url:", keys), firing()).await.json();
+        let body = testing::send(&MINIMAL_CONFIG.replace("url:", keys), firing()).await.json();
         assert!(body["body"].as_str().unwrap().starts_with("[FIRING:1] HighCPU"), "{body}");
         assert_eq!(body.get("formatted_body"), None);
     }
 
     #[tokio::test]
-    async fn statuses_and_secrets() {
-        testing::verdicts(PLAIN, &[]).await;
-        testing::redacts(PLAIN, &["hunter2"]).await;
-        let sent = testing::send_answered(PLAIN, firing(), |_| {
+    async fn classifies_statuses_and_redacts_secrets() {
+        testing::assert_status_handling(MINIMAL_CONFIG, &[]).await;
+        testing::assert_redacts(MINIMAL_CONFIG, &["hunter2"]).await;
+        let sent = testing::send_with_handler(MINIMAL_CONFIG, firing(), |_| {
             (403, Vec::new(), r#"{"errcode":"M_FORBIDDEN","error":"not in room"}"#.to_owned())
         });
         let failure = sent.await.result.unwrap_err();

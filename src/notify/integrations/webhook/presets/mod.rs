@@ -14,7 +14,7 @@ use super::preset::Preset;
 use crate::config::alertmanager::WebhookPreset;
 
 /// The preset of this name.
-pub(super) fn of(preset: WebhookPreset) -> &'static dyn Preset {
+pub(super) fn get(preset: WebhookPreset) -> &'static dyn Preset {
     match preset {
         WebhookPreset::DingTalk => &dingtalk::DingTalk,
         WebhookPreset::Feishu => &feishu::Feishu,

@@ -40,7 +40,7 @@ impl Preset for Ntfy {
         let (server, topic) = path.rsplit_once('/').unwrap_or(("", &path));
         if draft.body.get("topic").is_none() {
             // The answer repeats it, and whoever knows it can read along.
-            attempt.hide(&Secret::new(topic));
+            attempt.add_secret(&Secret::new(topic));
             set(draft, "topic", topic);
             draft.url.set_path(&format!("{server}/"));
         }
@@ -49,13 +49,13 @@ impl Preset for Ntfy {
 
 #[cfg(test)]
 mod tests {
-    use crate::notify::testing::{self, firing, resolved, wordy};
+    use crate::notify::testing::{self, firing, resolved, with_long_text};
 
-    const PLAIN: &str = "webhook_configs: [{preset: ntfy, url: '$URL/ops', http_config: {authorization: {credentials: hunter2}}}]";
+    const MINIMAL_CONFIG: &str = "webhook_configs: [{preset: ntfy, url: '$URL/ops', http_config: {authorization: {credentials: hunter2}}}]";
 
     #[tokio::test]
     async fn posts_to_the_topic() {
-        let sent = testing::send(PLAIN, firing()).await;
+        let sent = testing::send(MINIMAL_CONFIG, firing()).await;
         sent.post("/", "application/json");
         assert_eq!(sent.seen[0].header("authorization"), Some("Bearer hunter2"));
         assert_eq!(
@@ -65,36 +65,41 @@ mod tests {
                 + r#""tags":["rotating_light"],"title":"[FIRING:1] HighCPU (\u003ceu\u003e critical)","topic":"ops"}"#
                 + "\n"
         );
-        let body = testing::send(PLAIN, resolved()).await.json();
+        let body = testing::send(MINIMAL_CONFIG, resolved()).await.json();
         assert_eq!((&body["priority"], &body["tags"][0]), (&3.into(), &"white_check_mark".into()));
     }
 
     #[tokio::test]
-    async fn members_may_be_others() {
+    async fn payload_overrides_preset_fields() {
         let keys = "payload: {title: t, message: m, priority: high, tags: ['{{ .Status }}'], click: '', markdown: true}, url: '$URL/base/{{ .Status }}/'";
-        let sent = testing::send(&PLAIN.replace("url: '$URL/ops'", keys), firing()).await;
+        let sent = testing::send(&MINIMAL_CONFIG.replace("url: '$URL/ops'", keys), firing()).await;
         sent.post("/base/", "application/json");
         assert_eq!(
             sent.body(),
             "{\"click\":\"\",\"markdown\":true,\"message\":\"m\",\"tags\":[\"firing\"],\"title\":\"t\",\"topic\":\"firing\"}\n"
         );
         let keys = "payload: {topic: other}, url: '$URL/base'";
-        let sent = testing::send(&PLAIN.replace("url: '$URL/ops'", keys), firing()).await;
+        let sent = testing::send(&MINIMAL_CONFIG.replace("url: '$URL/ops'", keys), firing()).await;
         sent.post("/base", "application/json");
         assert_eq!(sent.json()["topic"], "other");
     }
 
     #[tokio::test]
-    async fn long_texts_are_cut() {
+    async fn long_text_is_truncated() {
         let text = "payload: {message: '{{ .CommonAnnotations.text }}', title: '{{ .CommonAnnotations.text }}'}, url:";
-        let body = testing::send(&PLAIN.replace("url:", text), wordy(1366)).await.json();
+        let body =
+            testing::send(&MINIMAL_CONFIG.replace("url:", text), with_long_text(1366)).await.json();
         assert_eq!(body["message"], format!("{}…", "汉".repeat(1364)));
         assert_eq!(body["title"], format!("{}…", "汉".repeat(82)));
     }
 
     #[tokio::test]
-    async fn statuses_and_secrets() {
-        testing::verdicts(PLAIN, &[]).await;
-        testing::redacts(&PLAIN.replace("/ops", "/our-topic"), &["hunter2", "our-topic"]).await;
+    async fn classifies_statuses_and_redacts_secrets() {
+        testing::assert_status_handling(MINIMAL_CONFIG, &[]).await;
+        testing::assert_redacts(
+            &MINIMAL_CONFIG.replace("/ops", "/our-topic"),
+            &["hunter2", "our-topic"],
+        )
+        .await;
     }
 }

@@ -13,7 +13,7 @@ impl Preset for Signal {
     }
 
     /// Who sends, and to whom.
-    fn demanded(&self) -> &'static [&'static str] {
+    fn required(&self) -> &'static [&'static str] {
         &["number", "recipients"]
     }
 
@@ -26,14 +26,14 @@ impl Preset for Signal {
 #[cfg(test)]
 mod tests {
     use crate::notify::Integration;
-    use crate::notify::testing::{self, firing, wordy};
+    use crate::notify::testing::{self, firing, with_long_text};
 
-    const PLAIN: &str = "webhook_configs: [{preset: signal, url: '$URL/v2/send', \
+    const MINIMAL_CONFIG: &str = "webhook_configs: [{preset: signal, url: '$URL/v2/send', \
         payload: {number: '+100', recipients: ['+200', '{{ .Status }}']}, http_config: {authorization: {credentials: hunter2}}}]";
 
     #[tokio::test]
     async fn posts_to_the_recipients() {
-        let sent = testing::send(PLAIN, firing()).await;
+        let sent = testing::send(MINIMAL_CONFIG, firing()).await;
         sent.post("/v2/send", "application/json");
         assert_eq!(
             sent.body(),
@@ -53,16 +53,16 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn long_texts_are_cut() {
-        let yaml =
-            PLAIN.replace("payload: {", "payload: {message: '{{ .CommonAnnotations.text }}', ");
-        let body = testing::send(&yaml, wordy(30_000)).await.json();
+    async fn long_text_is_truncated() {
+        let yaml = MINIMAL_CONFIG
+            .replace("payload: {", "payload: {message: '{{ .CommonAnnotations.text }}', ");
+        let body = testing::send(&yaml, with_long_text(30_000)).await.json();
         assert_eq!(body["message"], format!("{}…", "汉".repeat(21_844)));
     }
 
     #[tokio::test]
-    async fn statuses_and_secrets() {
-        testing::verdicts(PLAIN, &[]).await;
-        testing::redacts(PLAIN, &["hunter2"]).await;
+    async fn classifies_statuses_and_redacts_secrets() {
+        testing::assert_status_handling(MINIMAL_CONFIG, &[]).await;
+        testing::assert_redacts(MINIMAL_CONFIG, &["hunter2"]).await;
     }
 }

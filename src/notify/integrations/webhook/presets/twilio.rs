@@ -19,7 +19,7 @@ impl Preset for Twilio {
         true
     }
 
-    fn demanded(&self) -> &'static [&'static str] {
+    fn required(&self) -> &'static [&'static str] {
         &["To"]
     }
 
@@ -33,31 +33,31 @@ impl Preset for Twilio {
 }
 
 /// What Twilio says is wrong.
-fn details(answer: &Response) -> String {
+fn details(response: &Response) -> String {
     #[derive(Default, Deserialize)]
     #[serde(default)]
-    struct Refusal {
+    struct ErrorResponse {
         code: i64,
         message: String,
     }
-    match serde_json::from_slice(&answer.body) {
-        Ok(Refusal { code, message }) if !message.is_empty() => format!("{message} ({code})"),
-        _ => String::from_utf8_lossy(&answer.body).into_owned(),
+    match serde_json::from_slice(&response.body) {
+        Ok(ErrorResponse { code, message }) if !message.is_empty() => format!("{message} ({code})"),
+        _ => String::from_utf8_lossy(&response.body).into_owned(),
     }
 }
 
 #[cfg(test)]
 mod tests {
     use crate::notify::Integration;
-    use crate::notify::testing::{self, firing, wordy};
+    use crate::notify::testing::{self, firing, with_long_text};
 
-    const PLAIN: &str = "webhook_configs: [{preset: twilio, url: '$URL/2010-04-01/Accounts/AC1/Messages.json', \
+    const MINIMAL_CONFIG: &str = "webhook_configs: [{preset: twilio, url: '$URL/2010-04-01/Accounts/AC1/Messages.json', \
         form: {From: '+100', To: '+200'}, http_config: {basic_auth: {username: AC1, password: hunter2}}}]";
     const FORM: &str = "application/x-www-form-urlencoded";
 
     #[tokio::test]
     async fn posts_a_form() {
-        let sent = testing::send(PLAIN, firing()).await;
+        let sent = testing::send(MINIMAL_CONFIG, firing()).await;
         sent.post("/2010-04-01/Accounts/AC1/Messages.json", FORM);
         assert_eq!(sent.seen[0].header("authorization"), Some("Basic QUMxOmh1bnRlcjI="));
         assert_eq!(
@@ -69,39 +69,44 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn fields_may_be_others() {
+    async fn form_overrides_preset_fields() {
         let form =
             "form: {MessagingServiceSid: MG1, To: '+{{ len .Alerts }}', Body: '{{ .Status }}'}";
-        let sent =
-            testing::send(&PLAIN.replace("form: {From: '+100', To: '+200'}", form), firing()).await;
+        let sent = testing::send(
+            &MINIMAL_CONFIG.replace("form: {From: '+100', To: '+200'}", form),
+            firing(),
+        )
+        .await;
         assert_eq!(sent.body(), "Body=firing&MessagingServiceSid=MG1&To=%2B1");
-        let receiver =
-            testing::receiver(&PLAIN.replace("$URL", "http://x").replace(", To: '+200'", ""));
+        let receiver = testing::receiver(
+            &MINIMAL_CONFIG.replace("$URL", "http://x").replace(", To: '+200'", ""),
+        );
         let built =
             Integration::new("team", &receiver.integrations[0], &testing::context()).unwrap();
         assert_eq!(built.broken(), Some("the preset needs To in form"));
     }
 
     #[tokio::test]
-    async fn long_texts_are_cut() {
-        let yaml = PLAIN.replace("form: {", "form: {Body: '{{ .CommonAnnotations.text }}', ");
-        let body = testing::send(&yaml, wordy(1601)).await.body();
+    async fn long_text_is_truncated() {
+        let yaml =
+            MINIMAL_CONFIG.replace("form: {", "form: {Body: '{{ .CommonAnnotations.text }}', ");
+        let body = testing::send(&yaml, with_long_text(1601)).await.body();
         let text = url::form_urlencoded::parse(body.as_bytes()).next().unwrap().1.into_owned();
         assert_eq!(text, format!("{}…", "汉".repeat(1599)));
     }
 
     #[tokio::test]
     async fn a_template_that_fails_still_notifies() {
-        let yaml = PLAIN.replace("form: {", "form: {Body: '{{ .Nope }}', ");
+        let yaml = MINIMAL_CONFIG.replace("form: {", "form: {Body: '{{ .Nope }}', ");
         let body = testing::send(&yaml, firing()).await.body();
         assert!(body.contains("The+template+of+form.Body+failed"), "{body}");
     }
 
     #[tokio::test]
-    async fn statuses_and_secrets() {
-        testing::verdicts(PLAIN, &[]).await;
-        testing::redacts(PLAIN, &["hunter2", "QUMxOmh1bnRlcjI="]).await;
-        let sent = testing::send_answered(PLAIN, firing(), |_| {
+    async fn classifies_statuses_and_redacts_secrets() {
+        testing::assert_status_handling(MINIMAL_CONFIG, &[]).await;
+        testing::assert_redacts(MINIMAL_CONFIG, &["hunter2", "QUMxOmh1bnRlcjI="]).await;
+        let sent = testing::send_with_handler(MINIMAL_CONFIG, firing(), |_| {
             (400, Vec::new(), r#"{"code":21211,"message":"not a number","status":400}"#.to_owned())
         });
         assert_eq!(

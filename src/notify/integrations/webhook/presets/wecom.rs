@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::notify::integrations::webhook::error_codes::Codes;
+use crate::notify::integrations::webhook::error_codes::ErrorCodes;
 use crate::notify::integrations::webhook::preset::{Limit, MARKDOWN, Preset, TITLE};
 
 #[derive(Debug)]
@@ -18,23 +18,23 @@ impl Preset for WeCom {
     }
 
     /// Busy, and asked too often.
-    fn codes(&self) -> Option<Codes> {
-        Some(Codes { code: &["errcode"], text: &["errmsg"], retried: &[-1, 45_009] })
+    fn codes(&self) -> Option<ErrorCodes> {
+        Some(ErrorCodes { code: &["errcode"], text: &["errmsg"], retried: &[-1, 45_009] })
     }
 }
 
 #[cfg(test)]
 mod tests {
     use crate::net::testing::ok;
-    use crate::notify::testing::{self, firing, wordy};
+    use crate::notify::testing::{self, firing, with_long_text};
 
-    const PLAIN: &str =
+    const MINIMAL_CONFIG: &str =
         "webhook_configs: [{preset: wecom, url: '$URL/cgi-bin/webhook/send?key=hunter2-hunter2'}]";
     const OK: &str = r#"{"errcode":0,"errmsg":"ok"}"#;
 
     #[tokio::test]
     async fn posts_markdown() {
-        let sent = testing::send_answered(PLAIN, firing(), |_| ok(OK)).await;
+        let sent = testing::send_with_handler(MINIMAL_CONFIG, firing(), |_| ok(OK)).await;
         sent.post("/cgi-bin/webhook/send?key=hunter2-hunter2", "application/json");
         assert_eq!(
             sent.body(),
@@ -47,10 +47,11 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn refusals_come_with_status_200() {
+    async fn errors_in_a_200_response_are_failures() {
         for (code, retry) in [(93000, false), (45009, true), (-1, true)] {
             let body = format!(r#"{{"errcode":{code},"errmsg":"no"}}"#);
-            let sent = testing::send_answered(PLAIN, firing(), move |_| ok(&body)).await;
+            let sent =
+                testing::send_with_handler(MINIMAL_CONFIG, firing(), move |_| ok(&body)).await;
             let failure = sent.result.unwrap_err();
             assert_eq!(
                 (failure.retry, failure.error),
@@ -60,22 +61,23 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn long_texts_are_cut() {
-        let yaml = PLAIN.replace(
+    async fn long_text_is_truncated() {
+        let yaml = MINIMAL_CONFIG.replace(
             "url:",
             "payload: {markdown: {content: '{{ .CommonAnnotations.text }}'}}, url:",
         );
-        for (characters, wanted) in
+        for (characters, expected) in
             [(1366, format!("{}…", "汉".repeat(1364))), (1365, "汉".repeat(1365))]
         {
-            let sent = testing::send_answered(&yaml, wordy(characters), |_| ok(OK)).await;
-            assert_eq!(sent.json()["markdown"]["content"], wanted);
+            let sent =
+                testing::send_with_handler(&yaml, with_long_text(characters), |_| ok(OK)).await;
+            assert_eq!(sent.json()["markdown"]["content"], expected);
         }
     }
 
     #[tokio::test]
-    async fn statuses_and_secrets() {
-        testing::verdicts(PLAIN, &[]).await;
-        testing::redacts(PLAIN, &["hunter2"]).await;
+    async fn classifies_statuses_and_redacts_secrets() {
+        testing::assert_status_handling(MINIMAL_CONFIG, &[]).await;
+        testing::assert_redacts(MINIMAL_CONFIG, &["hunter2"]).await;
     }
 }

@@ -6,10 +6,10 @@ use super::stream::Stream;
 use super::types::{Credentials, Envelope, SmtpServer};
 
 /// The most lines of one answer.
-const MOST_LINES: usize = 100;
+const MAX_REPLY_LINES: usize = 100;
 
 /// A conversation with a mail server.
-pub(super) struct Dialogue {
+pub(super) struct Session {
     /// Gone only while it goes over to TLS.
     stream: Option<Stream>,
     /// What the server offers, by keyword in upper case.
@@ -17,12 +17,12 @@ pub(super) struct Dialogue {
 }
 
 /// An answer: the code and the lines without it.
-struct Answer {
+struct Reply {
     code: u16,
     lines: Vec<String>,
 }
 
-impl Answer {
+impl Reply {
     fn text(&self) -> String {
         self.lines.join("\n")
     }
@@ -31,19 +31,19 @@ impl Answer {
 const GREETING: &str = "create SMTP client";
 const STARTTLS: &str = "send STARTTLS command";
 
-impl Dialogue {
+impl Session {
     /// Hears the greeting over a new connection.
     pub(super) async fn open(mut stream: Stream, server: &SmtpServer) -> Result<Self, SmtpError> {
         if server.implicit_tls {
             stream = stream.encrypt(server).await?;
         }
-        let mut dialogue = Self { stream: Some(stream), extensions: Vec::new() };
-        dialogue.expect(GREETING, 220).await?;
-        Ok(dialogue)
+        let mut session = Self { stream: Some(stream), extensions: Vec::new() };
+        session.expect(GREETING, 220).await?;
+        Ok(session)
     }
 
     /// All but QUIT.
-    pub(super) async fn talk(
+    pub(super) async fn send_mail(
         &mut self,
         server: &SmtpServer,
         credentials: Option<&Credentials>,
@@ -63,7 +63,7 @@ impl Dialogue {
     }
 
     pub(super) async fn quit(&mut self) -> Result<(), SmtpError> {
-        self.command("QUIT", "send QUIT command", 221).await.map(|_answer| ())
+        self.command("QUIT", "send QUIT command", 221).await.map(|_reply| ())
     }
 
     fn extension(&self, keyword: &str) -> Option<&str> {
@@ -77,14 +77,14 @@ impl Dialogue {
         const EHLO: &str = "send EHLO command";
         let name = if server.hello.is_empty() { "localhost" } else { &server.hello };
         self.extensions.clear();
-        let answer = match self.command(&format!("EHLO {name}"), EHLO, 250).await {
-            Err(SmtpError::Refused { .. }) => {
+        let reply = match self.command(&format!("EHLO {name}"), EHLO, 250).await {
+            Err(SmtpError::Rejected { .. }) => {
                 self.command(&format!("HELO {name}"), EHLO, 250).await?;
                 return Ok(());
             }
-            answer => answer?,
+            reply => reply?,
         };
-        self.extensions = answer
+        self.extensions = reply
             .lines
             .iter()
             .skip(1)
@@ -115,10 +115,10 @@ impl Dialogue {
         let is_tls = self.stream.as_ref().is_some_and(|stream| stream.is_tls);
         let mut line = mechanism.start(&server.host, is_tls)?;
         loop {
-            let answer = self.exchange(&line, AUTH).await?;
-            match answer.code {
+            let reply = self.exchange(&line, AUTH).await?;
+            match reply.code {
                 235 => return Ok(()),
-                334 => match mechanism.answer(&answer.text()) {
+                334 => match mechanism.respond(&reply.text()) {
                     Ok(next) => line = next,
                     Err(error) => {
                         // Tells the server that we give up.
@@ -127,7 +127,7 @@ impl Dialogue {
                     }
                 },
                 code => {
-                    return Err(SmtpError::Refused { command: AUTH, code, text: answer.text() });
+                    return Err(SmtpError::Rejected { command: AUTH, code, text: reply.text() });
                 }
             }
         }
@@ -150,9 +150,9 @@ impl Dialogue {
             SmtpError::Io { error, .. } => SmtpError::Unconfirmed(error),
             other => other,
         };
-        self.write(&stuffed(envelope.message), command).await.map_err(unconfirmed)?;
-        let answer = self.expect(command, 250).await.map_err(unconfirmed)?;
-        Ok(format!("{} {}", answer.code, answer.text()))
+        self.write(&dot_stuff(envelope.message), command).await.map_err(unconfirmed)?;
+        let reply = self.expect(command, 250).await.map_err(unconfirmed)?;
+        Ok(format!("{} {}", reply.code, reply.text()))
     }
 
     /// Says a line and wants an answer with `code`: all of it, or its first digits.
@@ -161,28 +161,28 @@ impl Dialogue {
         line: &str,
         command: &'static str,
         code: u16,
-    ) -> Result<Answer, SmtpError> {
+    ) -> Result<Reply, SmtpError> {
         self.write(format!("{line}\r\n").as_bytes(), command).await?;
         self.expect(command, code).await
     }
 
     /// Says a line and takes any answer.
-    async fn exchange(&mut self, line: &str, command: &'static str) -> Result<Answer, SmtpError> {
+    async fn exchange(&mut self, line: &str, command: &'static str) -> Result<Reply, SmtpError> {
         self.write(format!("{line}\r\n").as_bytes(), command).await?;
         self.read(command).await
     }
 
-    async fn expect(&mut self, command: &'static str, code: u16) -> Result<Answer, SmtpError> {
-        let answer = self.read(command).await?;
+    async fn expect(&mut self, command: &'static str, code: u16) -> Result<Reply, SmtpError> {
+        let reply = self.read(command).await?;
         let matches = match code {
-            1..10 => answer.code / 100 == code,
-            10..100 => answer.code / 10 == code,
-            code => answer.code == code,
+            1..10 => reply.code / 100 == code,
+            10..100 => reply.code / 10 == code,
+            code => reply.code == code,
         };
         if matches {
-            return Ok(answer);
+            return Ok(reply);
         }
-        Err(SmtpError::Refused { command, code: answer.code, text: answer.text() })
+        Err(SmtpError::Rejected { command, code: reply.code, text: reply.text() })
     }
 
     async fn write(&mut self, bytes: &[u8], command: &'static str) -> Result<(), SmtpError> {
@@ -190,10 +190,10 @@ impl Dialogue {
         stream.write(bytes).await.map_err(|error| SmtpError::Io { command, error })
     }
 
-    async fn read(&mut self, command: &'static str) -> Result<Answer, SmtpError> {
+    async fn read(&mut self, command: &'static str) -> Result<Reply, SmtpError> {
         let Some(stream) = &mut self.stream else { return Err(closed(command)) };
         let mut lines = Vec::new();
-        while lines.len() < MOST_LINES {
+        while lines.len() < MAX_REPLY_LINES {
             let line =
                 stream.read_line().await.map_err(|error| SmtpError::Io { command, error })?;
             let code =
@@ -204,7 +204,7 @@ impl Dialogue {
             let is_last = !line.get(3..).is_some_and(|rest| rest.starts_with('-'));
             lines.push(line.get(4..).unwrap_or_default().to_owned());
             if is_last {
-                return Ok(Answer { code, lines });
+                return Ok(Reply { code, lines });
             }
         }
         Err(SmtpError::Protocol { command, problem: "the answer is too long" })
@@ -216,7 +216,7 @@ fn closed(command: &'static str) -> SmtpError {
 }
 
 /// A message as DATA carries it: lines that begin with a dot get another, and a dot alone ends it.
-fn stuffed(message: &[u8]) -> Vec<u8> {
+fn dot_stuff(message: &[u8]) -> Vec<u8> {
     let mut data = Vec::with_capacity(message.len() + 64);
     for line in message.split_inclusive(|byte| *byte == b'\n') {
         if line.starts_with(b".") {
