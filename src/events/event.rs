@@ -1,4 +1,4 @@
-//! What is written: the messages of Alertmanager's `eventrecorder.proto`, as JSON.
+//! Converts engine reports to the JSON form of Alertmanager's `eventrecorder.proto` messages.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use crate::model::{
 };
 use crate::notify::key_hash;
 
-/// The kind of the events that a report is about; `None` if it is about none.
+/// Returns the event type of a report, or `None` if the report produces no events.
 pub(super) fn kind(report: &Report) -> Option<&'static str> {
     match report {
         Report::Created(_) => Some("alert_created"),
@@ -30,7 +30,7 @@ pub(super) fn kind(report: &Report) -> Option<&'static str> {
     }
 }
 
-/// The events that a report is about: what stands in their `data` under the name of their kind.
+/// Builds the events of a report. Each becomes the value of `data.<event type>` in a line.
 pub(super) fn events(at: Timestamp, report: &Report, plan: Option<&Plan>) -> Vec<Value> {
     match report {
         Report::Created(alert) => vec![json!({ "alert": details(alert, at) })],
@@ -65,7 +65,7 @@ pub(super) fn events(at: Timestamp, report: &Report, plan: Option<&Plan>) -> Vec
     }
 }
 
-/// The line for an event: who has seen it and when, and what it is.
+/// Serializes an event with its timestamp, instance and cluster position.
 pub(super) fn line(
     at: Timestamp,
     instance: &str,
@@ -83,7 +83,7 @@ pub(super) fn line(
     line.to_string().into_bytes()
 }
 
-/// As Protobuf's JSON does it: what is zero, false or empty is not written, but a message without fields is.
+/// Removes zero, false and empty fields, as Protobuf's JSON mapping does. Empty messages stay.
 fn remove_defaults(value: &mut Value) {
     match value {
         Value::Object(fields) => {
@@ -130,7 +130,7 @@ fn notification(request: &NotifyRequest, plan: Option<&Plan>) -> Value {
         "groupInfo": info,
         "repeatInterval": route.map(|route| format!("{}s", route.options.repeat_interval.as_secs_f64())),
         "reason": reason_name(*reason),
-        // It grows from flush to flush.
+        // The flush time serves as an ID because it increases with every flush.
         "flushId": flushed_at.unix_millis().to_string(),
         "integration": {
             "name": *integration.kind,
@@ -139,7 +139,7 @@ fn notification(request: &NotifyRequest, plan: Option<&Plan>) -> Value {
     })
 }
 
-/// An alert as it is in a notification: one that fires has no end there.
+/// An alert as a notification shows it: a firing alert has no end time.
 fn notified_alert(alert: &Arc<Alert>, flushed_at: Timestamp) -> Value {
     let mut notified_alert = grouped(alert, flushed_at);
     if !alert.is_resolved_at(flushed_at) {
@@ -177,12 +177,12 @@ fn grouped(alert: &Arc<Alert>, at: Timestamp) -> Value {
     json!({ "hash": hash(alert), "details": details(alert, at) })
 }
 
-/// By which the notification log knows an alert. Protobuf's JSON has large numbers as texts.
+/// The alert's hash in the notification log. Protobuf's JSON writes 64-bit integers as strings.
 fn hash(alert: &Alert) -> String {
     alert_hash(&alert.labels).to_string()
 }
 
-/// The alert as it is at that time.
+/// The alert's state at time `at`.
 fn details(alert: &Alert, at: Timestamp) -> Value {
     json!({
         "fingerprint": alert.fingerprint().0.to_string(),

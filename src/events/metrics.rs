@@ -1,4 +1,4 @@
-//! Alertmanager's metrics of the event recorder.
+//! Event recorder metrics, under Alertmanager's names.
 
 use prometheus::{IntCounter, IntCounterVec, IntGauge, Registry};
 
@@ -10,7 +10,6 @@ pub(super) struct Metrics {
     bytes: IntCounterVec,
     dropped: IntCounterVec,
     output_drops: IntCounterVec,
-    /// What waits to be written.
     pub(super) queue_length: IntGauge,
 }
 
@@ -45,19 +44,19 @@ impl Metrics {
         })
     }
 
-    /// There was no room for an event.
+    /// Counts an event that was dropped because the queue was full.
     pub(super) fn dropped(&self, kind: &str) {
         self.dropped.with_label_values(&[kind]).inc();
     }
 
-    /// An output has an event of so many bytes, or has failed to take it.
+    /// Counts a write to an output. `bytes` is `None` if the write failed.
     pub(super) fn recorded(&self, kind: &str, output: &str, bytes: Option<usize>) {
         let result = if bytes.is_some() { "success" } else { "error" };
         self.recorded.with_label_values(&[kind, output, result]).inc();
         self.bytes.with_label_values(&[kind, output]).inc_by(bytes.unwrap_or_default() as u64);
     }
 
-    /// How many events an output has dropped.
+    /// The counter of events that an output dropped.
     pub(super) fn output_drops(&self, output: &str) -> IntCounter {
         self.output_drops.with_label_values(&[output])
     }

@@ -1,7 +1,8 @@
-//! Alertmanager's event recorder: each decision as a line of JSON, to the outputs that `event_recorder` names.
+//! The event recorder: writes each engine decision as a JSON line to the outputs configured in
+//! `event_recorder`. As in Alertmanager, it needs `--enable-feature=event-recorder`.
 //!
-//! A thread of its own writes what the engine reports. Nobody waits for it: what it cannot write in time is dropped and
-//! counted. It is there with `--enable-feature=event-recorder`, as with Alertmanager.
+//! A dedicated thread does the writing, and the engine never waits for it. Events that overflow the
+//! queue are dropped and counted.
 
 mod event;
 mod metrics;

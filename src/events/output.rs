@@ -1,4 +1,4 @@
-//! Where events go.
+//! Event outputs: files, webhooks and standard output.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write as _};
@@ -12,10 +12,10 @@ use super::webhook::Webhook;
 use crate::config::alertmanager::EventRecorderConfig;
 
 pub(super) struct Output {
-    /// As Alertmanager's metrics name it: `file:events.jsonl`.
+    /// The value of the `output` metric label, such as `file:events.jsonl`.
     pub(super) name: String,
     target: Target,
-    /// Whether the last event got there.
+    /// Whether the last write succeeded. Only changes are logged.
     is_healthy: bool,
 }
 
@@ -26,7 +26,7 @@ enum Target {
 }
 
 impl Output {
-    /// All that the configuration names. One that cannot work is said and left out.
+    /// Creates the configured outputs. An invalid one is logged and skipped.
     pub(super) fn from_config(config: &EventRecorderConfig, metrics: &Metrics) -> Vec<Self> {
         let files = config.file_outputs.iter().map(|file| {
             let target = Target::File(LogFile { path: file.path.clone(), open: None });
@@ -47,7 +47,7 @@ impl Output {
         files.chain(webhooks).chain(stdout).collect()
     }
 
-    /// Ends it. What waits for a server is still sent: the task ends when that is done.
+    /// Closes the output. For a webhook, returns the task that drains its queue.
     pub(super) fn close(self) -> Option<JoinHandle<()>> {
         match self.target {
             Target::Webhook(webhook) => Some(webhook.close()),
@@ -59,7 +59,7 @@ impl Output {
         Self { name, target, is_healthy: true }
     }
 
-    /// Gives it an event, without a line break. Whether it has taken it.
+    /// Writes one event, given without a trailing newline. Returns true on success.
     pub(super) fn write(&mut self, event: &[u8]) -> bool {
         let line = || [event, b"\n"].concat();
         let written = match &mut self.target {
@@ -88,7 +88,7 @@ impl Output {
     }
 }
 
-/// A file to which lines are added; opened anew once somebody has moved it away.
+/// An append-only file that is reopened after log rotation.
 struct LogFile {
     path: PathBuf,
     open: Option<File>,

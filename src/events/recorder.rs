@@ -1,4 +1,4 @@
-//! The way to the outputs: reports wait in a list of limited length until a thread makes events of them.
+//! The bounded queue between the engine and the thread that writes events.
 
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
@@ -16,12 +16,11 @@ use crate::config::alertmanager::EventRecorderConfig;
 use crate::engine::{Plan, Report};
 use crate::model::Timestamp;
 
-/// How many reports may wait.
 const QUEUE_CAPACITY: usize = 8192;
-/// How long the last events may take when we stop.
+/// How long shutdown waits for queued events to be written.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// For whoever has something to record. A clone is cheap.
+/// A handle for recording events. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct Recorder {
     queue: SyncSender<Item>,
@@ -37,14 +36,14 @@ enum Item {
         plan: Option<Arc<Plan>>,
         position: u32,
     },
-    /// An event that says nothing but that it happened.
+    /// A startup or shutdown event: its time, type and data.
     Event(Timestamp, &'static str, Value),
-    /// Whoever waits hears when all before this is written.
+    /// Stops the writer, which signals the sender after writing all earlier items.
     Stop(SyncSender<()>),
 }
 
 impl Recorder {
-    /// Starts the thread. `instance` is the name of this machine.
+    /// Starts the writer thread. `instance` is the host name.
     pub fn start(instance: String, registry: &Registry) -> anyhow::Result<Self> {
         let (queue, items) = sync_channel(QUEUE_CAPACITY);
         let (config, outputs) = watch::channel(None);
@@ -64,7 +63,7 @@ impl Recorder {
         Ok(Self { queue, config: Arc::new(config), metrics })
     }
 
-    /// Events go to these outputs from now on.
+    /// Replaces the outputs, starting with the next event.
     pub fn apply_config(&self, config: Option<&EventRecorderConfig>) {
         self.config.send_if_modified(|current| {
             let is_new = current.as_ref() != config;
@@ -75,7 +74,7 @@ impl Recorder {
         });
     }
 
-    /// Records what the engine has decided by this plan, as the member of the cluster at `position`. Never waits.
+    /// Queues the events of `reports`. `position` is this peer's cluster position. Never blocks.
     pub fn record(&self, reports: &[(Timestamp, Report)], plan: Option<&Arc<Plan>>, position: u32) {
         if self.config.borrow().is_none() {
             return;
@@ -89,19 +88,19 @@ impl Recorder {
         }
     }
 
-    /// Records that we have started.
+    /// Records the startup event.
     pub fn started(&self, at: Timestamp, version: &str) {
         let kind = "alertmanager_startup_event";
         self.push(kind, Item::Event(at, kind, json!({ "version": version })));
     }
 
-    /// Records that we stop, and waits until all is written; not for a disk that hangs.
+    /// Records the shutdown event and waits up to `SHUTDOWN_TIMEOUT` for the queue to drain.
     pub fn stop(&self, at: Timestamp) {
         let kind = "alertmanager_shutdown_event";
         self.push(kind, Item::Event(at, kind, json!({})));
         let (done, written) = sync_channel(1);
         if self.queue.try_send(Item::Stop(done)).is_ok() {
-            // Without an answer in time the rest is lost.
+            // On timeout, the remaining events are lost.
             let _written = written.recv_timeout(SHUTDOWN_TIMEOUT);
         }
     }
@@ -116,7 +115,7 @@ impl Recorder {
 
 struct Writer {
     instance: String,
-    /// Our place among the members of the cluster.
+    /// This peer's position in the cluster.
     position: u32,
     metrics: Metrics,
     config: watch::Receiver<Option<EventRecorderConfig>>,
@@ -124,7 +123,6 @@ struct Writer {
 }
 
 impl Writer {
-    /// Writes until we stop.
     fn run(mut self, items: &Receiver<Item>) {
         while let Ok(item) = items.recv() {
             if self.config.has_changed().unwrap_or(false) {
@@ -132,7 +130,7 @@ impl Writer {
                 let new = config
                     .map(|config| Output::from_config(&config, &self.metrics))
                     .unwrap_or_default();
-                // The old ones end by themselves.
+                // Old outputs drain in the background.
                 for old in std::mem::replace(&mut self.outputs, new) {
                     drop(old.close());
                 }
@@ -151,11 +149,11 @@ impl Writer {
                     let closing: Vec<_> = closing.collect();
                     Handle::current().block_on(async {
                         for output in closing {
-                            // It ends by itself, and fails at nothing.
+                            // The task has its own timeout and returns no error.
                             drop(output.await);
                         }
                     });
-                    // Whoever has given up waiting does not mind.
+                    // The receiver is gone if `stop` timed out.
                     let _gone = done.send(());
                     return;
                 }

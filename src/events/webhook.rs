@@ -1,4 +1,4 @@
-//! Events to a server, one at a time or many.
+//! The webhook output, which posts events singly or in batches.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,11 +14,9 @@ use url::Url;
 use crate::config::alertmanager::WebhookOutputConfig;
 use crate::net::{ClientOptions, HttpClient};
 
-/// How many events may wait for a server.
 const QUEUE_CAPACITY: usize = 1024;
-/// The longest pause between two attempts.
 const MAX_BACKOFF: Duration = Duration::from_secs(30);
-/// For how long events are still sent to a server that the configuration does not name any more.
+/// How long a closed output keeps sending its queued events.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(30);
 
 pub(super) struct Webhook {
@@ -34,7 +32,7 @@ struct Server {
 }
 
 impl Webhook {
-    /// Needs a runtime around it.
+    /// Must be called inside a Tokio runtime.
     pub(super) fn new(config: &WebhookOutputConfig, drops: IntCounter) -> anyhow::Result<Self> {
         let http = config.http_config.clone().unwrap_or_default();
         let client = HttpClient::new(&http, ClientOptions::default())?;
@@ -45,10 +43,10 @@ impl Webhook {
         Ok(Self { events, drops, sending })
     }
 
-    /// The URL without what may be secret in it.
+    /// The URL without credentials, query and fragment, which may hold secrets.
     pub(super) fn display_url(config: &WebhookOutputConfig) -> String {
         let Ok(mut url) = Url::parse(config.url.expose()) else { return "<invalid>".to_owned() };
-        // A URL that has a host can have these.
+        // These fail only for a URL without a host, which has no credentials.
         let _cleared = (url.set_username(""), url.set_password(None));
         url.set_query(None);
         url.set_fragment(None);
@@ -61,7 +59,7 @@ impl Webhook {
         }
     }
 
-    /// Sends what waits, for a while. The task ends when that is done.
+    /// Closes the queue. The returned task drains it for up to `DRAIN_TIMEOUT`.
     pub(super) fn close(self) -> JoinHandle<()> {
         let Self { events, sending, .. } = self;
         drop(events);
@@ -69,7 +67,7 @@ impl Webhook {
     }
 }
 
-/// Sends what comes, a few requests at a time, until nobody has more.
+/// Sends events with up to `workers` concurrent requests until the queue is closed.
 async fn run(server: Arc<Server>, mut events: mpsc::Receiver<Bytes>) {
     let workers = server.config.workers.unwrap_or(4);
     let mut requests = JoinSet::new();
@@ -83,7 +81,7 @@ async fn run(server: Arc<Server>, mut events: mpsc::Receiver<Bytes>) {
     while requests.join_next().await.is_some() {}
 }
 
-/// The next event; or, as a JSON array, those that come soon after one another.
+/// The next request body: one event, or a JSON array of events if `batch` is set.
 async fn next_body(
     config: &WebhookOutputConfig,
     events: &mut mpsc::Receiver<Bytes>,

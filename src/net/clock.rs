@@ -1,10 +1,7 @@
 use crate::model::Timestamp;
 
-/// The wall clock, for signatures and tokens that must carry the time at which they are made.
-#[expect(
-    clippy::disallowed_methods,
-    reason = "a request is signed with the time at which it is sent"
-)]
+/// The wall clock, for timestamps in signatures and tokens.
+#[expect(clippy::disallowed_methods, reason = "signatures need the real time")]
 pub(crate) fn now() -> Timestamp {
     let since =
         std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default();

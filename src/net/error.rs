@@ -3,25 +3,25 @@ use std::path::PathBuf;
 
 use crate::config::Position;
 
-/// Why a socket, a client or a server's TLS could not be set up. Whatever fails later, per request, is a
+/// Setting up a socket, a client or server TLS failed. Per-request errors are
 /// [`SendError`](crate::net::SendError).
 #[derive(Debug, thiserror::Error)]
 pub enum NetError {
-    /// A listen address that means nothing.
+    /// The listen address is invalid.
     #[error("listen address {address:?}: {reason}")]
     ListenAddress {
-        /// As it was given.
+        /// The address as given.
         address: String,
-        /// What is wrong with it and what would be right.
+        /// What is wrong and how to fix it.
         reason: &'static str,
     },
     /// The socket cannot be bound.
     #[error("cannot listen on {address}: {source}")]
     Listen { address: String, source: io::Error },
-    /// Another process answers on the Unix socket.
+    /// Another process is listening on the Unix socket.
     #[error("cannot listen on unix:{}: another process is listening there", path.display())]
     SocketInUse { path: PathBuf },
-    /// Something that is no socket stands where the socket should be.
+    /// The socket path exists and is not a socket.
     #[error("cannot listen on unix:{}: the file exists and is not a socket", path.display())]
     NotASocket { path: PathBuf },
     /// The group that should own a socket does not exist.
@@ -30,14 +30,14 @@ pub enum NetError {
     /// A descriptor that systemd passed cannot be used.
     #[error("socket {index} passed by systemd: {source}")]
     Activation {
-        /// Its index, counted from 0.
+        /// Zero-based.
         index: usize,
         source: io::Error,
     },
     /// A file that a client or server needs cannot be read.
     #[error("{position}: unable to read {what} {}: {source}", path.display())]
     File {
-        /// Where the configuration names it.
+        /// The location in the config file.
         position: Position,
         /// What the file is for, such as "CA cert".
         what: &'static str,
@@ -45,18 +45,18 @@ pub enum NetError {
         /// Why it cannot be read.
         source: io::Error,
     },
-    /// AWS's files and environment name no region, or nobody who has keys.
+    /// No AWS region or credentials were found.
     #[error("{position}: {message}")]
     Aws {
-        /// Where the configuration asks for signatures.
+        /// The location of the `sigv4` block.
         position: Position,
         /// What is missing.
         message: String,
     },
-    /// A value that only setting up the client or server finds to be wrong: a certificate, a key, a version.
+    /// A setting, such as a certificate, key or TLS version, turned out to be invalid during setup.
     #[error("{position}: {message}")]
     Setup {
-        /// Where the configuration says it.
+        /// The location in the config file.
         position: Position,
         message: String,
     },

@@ -1,6 +1,6 @@
-//! This machine.
+//! The local host name.
 
-/// What it calls itself.
+/// Returns the kernel's host name, if it has one.
 #[must_use]
 pub fn host_name() -> Option<String> {
     let name = std::fs::read_to_string("/proc/sys/kernel/hostname").ok()?;

@@ -1,4 +1,4 @@
-//! What the other modules use. Not part of the library's API, unless `client` re-exports it.
+//! Items for the other modules. They are not public API unless `client` re-exports them.
 
 pub(crate) use super::client::authority;
 pub use super::client::{ClientOptions, HttpClient, Request, Response, SendError, Streamed};

@@ -1,8 +1,7 @@
-//! Bytes, never alerts: listening sockets (TCP, Unix, systemd's), TLS on both sides, the SMTP dialogue, the checks of a web
-//! configuration file, and the only place that builds an HTTP client from an `http_config`.
+//! Networking: listeners, TLS, SMTP, enforcement of the web config file, and the HTTP client.
 //!
-//! Nothing here knows what it carries. Whatever a peer sends is bounded, whatever a file holds may change while we
-//! run and is read again, and a secret goes into a request and nowhere else.
+//! This module knows nothing about alerts. All input from peers is limited in size, files are
+//! reread because they can change at runtime, and secrets appear only in requests.
 
 mod client;
 mod clock;
@@ -23,7 +22,7 @@ pub(crate) use smtp::mock as smtp_mock;
 mod tls_versions;
 mod web;
 
-// The library's API: a path that released programs use. New programs import from `client`.
+// Released programs import this path. New programs import from `client`.
 pub use crate::model::internal::Endpoint;
 
 #[cfg(feature = "internals")]

@@ -10,9 +10,9 @@ use super::client::TlsClient;
 use super::web::TlsServer;
 use crate::config::ClusterTls;
 
-/// TLS between the members of a cluster: each is a server to those that dial it and a client to those it dials. The
-/// files are looked at for every connection, so renewed certificates are used at once; while a file is missing or
-/// broken the last good ones stay, with an error in the log.
+/// TLS between cluster peers, each of which is both server and client. Files are reread for every
+/// connection, so renewed certificates apply immediately. While a file is missing or invalid, an
+/// error is logged and the last valid config stays in use.
 #[derive(Debug, Clone)]
 pub struct PeerTls(Arc<Inner>);
 
@@ -23,17 +23,17 @@ struct Inner {
 }
 
 impl PeerTls {
-    /// Reads and checks the files of `config`.
+    /// Reads and validates the files in `config`.
     ///
     /// # Errors
     ///
-    /// A file that cannot be read or used; a version, cipher or curve that is not possible.
+    /// A file is unreadable or invalid, or a version, cipher or curve is unsupported.
     pub fn new(config: &ClusterTls) -> Result<Self, NetError> {
         let server = TlsServer::with_protocols(&config.server, &[], "cluster")?;
         Ok(Self(Arc::new(Inner { server, client: TlsClient::new(&config.client)? })))
     }
 
-    /// Makes a connection that a peer opened a TLS connection. It takes as long as the peer does.
+    /// Performs the server handshake on an incoming connection. The caller sets the timeout.
     ///
     /// # Errors
     ///
@@ -42,8 +42,8 @@ impl PeerTls {
         TlsAcceptor::from(self.0.server.current().await).accept(connection).await
     }
 
-    /// Makes a connection that was opened to the peer at `ip` a TLS connection. The configured `server_name`, or
-    /// else the address, must be in the peer's certificate.
+    /// Performs the client handshake with the peer at `ip`. Its certificate must contain
+    /// `server_name`, or `ip` if that is unset.
     ///
     /// # Errors
     ///

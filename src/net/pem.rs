@@ -3,11 +3,11 @@
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
-/// The certificates of a PEM text in its order; other sections are passed over.
+/// Parses all certificates in order, skipping other sections.
 ///
 /// # Errors
 ///
-/// The text is no PEM, or holds no certificate.
+/// The input is not PEM or contains no certificate.
 pub(super) fn certificates(pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, String> {
     let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
     match found {
@@ -17,11 +17,11 @@ pub(super) fn certificates(pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, S
     }
 }
 
-/// The first private key of a PEM text: PKCS #8, PKCS #1 or SEC 1.
+/// Parses the first private key: PKCS #8, PKCS #1 or SEC 1.
 ///
 /// # Errors
 ///
-/// The text is no PEM, or holds no unencrypted private key.
+/// The input is not PEM or contains no unencrypted private key.
 pub(super) fn private_key(pem: &[u8]) -> Result<PrivateKeyDer<'static>, String> {
     PrivateKeyDer::from_pem_slice(pem).map_err(|error| match error {
         rustls::pki_types::pem::Error::NoItemsFound => {

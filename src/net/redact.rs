@@ -1,7 +1,7 @@
-//! The secrets that a request has used, and how they are taken out of what a service answers.
+//! Removes secrets from the text that a service returns.
 //!
-//! A service repeats a secret in its own way: escaped for a URL, for JSON or for HTML, or with the escapes undone. So both
-//! are compared as they are written, and once more without any escapes.
+//! A service may echo a secret with URL, JSON or HTML escapes added or removed. Text and secret are
+//! therefore compared twice: literally, and with all escapes decoded.
 
 use memchr::memmem;
 use url::{Position, Url};
@@ -9,11 +9,12 @@ use url::{Position, Url};
 use super::client::credentials::{self, encode_basic};
 use crate::config::{Authentication, Grant, HeaderValue, HttpClientConfig, ProxyAddress, Secret};
 
-/// The shortest secret that is looked for: what is shorter would hide half of the text.
+/// Shorter secrets are ignored, because they would match too much ordinary text.
 const MIN_SECRET_BYTES: usize = 4;
-/// The shortest piece of a secret URL that is looked for by itself. What is shorter may be a word that the answer needs.
+/// The minimum length of a URL part that is redacted on its own. Shorter parts may be ordinary
+/// words.
 const MIN_TOKEN_BYTES: usize = 8;
-/// So long is no word.
+/// A URL part without digits counts as a token from this length on.
 const MIN_LETTERS_ONLY_TOKEN_BYTES: usize = 20;
 
 #[derive(Debug, Default)]
@@ -27,14 +28,14 @@ impl Redactor {
         self.secrets.push(secret.clone());
     }
 
-    /// Its path, its login and the tokens in it are hidden as well.
+    /// Adds a secret URL. Its path, credentials and tokens are also redacted on their own.
     pub fn add_url(&mut self, url: &Secret) {
         self.add(url);
         self.urls.push(url.clone());
     }
 
-    /// What a client with this configuration adds to its requests, as the files have it now. The tokens that OAuth 2 grants
-    /// are not among it.
+    /// Adds the secrets that a client with this config sends, reading their files. OAuth 2 access
+    /// tokens are not included.
     pub async fn add_config(&mut self, config: &HttpClientConfig) {
         // A file that cannot be read was not sent either, so errors are ignored.
         match &config.authentication {
@@ -77,7 +78,7 @@ impl Redactor {
         self.secrets.extend([password.clone(), encode_basic(user, password.expose())]);
     }
 
-    /// The text with `<redacted>` in place of each secret, or of several that overlap.
+    /// Replaces each secret with `<redacted>`. Overlapping secrets become one marker.
     pub fn redact(&self, text: String) -> String {
         if text.len() < MIN_SECRET_BYTES || self.secrets.is_empty() {
             return text;
@@ -105,13 +106,13 @@ impl Redactor {
     }
 }
 
-/// From where to where the secret stands in the text.
+/// The byte ranges where `secret` occurs in `text`.
 fn match_ranges<'a>(text: &'a [u8], secret: &'a [u8]) -> impl Iterator<Item = (usize, usize)> + 'a {
     let found = (secret.len() >= MIN_SECRET_BYTES).then(|| memmem::find_iter(text, secret));
     found.into_iter().flatten().map(|at| (at, at + secret.len()))
 }
 
-/// What a service may repeat of a URL.
+/// The parts of a URL that a service might echo.
 fn url_secrets(url: &Secret) -> Vec<Secret> {
     let Ok(url) = Url::parse(url.expose()) else { return Vec::new() };
     let target = &url[Position::BeforePath..Position::AfterQuery];
@@ -128,9 +129,10 @@ fn url_secrets(url: &Secret) -> Vec<Secret> {
     parts
 }
 
-/// The password of a URL, or the user if that is all, and both as they are sent.
+/// The URL's password (or its user name if it has no password), and the basic auth encoding of
+/// both.
 fn login_secrets(url: &Url) -> Vec<Secret> {
-    // A login keeps its plus signs.
+    // In credentials, `+` does not mean a space.
     let decoded = |text: &str| -> String {
         let text = text.replace('+', "%2B");
         url::form_urlencoded::parse(text.as_bytes()).map(|(text, _)| text.into_owned()).collect()
@@ -146,11 +148,12 @@ fn login_secrets(url: &Url) -> Vec<Secret> {
     ]
 }
 
-/// A text without its escapes, however often they were applied. A plus sign is a space, as in a query; backslashes are left out.
+/// Text with all escapes decoded, including nested ones. `+` becomes a space, as in a query string,
+/// and backslashes are dropped.
 #[derive(Default)]
 struct Unescaped {
     bytes: Vec<u8>,
-    /// Where each byte came from in the text.
+    /// For each byte, its offset in the original text.
     starts: Vec<usize>,
 }
 
@@ -170,7 +173,7 @@ impl Unescaped {
         plain.without_backslashes()
     }
 
-    /// Each counts as a part of what follows it.
+    /// Drops backslashes. Each counts as part of the following byte, so it is redacted with it.
     fn without_backslashes(self) -> Self {
         let mut plain = Self::default();
         let mut first = None;
@@ -191,7 +194,7 @@ impl Unescaped {
     }
 }
 
-/// The escape that a text ends with: how long it is, and what it stands for.
+/// If `text` ends with an escape sequence, returns its length and decoded bytes.
 fn last_escape(text: &[u8]) -> Option<(usize, Vec<u8>)> {
     let number =
         |digits: &[u8], radix| u32::from_str_radix(str::from_utf8(digits).ok()?, radix).ok();
@@ -280,7 +283,7 @@ mod tests {
     }
 
     proptest! {
-        /// Also where its neighbours make an escape of its beginning or its end.
+        /// This holds even if adjacent text forms an escape with the start or end of the secret.
         #[test]
         fn a_literal_secret_is_always_redacted(
             before in r"[%&#;\\u4 é]{0,6}",

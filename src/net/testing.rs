@@ -1,4 +1,4 @@
-//! Real peers on loopback for tests: an HTTP server that records what it is asked, and a certificate authority.
+//! Test helpers: a mock HTTP server on loopback that records requests, and a certificate authority.
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -21,7 +21,7 @@ mod authority;
 
 pub(crate) use authority::{Authority, Pair, self_signed};
 
-/// A request as the server saw it.
+/// A request that the server received.
 #[derive(Debug, Clone)]
 pub(crate) struct Seen {
     pub(crate) method: Method,
@@ -37,12 +37,12 @@ impl Seen {
     }
 }
 
-/// Status, headers and body of an answer.
+/// The status, headers and body of a response.
 pub(crate) type Answer = (u16, Vec<(&'static str, String)>, String);
 
 type Handler = dyn Fn(&Seen) -> Answer + Send + Sync;
 
-/// An HTTP server on loopback; it ends when it is dropped.
+/// An HTTP server on loopback that stops when dropped.
 pub(crate) struct Server {
     pub(crate) address: SocketAddr,
     seen: Arc<Mutex<Vec<Seen>>>,
@@ -144,8 +144,8 @@ pub(crate) fn ok(body: &str) -> Answer {
     (200, Vec::new(), body.to_owned())
 }
 
-/// An address of loopback at which nobody listens, and nobody will while this lives: an address that is merely free may be
-/// another test's a moment later.
+/// A loopback port that refuses connections. It stays bound, so that no other test can listen on
+/// it.
 pub(crate) struct Nobody(tokio::net::TcpSocket);
 
 impl Nobody {
@@ -165,7 +165,7 @@ pub(crate) async fn listener(address: &str) -> Listener {
     Listener::bind(&address, &SocketOptions::default(), &ConnectionLimit::new(64)).await.unwrap()
 }
 
-/// A server's TLS with this certificate and every default.
+/// A default server TLS config with this certificate.
 pub(crate) fn server_tls(pair: &Pair) -> ServerTls {
     ServerTls {
         cert: Source::Inline(pair.cert.clone()),

@@ -1,20 +1,19 @@
-//! The versions of TLS that rustls speaks.
+//! Maps configured TLS versions to those that rustls supports.
 
 use rustls::SupportedProtocolVersion;
 use rustls::version::{TLS12, TLS13};
 
 use crate::config::TlsVersion;
 
-/// Why a range of versions cannot be served.
+/// Why a version range is unusable.
 pub(super) enum VersionError {
-    /// A bound at TLS 1.0 or 1.1: the key and the value as configured.
+    /// TLS 1.0 or 1.1 was configured. Holds the config key and its value.
     TooOld(&'static str, &'static str),
-    /// The maximum is below the minimum.
     MaxBelowMin,
 }
 
-/// The versions from `min` to `max`; TLS 1.2 and 1.3 where they are not given. rustls has no TLS 1.0 and 1.1, so
-/// a bound there is refused: what a peer of that age offers could not be taken.
+/// The versions from `min` to `max`, by default TLS 1.2 and 1.3. rustls does not support TLS 1.0 or
+/// 1.1, so configuring either is an error.
 pub(super) fn range(
     min: Option<TlsVersion>,
     max: Option<TlsVersion>,

@@ -5,11 +5,10 @@ use std::time::Duration;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
-/// A value that a server hands out for a while: kept until shortly before it ends, and fetched by one request at a
-/// time however many wait for it.
+/// Caches a token until it expires. Concurrent callers share one fetch.
 #[derive(Debug)]
 pub(super) struct TokenCache<T> {
-    /// The value, and when it must no longer be used. Held for a look only.
+    /// The value and its expiry. Never held across an await.
     value: Mutex<Option<(T, Option<Instant>)>>,
     fetch_lock: Semaphore,
 }
@@ -19,8 +18,9 @@ impl<T: Clone> TokenCache<T> {
         Self { value: Mutex::new(None), fetch_lock: Semaphore::new(1) }
     }
 
-    /// The kept value if `usable` says so, else a new one. `fetch` returns the value and how long it may be used
-    /// from now (`None`: for ever). Who is cancelled while fetching leaves the turn to the next.
+    /// Returns the cached value if it is unexpired and `usable`; otherwise awaits `fetch`, which
+    /// returns the value and its lifetime (`None` for unlimited). If a caller is cancelled while
+    /// fetching, the next waiter fetches.
     pub(super) async fn get<E>(
         &self,
         usable: impl Fn(&T) -> bool,
@@ -29,7 +29,7 @@ impl<T: Clone> TokenCache<T> {
         if let Some(value) = self.cached(&usable) {
             return Ok(value);
         }
-        // An error would mean that the semaphore was closed, which nothing does; going on is then harmless.
+        // The semaphore is never closed, so this cannot fail.
         let _permit = self.fetch_lock.acquire().await;
         if let Some(value) = self.cached(&usable) {
             return Ok(value);
@@ -40,7 +40,7 @@ impl<T: Clone> TokenCache<T> {
         Ok(value)
     }
 
-    /// Forgets the kept value if `refused` says that it is the one a server refused.
+    /// Drops the cached value if `is_rejected` returns true for it.
     pub(super) fn forget(&self, is_rejected: impl Fn(&T) -> bool) {
         let mut value = self.value.lock().unwrap_or_else(PoisonError::into_inner);
         if value.as_ref().is_some_and(|(value, _)| is_rejected(value)) {

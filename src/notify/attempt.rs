@@ -1,5 +1,5 @@
-//! One attempt to bring one notification to one integration: what it is about, its texts as they are rendered, and
-//! the secrets that must not leave it.
+//! One attempt to send a notification: its template data, its template errors and the secrets to
+//! redact.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,13 +17,12 @@ use crate::model::{Notification, Timestamp};
 use crate::net::Redactor;
 use crate::template::{Data, Environment};
 
-/// How many characters of an error are shown.
 const MAX_ERROR_CHARS: usize = 1024;
 
-/// When the attempts of a notification must be over.
+/// Converts the notification's deadline to an `Instant`.
 pub(super) fn deadline(notification: &Notification, context: &Context) -> Instant {
     let left = notification.deadline.since((context.clock)());
-    // A deadline that `Instant` cannot hold is far away.
+    // Capped so that a distant deadline cannot overflow `Instant`.
     Instant::now() + left.min(Duration::from_hours(24 * 365))
 }
 
@@ -38,7 +37,7 @@ pub struct Attempt {
 }
 
 impl Attempt {
-    /// Prepares an attempt that shows at most `most` alerts (0: all) and ends by `deadline`.
+    /// Prepares an attempt that includes at most `max_alerts` alerts (0 for all).
     pub(super) fn new(
         notification: Notification,
         max_alerts: usize,
@@ -61,22 +60,22 @@ impl Attempt {
         &self.notification
     }
 
-    /// What templates see of it.
+    /// The data passed to templates.
     pub(super) fn data(&self) -> &Arc<Data> {
         &self.data
     }
 
-    /// How many alerts the message leaves out (`max_alerts`).
+    /// The number of alerts omitted from the message.
     pub(super) fn truncated_alerts(&self) -> usize {
         self.notification.alerts.len().saturating_sub(self.data.alerts.len())
     }
 
-    /// Whether any of the alerts shown fires.
+    /// Returns true if any included alert is firing.
     pub(super) fn is_firing(&self) -> bool {
         self.data.status.as_ref() == b"firing"
     }
 
-    /// The group's key, hashed: see [`key_hash`].
+    /// The hash of the group key. See [`key_hash`].
     pub(super) fn key_hash(&self) -> String {
         key_hash(&self.notification.group_key)
     }
@@ -86,17 +85,15 @@ impl Attempt {
         Timestamp::from_unix(self.environment.now.unix(), self.environment.now.nanosecond())
     }
 
-    /// What templates learn of the outside.
+    /// The time, time zone and limits for templates.
     pub(super) fn environment(&self) -> &Environment {
         &self.environment
     }
 
-    /// When the attempt must be over.
     pub(super) fn deadline(&self) -> Instant {
         self.deadline
     }
 
-    /// How much time is left.
     pub(super) fn time_left(&self) -> Duration {
         self.deadline.saturating_duration_since(Instant::now())
     }
@@ -106,12 +103,12 @@ impl Attempt {
         &self.template_errors
     }
 
-    /// Renders a text that the message can do without: empty if its template fails.
+    /// Renders an optional field. Returns an empty string if the template fails.
     pub(super) fn render(&mut self, field: &Field) -> String {
         self.try_render(field).unwrap_or_default()
     }
 
-    /// Renders a text; `None`, and the fault is noted, if its template fails.
+    /// Renders a field. If the template fails, records the error and returns `None`.
     pub(super) fn try_render(&mut self, field: &Field) -> Option<String> {
         let error = match field.render(&self.data, &self.environment) {
             Ok(text) => return Some(text),
@@ -121,14 +118,14 @@ impl Attempt {
         None
     }
 
-    /// Renders a title: if its template fails, how many alerts fire and by what they are grouped.
+    /// Renders a title. If the template fails, returns the firing count and the group labels.
     pub(super) fn render_title(&mut self, field: &Field) -> String {
         let text = self.try_render(field);
         text.unwrap_or_else(|| self.escape_for(field, plain::headline(&self.data)))
     }
 
-    /// Renders the text that carries the message, to be called after all others: if its template fails, the alerts
-    /// in plain words, and what failed. If only another failed, a line below says so.
+    /// Renders the message body. If its template fails, returns the plain-text message. Errors of
+    /// other fields are appended, so call this after rendering them.
     pub(super) fn render_message(&mut self, field: &Field) -> String {
         let text = self.try_render(field);
         if self.template_errors.is_empty() {
@@ -143,17 +140,19 @@ impl Attempt {
         }
     }
 
-    /// The alerts in plain words, and which templates failed.
+    /// A plain-text list of the alerts and the template errors.
     pub(super) fn plain_message(&self) -> String {
         plain::message(&self.data, &self.template_errors)
     }
 
-    /// Notes that the template of a secret at `key` failed; `error` holds no part of it.
+    /// Records that the template of the secret at `key` failed. `error` must not contain the
+    /// secret.
     pub(super) fn record_template_error(&mut self, key: &str, error: String) {
         self.template_errors.push(TemplateError { field: Arc::from(key), error });
     }
 
-    /// Renders a text without which there is nothing to send, such as a room.
+    /// Renders a field that the request cannot do without, such as a channel. A template error is a
+    /// permanent failure.
     pub(super) fn render_required(&self, field: &Field) -> Result<String, Failure> {
         let error = match field.render(&self.data, &self.environment) {
             Ok(text) => return Ok(text),
@@ -162,38 +161,38 @@ impl Attempt {
         Err(Failure::permanent(format!("{}: {error}", field.key)))
     }
 
-    /// Reveals a secret for a request, and keeps it out of whatever this attempt says from now on.
+    /// Resolves a secret and registers it for redaction.
     pub(super) async fn secret(&mut self, field: &SecretField) -> Result<Secret, Failure> {
         let secret = field.reveal(&self.data, &self.environment).await?;
         self.add_secret(&secret);
         Ok(secret)
     }
 
-    /// Reveals a URL that is a secret; its path alone is kept out as well.
+    /// Resolves a secret URL and registers it and its parts for redaction.
     pub(super) async fn secret_url(&mut self, field: &SecretField) -> Result<Secret, Failure> {
         let secret = field.reveal(&self.data, &self.environment).await?;
         self.redactor.add_url(&secret);
         Ok(secret)
     }
 
-    /// Keeps a text out of whatever this attempt says from now on.
+    /// Registers a secret for redaction.
     pub(super) fn add_secret(&mut self, secret: &Secret) {
         self.redactor.add(secret);
     }
 
-    /// The same for what the HTTP client adds to its requests.
+    /// Registers the secrets of an `http_config` for redaction.
     pub(super) async fn add_client_secrets(&mut self, config: Option<&HttpClientConfig>) {
         if let Some(config) = config {
             self.redactor.add_config(config).await;
         }
     }
 
-    /// A text for people, without secrets.
+    /// Removes the registered secrets from `text`.
     pub(super) fn redact(&self, text: String) -> String {
         self.redactor.redact(text)
     }
 
-    /// An error for people: without secrets, and only then cut, so that no half of one is left.
+    /// Redacts an error and then truncates it. The other order could leave part of a secret.
     pub(super) fn error_text(&self, error: String) -> String {
         truncate::chars(&self.redact(error), MAX_ERROR_CHARS)
     }

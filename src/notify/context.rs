@@ -1,4 +1,4 @@
-//! What all integrations of a configuration share.
+//! Settings shared by all integrations.
 
 use std::fmt;
 use std::sync::Arc;
@@ -6,23 +6,23 @@ use std::sync::Arc;
 use crate::model::Timestamp;
 use crate::template::{Environment, TemplateSet, Time, Zone};
 
-/// What all integrations of a configuration share.
+/// Settings shared by all integrations of one config.
 #[derive(Clone)]
 pub struct Context {
-    /// The default templates with those of the configuration's files over them.
+    /// The default templates, overridden by the config's template files.
     pub templates: TemplateSet,
-    /// `--web.external-url`, without a slash at its end.
+    /// `--web.external-url`, without a trailing slash.
     pub external_url: Arc<str>,
-    /// What templates call `Local`; the dates of mails are in it too.
+    /// The time zone for `Local` in templates and for email dates.
     pub zone: Zone,
-    /// The wall clock, for templates, dates of mails, and the time that is left until a deadline.
+    /// The wall clock, for templates, email dates and deadlines.
     pub clock: fn() -> Timestamp,
-    /// Whether `exec` may run programs: `--notify.allow-exec`. If not, its notifications fail.
+    /// `--notify.allow-exec`. If false, `exec` notifications fail.
     pub may_execute: bool,
 }
 
 impl Context {
-    /// What a template learns of the outside now.
+    /// The template environment at the current time.
     pub(super) fn environment(&self) -> Environment {
         Environment::new(template_time((self.clock)()), self.zone.clone())
     }
@@ -34,7 +34,7 @@ impl fmt::Debug for Context {
     }
 }
 
-/// A moment as templates show it, in UTC.
+/// Converts a timestamp to a template time in UTC.
 pub(super) fn template_time(moment: Timestamp) -> Time {
     Time::new(moment.unix_seconds(), moment.subsec_nanos(), Zone::Utc)
 }

@@ -1,4 +1,4 @@
-//! What templates see of a notification.
+//! Builds the template data of a notification.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,15 +10,17 @@ use super::context::{Context, template_time};
 use crate::model::{Alert, LONGEST_ESCAPE, LabelSet, Notification, Timestamp, escaped_len};
 use crate::template::{self, Data, Environment, Kv, Text};
 
-/// How notifications call the reason while route labels are rendered: they have to be the same whatever it is.
+/// The notification reason that route label templates see. It is fixed so that the labels do not
+/// depend on it.
 const ROUTE_LABEL_REASON: &str = "unknown";
 
-/// What the alerts of a notification may take as JSON, in bytes: 50,000 of the usual size. No service takes as much.
+/// The limit on the JSON size of a notification's alerts: about 50,000 typical alerts, more than
+/// any service accepts.
 const MAX_JSON_BYTES: usize = 64 << 20;
-/// What one takes there beside its texts.
+/// The JSON size of an alert without its labels, annotations and URL.
 const ALERT_OVERHEAD_BYTES: usize = 250;
 
-/// The data of a notification with the first `most` of its alerts (0: all).
+/// Builds the template data with the first `max_alerts` alerts (0 for all).
 pub(super) fn data(
     notification: &Notification,
     max_alerts: usize,
@@ -47,8 +49,8 @@ pub(super) fn data(
     ))
 }
 
-/// The alerts in their order. Where all are too much, those that fire and are short: whoever writes long texts keeps nobody else
-/// out.
+/// Returns the alerts that fit in [`MAX_JSON_BYTES`], in their original order. Firing and small
+/// alerts take priority, so that a few huge ones cannot crowd out the rest.
 fn alerts_within_limit(notification: &Notification) -> Vec<&Alert> {
     let alerts = notification.alerts.iter().map(Arc::as_ref);
     if alerts
@@ -90,20 +92,20 @@ fn alerts_within_limit(notification: &Notification) -> Vec<&Alert> {
     ranked.into_iter().map(|(.., index)| &*notification.alerts[index]).collect()
 }
 
-/// The route of a group, as far as its labels need it.
+/// The inputs for rendering a group's route labels.
 #[derive(Debug, Clone, Copy)]
 pub struct GroupRoute<'a> {
-    /// The route's id, for the log.
+    /// The route's ID, for logs.
     pub id: &'a str,
-    /// Its labels as configured: templates.
+    /// The route's label templates.
     pub labels: &'a BTreeMap<SmolStr, String>,
-    /// The name of its receiver.
+    /// The receiver's name.
     pub receiver: &'a str,
     /// The labels that the group's alerts share.
     pub group_labels: &'a LabelSet,
 }
 
-/// The route's labels, rendered for the group. One that cannot be rendered is left out.
+/// Renders the route labels. A label whose template fails is omitted.
 fn route_labels(
     route: &GroupRoute<'_>,
     alerts: impl Iterator<Item = template::Alert>,
@@ -144,7 +146,7 @@ fn route_labels(
         .collect()
 }
 
-/// The labels of a group's route as a notification of these alerts would have them now.
+/// Renders a group's route labels as a notification of `alerts` would show them.
 #[must_use]
 pub fn rendered_route_labels<'a>(
     route: &GroupRoute<'_>,
@@ -179,13 +181,13 @@ fn template_alert(alert: &Alert, resolved: bool, ends_at: Timestamp) -> template
     }
 }
 
-/// The lower-case hexadecimal SHA-256 of a group's key: by it services tell which notifications are about one
-/// incident.
+/// The SHA-256 of a group key in lower-case hex. Services use it to deduplicate notifications of
+/// one incident.
 pub fn key_hash(group_key: &str) -> String {
     hex(digest::digest(&digest::SHA256, group_key.as_bytes()).as_ref())
 }
 
-/// Bytes in lower-case hexadecimal.
+/// Encodes bytes as lower-case hex.
 pub(super) fn hex(bytes: &[u8]) -> String {
     const DIGITS: &[u8; 16] = b"0123456789abcdef";
     let digits = bytes.iter().flat_map(|byte| [byte >> 4, byte & 0xf]);

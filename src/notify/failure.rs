@@ -1,4 +1,4 @@
-//! How an attempt failed: whether it may succeed later, and what the metrics call it.
+//! Failed attempts and the classification of HTTP statuses.
 
 use std::time::Duration;
 
@@ -9,21 +9,21 @@ use crate::net::Response;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Failure {
-    /// Whether it is worth another attempt.
+    /// Whether the attempt should be retried.
     pub retry: bool,
-    /// The kind, for the metrics.
+    /// The `reason` label in metrics.
     pub reason: FailureReason,
-    /// Whether the service may have got the message all the same: it was sent, and the answer never came.
+    /// Whether the service may have received the message: it was sent, but no response arrived.
     pub unconfirmed: bool,
-    /// What went wrong, for people, with all that the service said: `Attempt::error_text`
-    /// takes the secrets out and cuts it before anybody sees it.
+    /// The error message, which may quote the response. `Attempt::error_text` redacts and truncates
+    /// it before it is shown.
     pub error: String,
     /// How long the service asks to wait (`Retry-After`).
     pub after: Option<Duration>,
 }
 
 impl Failure {
-    /// A failure that another attempt may mend, such as a refused connection.
+    /// A failure that a retry may fix, such as a refused connection.
     pub(super) fn retryable(error: impl Into<String>) -> Self {
         Self {
             retry: true,
@@ -34,22 +34,21 @@ impl Failure {
         }
     }
 
-    /// A failure that stays one until the configuration changes.
+    /// A failure that persists until the config changes.
     pub(super) fn permanent(error: impl Into<String>) -> Self {
         Self { retry: false, ..Self::retryable(error) }
     }
 
-    /// The failure under another reason.
     pub(super) fn with_reason(self, reason: FailureReason) -> Self {
         Self { reason, ..self }
     }
 
-    /// The failure of a request that the service may have got all the same.
+    /// Marks the failure as one where the service may have received the message.
     pub(super) fn unconfirmed(self) -> Self {
         Self { unconfirmed: true, ..self }
     }
 
-    /// The failure with `prefix` before its text.
+    /// Prepends `prefix` to the error message.
     pub(super) fn prefixed(self, prefix: &str) -> Self {
         Self { error: format!("{prefix}{}", self.error), ..self }
     }
@@ -66,24 +65,25 @@ impl From<Failure> for DeliveryOutcome {
     }
 }
 
-/// How an integration judges the status of an answer. 2xx is success; 429 and 5xx are tried again everywhere.
+/// How an integration classifies HTTP statuses. 2xx is always success; 429 and 5xx are always
+/// retried.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct StatusPolicy {
-    /// Other codes that are tried again.
+    /// Additional statuses to retry.
     pub(super) retried: &'static [u16],
-    /// What of an answer stands in the error.
+    /// Extracts the error details from a response.
     pub(super) details: fn(&Response) -> String,
 }
 
 impl Default for StatusPolicy {
-    /// Nothing else is tried again; the error holds the whole body.
+    /// Retries no additional status and quotes the whole body.
     fn default() -> Self {
         Self { retried: &[], details: body_text }
     }
 }
 
 impl StatusPolicy {
-    /// Judges an answer.
+    /// Returns a failure unless the status is 2xx.
     pub(super) fn check(&self, response: &Response) -> Result<(), Failure> {
         if response.status.is_success() {
             return Ok(());
@@ -97,7 +97,7 @@ impl StatusPolicy {
         }
         let retry =
             code == 429 || response.status.is_server_error() || self.retried.contains(&code);
-        // The proxy that answered has passed the request on.
+        // On 504, the proxy has already forwarded the request.
         let unconfirmed = response.status == StatusCode::GATEWAY_TIMEOUT;
         Err(Failure {
             retry,
@@ -113,7 +113,7 @@ pub(super) fn body_text(response: &Response) -> String {
     String::from_utf8_lossy(&response.body).into_owned()
 }
 
-/// What the metrics call a failure with this status.
+/// The `reason` metric label for a status.
 pub(super) fn failure_reason(status: StatusCode) -> FailureReason {
     match status.as_u16() {
         401 | 403 => FailureReason::AuthError,

@@ -1,4 +1,4 @@
-//! The texts of a configuration that are templates.
+//! Config fields that are templates or secrets.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -8,23 +8,23 @@ use super::failure::Failure;
 use crate::config::{Secret, SecretUrl, Source};
 use crate::template::{Data, Environment, Error, Template, TemplateSet};
 
-/// A template that failed on a notification.
+/// A template that failed to parse or render.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TemplateError {
-    /// The key in the integration's configuration.
+    /// The config key of the template.
     pub field: Arc<str>,
-    /// What the template engine says.
+    /// The template engine's error message.
     pub error: String,
 }
 
-/// A text of an integration, parsed once and rendered for each notification. Cheap to clone.
+/// A templated config field, parsed once and rendered for each notification. Cheap to clone.
 #[derive(Clone)]
 pub(super) struct Field {
     /// The key in the file, such as `title` or `fields[1].value`.
     pub(super) key: Arc<str>,
     /// Whether it is rendered with HTML escaping.
     pub(super) is_html: bool,
-    /// Whether nothing of it may show, so that of an error only the place is said.
+    /// If set, errors show only a position and none of the source.
     is_secret: bool,
     body: Body,
 }
@@ -40,10 +40,10 @@ impl fmt::Debug for Field {
 
 #[derive(Debug, Clone)]
 enum Body {
-    /// No template at all.
+    /// Plain text without template actions.
     Literal(Arc<str>),
     Template(Template),
-    /// Not a template; the error shows at load and at every use.
+    /// The template failed to parse. The error is reported at load and on every use.
     Broken(Error),
 }
 
@@ -57,7 +57,7 @@ impl Field {
         Self { key: Arc::from(key), is_html: false, is_secret: false, body }
     }
 
-    /// A text that is no template.
+    /// A field that is never treated as a template.
     pub(super) fn literal(key: &str, text: &str) -> Self {
         Self {
             key: Arc::from(key),
@@ -76,7 +76,7 @@ impl Field {
         Self { key: Arc::from(key), is_html: true, is_secret: false, body }
     }
 
-    /// Whether the text is empty, whatever the notification.
+    /// Returns true if the configured value is empty.
     pub(super) fn is_empty(&self) -> bool {
         matches!(&self.body, Body::Literal(text) if text.is_empty())
     }
@@ -93,7 +93,7 @@ impl Field {
         }
     }
 
-    /// Why the text is not a template, or which template is missing that it calls.
+    /// Returns the parse error, or the error for a call to an undefined template.
     pub(super) fn broken(&self) -> Option<Error> {
         match &self.body {
             Body::Broken(error) => Some(error.clone()),
@@ -102,7 +102,7 @@ impl Field {
         }
     }
 
-    /// An error of this text, as it may be shown.
+    /// Formats an error of this field, omitting the source if it is secret.
     pub(super) fn shown(&self, error: &Error) -> String {
         if self.is_secret { without_content(error) } else { error.to_string() }
     }
@@ -114,24 +114,24 @@ impl Body {
     }
 }
 
-/// A secret: the text itself, or a file that is read for each notification, white space at both ends cut off.
+/// A secret given inline, or in a file that is read and trimmed for each attempt.
 #[derive(Clone)]
 pub(super) enum SecretField {
-    /// From the configuration, and always the same.
+    /// An inline value.
     Fixed { key: Arc<str>, secret: Secret },
-    /// A template of the configuration.
+    /// An inline template.
     Template(Field),
     File {
         /// The key in the configuration, such as `url_file`.
         key: Arc<str>,
         path: PathBuf,
-        /// Renders the content where it is a template.
+        /// Set if the file's content is a template.
         templates: Option<TemplateSet>,
     },
 }
 
 impl SecretField {
-    /// A secret that is taken as it is.
+    /// A secret that is not a template.
     pub(super) fn literal(key: &str, source: &Source<Secret>) -> Self {
         match source {
             Source::Inline(secret) => Self::Fixed { key: key.into(), secret: secret.clone() },
@@ -143,7 +143,7 @@ impl SecretField {
         }
     }
 
-    /// A URL that is a secret and is taken as it is.
+    /// A secret URL that is not a template.
     pub(super) fn url(key: &str, source: &Source<SecretUrl>) -> Self {
         match source {
             Source::Inline(url) => Self::literal(key, &Source::Inline(Secret::new(url.expose()))),
@@ -166,7 +166,7 @@ impl SecretField {
         }
     }
 
-    /// The secret for one notification. What a failure says holds no part of it: of a template's error only the place.
+    /// Resolves the secret for one notification. Errors never contain any part of it.
     pub(super) async fn reveal(
         &self,
         data: &Arc<Data>,
@@ -208,12 +208,12 @@ impl fmt::Debug for SecretField {
     }
 }
 
-/// Whether there is anything to render in a text.
+/// Returns true if `text` contains a template action.
 pub(super) fn is_template(text: &str) -> bool {
     text.contains("{{")
 }
 
-/// A template's error without any of its source.
+/// Describes a template error without quoting the template.
 pub(super) fn without_content(error: &Error) -> String {
     match error {
         Error::Parse { line, .. } => format!("line {line} is not a template"),

@@ -1,4 +1,5 @@
-//! One integration of one receiver, built from its configuration.
+//! One integration of a receiver: builds its notifier and runs attempts with a deadline, metrics
+//! and redaction.
 
 use std::sync::Arc;
 
@@ -34,8 +35,8 @@ pub struct Integration {
 }
 
 impl Integration {
-    /// Builds an integration of the receiver `receiver`. One that cannot work does not fail the others: [`Self::broken`]
-    /// says why its notifications will fail. Neither does a text that is not a template ([`Self::broken_templates`]).
+    /// Builds an integration of `receiver`. An unusable config or an invalid template does not fail
+    /// the load; see [`Self::broken`] and [`Self::broken_templates`].
     pub fn new(
         receiver: &str,
         config: &IntegrationConfig,
@@ -59,7 +60,7 @@ impl Integration {
         Ok(Self { broken: Some(reason), ..built })
     }
 
-    /// Builds an integration with a notifier made by a test.
+    /// Builds an integration around a test's own notifier.
     #[cfg(test)]
     pub(super) fn with_notifier(
         receiver: &str,
@@ -89,44 +90,45 @@ impl Integration {
         }
     }
 
-    /// Which integration it is.
+    /// The receiver, kind and index.
     #[must_use]
     pub fn id(&self) -> &IntegrationId {
         &self.id
     }
 
-    /// Whether it wants resolved alerts.
+    /// Whether it notifies about resolved alerts.
     #[must_use]
     pub fn send_resolved(&self) -> bool {
         self.config.send_resolved
     }
 
-    /// Where it stands in the configuration.
+    /// The location in the config file.
     #[must_use]
     pub fn position(&self) -> &Position {
         &self.config.position
     }
 
-    /// Whether it notifies the same service in the same way.
+    /// Returns true if both send the same requests to the same service.
     pub(super) fn has_same_settings(&self, other: &Self) -> bool {
         (&self.config.http_config, &self.config.settings)
             == (&other.config.http_config, &other.config.settings)
     }
 
-    /// Why it can never notify anybody.
+    /// If the integration can never deliver, returns the reason.
     #[must_use]
     pub fn broken(&self) -> Option<&str> {
         self.broken.as_deref()
     }
 
-    /// The texts that are no templates: a notification says so in place of them.
+    /// The fields whose templates do not parse or call an undefined template.
     #[must_use]
     pub fn broken_templates(&self) -> Vec<TemplateError> {
         let broken = self.fields.iter().filter_map(|field| Some((field, field.broken()?)));
         broken.map(|(field, error)| template_error(field, &error)).collect()
     }
 
-    /// The texts whose templates fail on any [`Sample`], those that are none included; each once.
+    /// The fields whose templates fail on any [`Sample`], including broken ones. Each is listed
+    /// once.
     #[must_use]
     pub fn failing_templates(&self) -> Vec<TemplateError> {
         let environment = self.context.environment();
@@ -143,7 +145,7 @@ impl Integration {
         self.fields.iter().filter_map(fails).collect()
     }
 
-    /// Makes one attempt. It always ends by the notification's deadline, and what it says holds no secret.
+    /// Makes one attempt. It ends by the notification's deadline, and its result is redacted.
     pub async fn attempt(
         &self,
         notification: Notification,
@@ -152,7 +154,7 @@ impl Integration {
         let deadline = attempt::deadline(&notification, &self.context);
         let max_alerts = self.notifier.max_alerts();
         let mut attempt = Attempt::new(notification, max_alerts, deadline, &self.context);
-        // Before, for what is sent now; and after, for files that are written anew meanwhile.
+        // Secret files can rotate during the attempt, so they are read both before and after it.
         attempt.add_client_secrets(self.config.http_config.as_ref()).await;
         let timer = metrics.latency(&self.id).start_timer();
         let notified =
@@ -173,7 +175,7 @@ impl Integration {
         }
     }
 
-    /// [`Self::attempt`] for the engine.
+    /// Calls [`Self::attempt`] and converts the result for the engine.
     pub async fn notify(
         &self,
         notification: Notification,
@@ -210,7 +212,7 @@ fn template_error(field: &Field, error: &crate::template::Error) -> TemplateErro
     TemplateError { field: Arc::clone(&field.key), error: field.shown(error) }
 }
 
-/// In place of a notifier that cannot be built.
+/// Stands in for a notifier that could not be built, and fails every attempt.
 #[derive(Debug)]
 struct BrokenNotifier(Arc<str>);
 
@@ -223,7 +225,7 @@ impl Notifier for BrokenNotifier {
     }
 }
 
-/// Builds the integrations of a receiver, in the order of the configuration.
+/// Builds a receiver's integrations in config order.
 pub fn build_receiver_integrations(
     receiver: &ReceiverConfig,
     context: &Arc<Context>,

@@ -1,11 +1,11 @@
-//! The metrics of attempts that are measured where they run; the engine counts the rest.
+//! Metrics measured during attempts. The engine keeps the other notification counters.
 
 use prometheus::{Histogram, HistogramOpts, HistogramVec, IntCounterVec, Opts, Registry};
 
 use super::integrations::KINDS;
 use crate::model::IntegrationId;
 
-/// What tells the series of notifications apart.
+/// The labels on notification metrics.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum SeriesLabels {
     #[default]
@@ -15,14 +15,14 @@ pub enum SeriesLabels {
 }
 
 impl SeriesLabels {
-    /// The names of the labels, with `more` after them.
+    /// The label names, followed by `more`.
     #[must_use]
     pub fn names(self, more: &[&'static str]) -> Vec<&'static str> {
         let receiver = (self == Self::IntegrationAndReceiver).then_some("receiver_name");
         std::iter::once("integration").chain(receiver).chain(more.iter().copied()).collect()
     }
 
-    /// Their values for an integration.
+    /// The label values for an integration.
     #[must_use]
     pub fn values(self, id: &IntegrationId) -> Vec<&str> {
         let receiver = (self == Self::IntegrationAndReceiver).then_some(&*id.receiver);
@@ -38,11 +38,11 @@ pub struct Metrics {
 }
 
 impl Metrics {
-    /// Makes the instruments.
+    /// Creates the metrics without registering them.
     ///
     /// # Errors
     ///
-    /// One of the names is not valid.
+    /// A metric name is invalid.
     pub fn new(labels: SeriesLabels) -> Result<Self, prometheus::Error> {
         let latency = HistogramOpts::new(
             "alertmanager_notification_latency_seconds",
@@ -62,11 +62,11 @@ impl Metrics {
         Ok(Self { labels, latency, template_failures })
     }
 
-    /// Instruments that the metrics page shows.
+    /// Creates and registers the metrics.
     ///
     /// # Errors
     ///
-    /// One of the names is taken already.
+    /// A metric name is already registered.
     pub fn registered(
         registry: &Registry,
         labels: SeriesLabels,
@@ -77,7 +77,8 @@ impl Metrics {
         Ok(metrics)
     }
 
-    /// Shows a series for each kind of integration, as Alertmanager does: whoever only forwards has none.
+    /// Creates a zero series for each kind, as Alertmanager does. Not called if tocsin only
+    /// forwards.
     pub(super) fn show(&self) {
         for kind in KINDS {
             if self.labels == SeriesLabels::Integration {

@@ -1,20 +1,19 @@
-//! How people are notified: one file for each kind of integration, and what they share. `docs/notify.md` says how one is
-//! added and tested.
+//! Sends notifications to receivers. Each service has a module in `integrations`.
 //!
-//! The engine decides when whom to notify and asks the [`Runner`] for one attempt at a time; when an attempt failed,
-//! the engine decides whether and when there is another. An [`Integration`] is built once for each configuration. For
-//! an attempt it makes the data that templates see, and hands it to its `Notifier`, which renders the texts, sends
-//! the request and judges the answer.
+//! The engine decides when to notify and when to retry, and asks the [`Runner`] for one attempt at
+//! a time. An [`Integration`] is built once per config. For each attempt it builds the template
+//! data and calls its `Notifier`, which renders the message, sends it and checks the response.
 //!
-//! What holds for all of them:
+//! For every integration:
 //!
-//! - No attempt waits for another, but for open files: a quarter of them is for notifications.
+//! - A slow service does not block others. Notifications share a quarter of the file descriptor
+//!   limit.
 //! - An attempt ends by its notification's deadline.
-//! - A template that fails loses no page: the message goes out in plain words and says what failed. Only where
-//!   there is no knowing where to send it, the attempt fails for good.
-//! - What a failure says holds no secret: URLs are not repeated, and secrets that an attempt used are taken out of
-//!   whatever a service answers.
-//! - An answer is read up to 64 KiB more than four times the request, and an error repeats at most 1,024 characters of it.
+//! - If a template fails, a plain-text message goes out with the error. The attempt fails only if
+//!   the destination or a credential cannot be rendered.
+//! - Errors contain no secrets: URLs are omitted and responses are redacted.
+//! - A response is read up to 64 KiB plus four times the request size. An error is truncated to
+//!   1,024 characters.
 
 mod attempt;
 mod context;

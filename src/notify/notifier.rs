@@ -18,15 +18,15 @@ use crate::config::{HttpClientConfig, Position, Secret, SecretUrl, ServiceUrl, S
 use crate::model::ReceiverData;
 use crate::net::{ClientOptions, HttpClient, NetError, Response};
 
-/// What a trait's async method gives back.
+/// The return type of async methods on trait objects.
 pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
-/// Writes and sends the message of one integration.
+/// Renders and sends the messages of one integration.
 pub trait Notifier: fmt::Debug + Send + Sync {
-    /// Makes one attempt. It is cut off at `Attempt::deadline`.
+    /// Makes one attempt. The future is dropped at `Attempt::deadline`.
     fn notify<'a>(&'a self, attempt: &'a mut Attempt) -> BoxFuture<'a, Result<Delivered, Failure>>;
 
-    /// How many alerts a message shows; 0 for all. The others are not part of its data.
+    /// The maximum number of alerts in a message, or 0 for all. Templates do not see the rest.
     fn max_alerts(&self) -> usize {
         0
     }
@@ -35,11 +35,12 @@ pub trait Notifier: fmt::Debug + Send + Sync {
 /// A notification that the service accepted.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Delivered {
-    /// What the integration wants to find in the next notification of the group; `None` keeps what there was.
+    /// State to pass to the group's next notification. `None` keeps the previous state.
     pub receiver_data: Option<ReceiverData>,
-    /// The status line of an HTTP response. It is built from the status code alone, so it cannot hold a secret.
+    /// The status line of an HTTP response. It is built from the status code alone, so it cannot
+    /// hold a secret.
     pub(super) status: Option<String>,
-    /// The text that the service returned. [`Integration::attempt`] redacts it.
+    /// The response body. `Integration::attempt` redacts it.
     pub(super) body: String,
 }
 
@@ -73,19 +74,20 @@ pub enum BuildError {
     /// Its HTTP client or TLS cannot be set up.
     #[error(transparent)]
     Net(#[from] NetError),
-    /// It can never notify anybody. Alertmanager loads it, so [`Integration::new`] makes one of it that says so each time.
+    /// The config can never deliver. Alertmanager loads such configs, so `Integration::new` builds
+    /// an integration that fails every attempt with this message.
     #[error("{0}")]
     Unusable(String),
-    /// No integration of this kind exists here.
+    /// The registry has no integration of this kind.
     #[error("{position}: notifications by {kind} are not supported")]
     Unsupported {
-        /// Where the integration stands.
+        /// The location in the config file.
         position: Position,
         kind: &'static str,
     },
 }
 
-/// What a [`Notifier`] is built with.
+/// Helpers for constructing a [`Notifier`].
 #[derive(Debug)]
 pub struct Build<'a> {
     pub(super) config: &'a IntegrationConfig,
@@ -95,17 +97,17 @@ pub struct Build<'a> {
 }
 
 impl Build<'_> {
-    /// The text at `key`, a template.
+    /// Parses the text template at `key`.
     pub(super) fn text(&mut self, key: &str, source: &str) -> Field {
         self.keep(Field::text(&self.context.templates, key, source))
     }
 
-    /// The text at `key`, a template with HTML escaping.
+    /// Parses the HTML template at `key`.
     pub(super) fn html(&mut self, key: &str, source: &str) -> Field {
         self.keep(Field::html(&self.context.templates, key, source))
     }
 
-    /// The secret at `key` or in the file at `key_file`, a template.
+    /// Parses the secret template at `key`, or refers to the file at `<key>_file`.
     pub(super) fn secret_template(&mut self, key: &str, source: &Source<Secret>) -> SecretField {
         let field = SecretField::template(&self.context.templates, key, source);
         if let SecretField::Template(field) = &field {
@@ -114,12 +116,12 @@ impl Build<'_> {
         field
     }
 
-    /// The URL of the service at `key`.
+    /// Parses the service URL at `key`.
     pub(super) fn url(&self, key: &str, url: &ServiceUrl) -> Result<Url, BuildError> {
         url.parse().map_err(|error| invalid_url(key, error))
     }
 
-    /// The URL of the service at `key` or in the file at `key_file`, a secret.
+    /// Validates the secret URL at `key`, or refers to the file at `<key>_file`.
     pub(super) fn secret_url(
         &self,
         key: &str,
@@ -131,12 +133,13 @@ impl Build<'_> {
         Ok(SecretField::url(key, url))
     }
 
-    /// The service with the client of the integration's `http_config`.
+    /// Builds a [`Service`] from the integration's `http_config`.
     pub(super) fn service(&self, policy: StatusPolicy) -> Result<Service, NetError> {
         self.service_with(policy, Duration::ZERO)
     }
 
-    /// The service whose requests take at most `timeout`; zero for as long as an attempt may.
+    /// Like [`Self::service`], with a timeout per request. With zero, only the attempt's deadline
+    /// applies.
     pub(super) fn service_with(
         &self,
         policy: StatusPolicy,
@@ -149,7 +152,7 @@ impl Build<'_> {
         Ok(Service { client, policy, name: self.config.kind, timeout })
     }
 
-    /// The client of the integration's `http_config`.
+    /// Builds an HTTP client from the integration's `http_config`.
     pub(super) fn client(&self, options: ClientOptions) -> Result<HttpClient, NetError> {
         match &self.config.http_config {
             Some(config) => HttpClient::new(config, options),
@@ -163,7 +166,8 @@ impl Build<'_> {
     }
 }
 
-/// A URL that Go takes for one, and no request can be sent to. It is not repeated: it may hold a secret.
+/// The error for a URL that Go's parser accepts but that cannot be requested. It omits the URL,
+/// which may hold a secret.
 pub(super) fn invalid_url(key: &str, error: url::ParseError) -> BuildError {
     BuildError::Unusable(format!("{key}: not a URL: {error}"))
 }

@@ -1,4 +1,4 @@
-//! The message that is sent where a template failed: no page is lost to a typing error.
+//! The plain-text message that replaces a failed template, so that a typo cannot lose a page.
 
 use std::fmt::Write as _;
 
@@ -6,14 +6,13 @@ use super::field::TemplateError;
 use super::truncate;
 use crate::template::{Alert, Data, Kv};
 
-/// How many alerts are listed; the others are counted.
+/// Further alerts are only counted.
 const MAX_ALERTS: usize = 20;
-/// How many characters of a label's or annotation's value are shown.
+/// The limit for each label or annotation value.
 const MAX_VALUE_CHARS: usize = 300;
-/// How many characters of an error are shown.
 const MAX_ERROR_CHARS: usize = 500;
 
-/// One line: how many alerts fire, and the values of the labels by which they are grouped.
+/// One line with the firing count and the group label values.
 pub(super) fn headline(data: &Data) -> String {
     let firing = data.alerts.iter().filter(|alert| is_firing(alert)).count();
     let mut line = if firing > 0 { format!("[FIRING:{firing}]") } else { "[RESOLVED]".to_owned() };
@@ -24,7 +23,7 @@ pub(super) fn headline(data: &Data) -> String {
     line
 }
 
-/// The alerts, and which templates failed.
+/// Lists the alerts and the template errors.
 pub(super) fn message(data: &Data, template_errors: &[TemplateError]) -> String {
     let mut text = headline(data);
     text.push('\n');
@@ -40,7 +39,7 @@ pub(super) fn message(data: &Data, template_errors: &[TemplateError]) -> String 
     text
 }
 
-/// Which templates failed, and why.
+/// One line per template error.
 pub(super) fn template_errors(template_errors: &[TemplateError]) -> String {
     let mut text = String::new();
     for TemplateError { field, error } in template_errors {
@@ -50,7 +49,6 @@ pub(super) fn template_errors(template_errors: &[TemplateError]) -> String {
     text
 }
 
-/// A text as HTML shows it.
 pub(super) fn escape_html(text: &str) -> String {
     text.replace('&', "&amp;")
         .replace('<', "&lt;")
@@ -81,7 +79,7 @@ fn pairs(labels: &Kv) -> String {
 }
 
 fn push_line(text: &mut String, line: std::fmt::Arguments<'_>) {
-    // Writing to a string does not fail.
+    // Writing to a `String` cannot fail.
     writeln!(text, "{line}").ok();
 }
 

@@ -1,4 +1,4 @@
-//! Runs attempts beside each other and reports how each ended.
+//! Runs attempts concurrently and reports their results.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -15,27 +15,29 @@ use crate::model::{
     DeliveryId, DeliveryOutcome, FailureReason, IntegrationId, Notification, Receipt,
 };
 
-/// How long an attempt may still take after a reload has changed its receiver. The engine makes it again.
+/// How long an attempt may continue after a reload changed its integration. The engine then retries
+/// it.
 const RELOAD_GRACE: Duration = Duration::from_secs(5);
-/// How much text large notifications together are written from, in KiB: each integration makes several copies of it.
+/// The total alert text of large notifications being sent at once. It limits memory use, because
+/// each integration copies the text several times.
 const TEXT_BUDGET_KIB: usize = 64 << 10;
-/// How long a large one waits for others, which may hang.
+/// How long a large notification waits for the budget, which hung attempts may be holding.
 const TEXT_BUDGET_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// An attempt that has ended: whose, how, and what the service said.
+/// The result of a finished attempt.
 pub type Ended = (DeliveryId, DeliveryOutcome, Receipt);
 
-/// Runs the attempts that the engine asks for. One task owns it; every attempt is a task of its own, and there are
-/// never more than one for each integration of each group, which is the engine's rule.
+/// Runs the attempts that the engine requests, each in its own task. The engine requests at most
+/// one at a time per group and integration.
 #[derive(Debug)]
 pub struct Runner {
     integrations: BTreeMap<IntegrationId, Arc<Integration>>,
     metrics: Arc<Metrics>,
     running: JoinSet<Ended>,
     handles: HashMap<DeliveryId, (AbortHandle, Arc<Integration>)>,
-    /// What ended without ever running.
+    /// Attempts that failed before they could start.
     unstarted: Vec<Ended>,
-    /// What is left of [`TEXT_AT_ONCE`].
+    /// The unused part of [`TEXT_BUDGET_KIB`].
     text_budget: Arc<Semaphore>,
 }
 
@@ -53,9 +55,12 @@ impl Runner {
         }
     }
 
-    /// Takes the integrations of a new configuration. Attempts that run go on with what they began with, but for long only
-    /// if that is the same: a service that hangs does not hold up the right one. Of the old ones that are no more those
-    /// stay that `needed` asks for: a group whose route is gone still notifies that its alerts are resolved.
+    /// Installs the integrations of a new config.
+    ///
+    /// Running attempts keep their old integration. If its settings changed, they are aborted after
+    /// `RELOAD_GRACE`, so that a hung old endpoint cannot delay the new one. Removed integrations
+    /// stay while `needed` returns true, so that a group whose route is gone can still send its
+    /// resolved notification.
     pub fn apply(
         &mut self,
         integrations: impl IntoIterator<Item = Arc<Integration>>,
@@ -83,8 +88,7 @@ impl Runner {
             .is_some_and(|new| !Arc::ptr_eq(new, old) && !new.has_same_settings(old))
     }
 
-    /// Starts an attempt, which is made once it is `recorded` that it is. How it ends comes from [`Self::next`], always and
-    /// once.
+    /// Starts an attempt once `recorded` completes. [`Self::next`] returns its result exactly once.
     pub fn deliver(&mut self, notification: Notification, recorded: impl Future + Send + 'static) {
         let delivery = notification.delivery;
         let Some(integration) = self.integrations.get(&notification.integration).map(Arc::clone)
@@ -110,26 +114,26 @@ impl Runner {
         self.handles.insert(delivery, (self.running.spawn(attempt), integration));
     }
 
-    /// Gives an attempt up because it is out of time. It ends soon, as a failure unless it succeeded meanwhile.
+    /// Aborts an attempt that timed out. It is reported as failed unless it has already succeeded.
     pub fn cancel(&self, delivery: DeliveryId) {
         if let Some((handle, _)) = self.handles.get(&delivery) {
             handle.abort();
         }
     }
 
-    /// How many attempts run.
+    /// The number of attempts whose results have not been returned yet.
     #[must_use]
     pub fn len(&self) -> usize {
         self.running.len() + self.unstarted.len()
     }
 
-    /// Whether no attempt runs.
+    /// Returns true if no attempt is outstanding.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    /// Waits for the end of an attempt; `None` if none runs. Safe to cancel.
+    /// Waits for the next result. Returns `None` if no attempt is outstanding. Cancel-safe.
     pub async fn next(&mut self) -> Option<Ended> {
         if let Some(unstarted) = self.unstarted.pop() {
             return Some(unstarted);
@@ -138,7 +142,7 @@ impl Runner {
         self.ended(ended)
     }
 
-    /// An attempt that has ended already.
+    /// Returns a result if one is ready.
     pub fn try_next(&mut self) -> Option<Ended> {
         let ended = self.running.try_join_next()?;
         self.ended(ended)
@@ -147,7 +151,7 @@ impl Runner {
     fn ended(&mut self, ended: Result<Ended, JoinError>) -> Option<Ended> {
         match ended {
             Ok((delivery, mut outcome, receipt)) => {
-                // What the old one has answered says nothing of who is in its place now.
+                // The old endpoint's response does not show that the new one was notified.
                 if self.handles.remove(&delivery).is_some_and(|(_, old)| self.is_replaced(&old)) {
                     let error = "a reload has changed the integration meanwhile".to_owned();
                     outcome = DeliveryOutcome::Retry {
@@ -176,7 +180,8 @@ impl Runner {
     }
 }
 
-/// Waits until a notification about so many `bytes` of text may be written.
+/// Reserves `bytes` of the text budget. Returns `None` for a small notification or on timeout; the
+/// attempt proceeds either way.
 async fn reserve_text(text_budget: Arc<Semaphore>, bytes: usize) -> Option<OwnedSemaphorePermit> {
     if bytes < LARGE {
         return None;

@@ -1,4 +1,4 @@
-//! Notifications that nobody's rules caused: to try out templates, and whether a receiver works.
+//! Synthetic notifications for testing templates and receivers.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,29 +8,26 @@ use crate::model::{
     format_label_set,
 };
 
-/// The name of the alert.
 const NAME: &str = "TocsinTestNotification";
-/// What it says, so that nobody is alarmed.
+/// Tells the recipient that this is not a real alert.
 const SUMMARY: &str =
     "This is a test. Somebody tries out whether notifications arrive; nothing is wrong.";
-/// How long an attempt may take.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// What a sample is about.
+/// The state of a sample's alerts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Sample {
     Firing,
-    /// It has ended.
     Resolved,
-    /// One fires, another has ended.
+    /// One firing and one resolved alert.
     Mixed,
 }
 
 impl Sample {
     pub const ALL: [Self; 3] = [Self::Firing, Self::Resolved, Self::Mixed];
 
-    /// The notification for an integration. It has a group of its own, so that it never changes an incident, and the
-    /// resolved one closes what the firing one opened.
+    /// Builds the notification. Samples have their own group key, so they never touch a real
+    /// incident, and the resolved sample closes the firing one.
     #[must_use]
     pub fn notification(self, integration: IntegrationId, now: Timestamp) -> Notification {
         let (alerts, reason) = match self {

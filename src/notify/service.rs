@@ -1,4 +1,4 @@
-//! Talking to a service over HTTP.
+//! HTTP helpers shared by the integrations.
 
 use std::fmt::Write as _;
 use std::time::Duration;
@@ -14,10 +14,10 @@ use crate::config::Secret;
 use crate::model::{FailureReason, format_duration, write_json};
 use crate::net::{HttpClient, Request, Response, SendError, authority};
 
-/// How requests introduce themselves: services and proxies know Alertmanager by it.
+/// Services and proxies recognize Alertmanager by this user agent.
 pub(super) const USER_AGENT: &str = "Alertmanager/0.34.0";
 
-/// The client of one integration, and how it judges answers.
+/// An integration's HTTP client and status policy.
 #[derive(Debug)]
 pub(super) struct Service {
     pub(super) client: HttpClient,
@@ -29,7 +29,7 @@ pub(super) struct Service {
 }
 
 impl Service {
-    /// Posts a value as JSON and judges the answer.
+    /// Posts `value` as JSON and checks the response status.
     pub(super) async fn post_json<T: Serialize + ?Sized>(
         &self,
         attempt: &Attempt,
@@ -40,7 +40,7 @@ impl Service {
         self.send(attempt, request).await
     }
 
-    /// Sends a request and judges the status of the answer.
+    /// Sends a request and checks the response status.
     pub(super) async fn send(
         &self,
         attempt: &Attempt,
@@ -51,7 +51,7 @@ impl Service {
         Ok(response)
     }
 
-    /// Judges the status of an answer.
+    /// Checks the response status and reads `Retry-After`.
     pub(super) fn check_status(
         &self,
         attempt: &Attempt,
@@ -61,8 +61,8 @@ impl Service {
         checked.map_err(|failure| Failure { after: response.retry_after(attempt.now()), ..failure })
     }
 
-    /// Sends a request within the time of the attempt and of the integration's own `timeout`. An answer may have any
-    /// status; having none is worth another attempt.
+    /// Sends a request within the attempt's deadline and the configured `timeout`. Returns a
+    /// response of any status. Getting no response is retryable.
     pub(super) async fn exchange(
         &self,
         attempt: &Attempt,
@@ -73,9 +73,9 @@ impl Service {
         let uses_own_timeout = !timeout.is_zero() && timeout < left;
         request.timeout = if uses_own_timeout { timeout } else { left };
         request.headers.entry(header::USER_AGENT).or_insert(HeaderValue::from_static(USER_AGENT));
-        // Some repeat the message, more than once and escaped anew.
+        // Some services echo the message several times, with extra escaping.
         request.max_answer += 4 * request.body.len();
-        // The rest of the URL may be a secret.
+        // Errors show only the host, because the rest of the URL may be secret.
         let method = title_case(&request.method);
         let host = authority(&request.url);
         self.client.send(request).await.map_err(|error| {
@@ -97,7 +97,7 @@ impl Service {
     }
 }
 
-/// A value as the JSON body of a request, which ends with a line break as Go's encoder leaves it.
+/// Serializes a JSON body with a trailing newline, as Alertmanager sends it.
 pub(super) fn json_body<T: Serialize + ?Sized>(value: &T) -> Result<Vec<u8>, Failure> {
     let mut json = Vec::with_capacity(4096);
     write_json(value, &mut json).map_err(|error| Failure::permanent(format!("json: {error}")))?;
@@ -105,7 +105,7 @@ pub(super) fn json_body<T: Serialize + ?Sized>(value: &T) -> Result<Vec<u8>, Fai
     Ok(json)
 }
 
-/// A request with a value as its JSON body.
+/// Builds a request with a JSON body.
 pub(super) fn json_request<T: Serialize + ?Sized>(
     method: Method,
     url: &str,
@@ -116,7 +116,7 @@ pub(super) fn json_request<T: Serialize + ?Sized>(
     Ok(request)
 }
 
-/// A request with a body of any kind. The error of a URL that is none does not repeat it: it may hold a secret.
+/// Builds a request with a raw body. The error omits the URL, which may hold a secret.
 pub(super) fn request(
     method: Method,
     url: &str,
@@ -127,19 +127,19 @@ pub(super) fn request(
 }
 
 pub(super) fn request_to(method: Method, url: Url, body: impl Into<Bytes>) -> Request {
-    // The time that is left is known when the request is sent.
+    // `Service::exchange` sets the timeout.
     Request { body: body.into(), ..Request::new(method, url, Duration::ZERO) }
 }
 
-/// The URL of a request. The error does not repeat it.
+/// Parses a request URL. The error omits the URL.
 pub(super) fn parse(method: &Method, url: &str) -> Result<Url, Failure> {
     Url::parse(url).map_err(|error| {
-        // A file may be written anew before the next attempt.
+        // Retryable, because the URL may come from a file that is fixed before the next attempt.
         Failure::retryable(format!("{} \"<redacted>\": not a URL: {error}", title_case(method)))
     })
 }
 
-/// The value of a header that holds a secret from `key`.
+/// Builds a sensitive header value from the secret at `key`.
 pub(super) fn secret_header(secret: &Secret, key: &str) -> Result<HeaderValue, Failure> {
     let mut value = HeaderValue::from_str(secret.expose()).map_err(|_error| {
         Failure::permanent(format!("{key}: holds a character that no header may"))
@@ -148,7 +148,7 @@ pub(super) fn secret_header(secret: &Secret, key: &str) -> Result<HeaderValue, F
     Ok(value)
 }
 
-/// The URL with `path`, which may have a query, after its own path.
+/// Appends `path`, which may include a query, to the path of `base`.
 pub(super) fn append_path(base: &Url, path: &str) -> Url {
     let (path, query) =
         path.split_once('?').map_or((path, None), |(path, query)| (path, Some(query)));
@@ -160,7 +160,7 @@ pub(super) fn append_path(base: &Url, path: &str) -> Url {
     url
 }
 
-/// A text as Go's `url.QueryEscape` writes it.
+/// Escapes a query value with the same output as Go's `url.QueryEscape`.
 pub(super) fn query_escape(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     for byte in text.bytes() {
@@ -169,7 +169,7 @@ pub(super) fn query_escape(text: &str) -> String {
             b'-' | b'_' | b'.' | b'~' => escaped.push(char::from(byte)),
             byte if byte.is_ascii_alphanumeric() => escaped.push(char::from(byte)),
             byte => {
-                // Writing to a string does not fail.
+                // Writing to a `String` cannot fail.
                 write!(escaped, "%{byte:02X}").ok();
             }
         }
@@ -177,7 +177,7 @@ pub(super) fn query_escape(text: &str) -> String {
     escaped
 }
 
-/// `Post`, as errors of Go's client begin.
+/// Formats a method as Go's HTTP errors do: `Post`.
 fn title_case(method: &Method) -> String {
     let (first, rest) = method.as_str().split_at(1);
     format!("{first}{}", rest.to_ascii_lowercase())

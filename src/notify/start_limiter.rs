@@ -5,19 +5,21 @@ use std::time::Duration;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
-/// How many attempts of an integration may just have begun, and for how long that is: 6,400 begin in a second at least.
+/// At most this many attempts of one integration are starting. An attempt counts as starting for
+/// `START_WINDOW`, so at least 6,400 start per second.
 const MAX_STARTING: usize = 64;
 const START_WINDOW: Duration = Duration::from_millis(10);
 
-/// So many more need no turn. A timer for each would wake another thread for every single page, which is 4 % of its cost.
+/// This many concurrent attempts bypass pacing. A timer for every attempt would wake another
+/// thread, which adds 4% to the cost of a notification.
 const MAX_UNPACED: usize = 8;
 
-/// The attempts of one integration that have begun.
+/// Limits how many attempts of one integration start at once.
 #[derive(Debug)]
 pub(super) struct StartLimiter {
-    /// What is left of [`FEW`].
+    /// The unused part of [`MAX_UNPACED`].
     unpaced: Semaphore,
-    /// What is left of [`AT_ONCE`].
+    /// The unused part of [`MAX_STARTING`].
     starting: Semaphore,
 }
 
@@ -26,9 +28,9 @@ impl StartLimiter {
         Self { unpaced: Semaphore::new(MAX_UNPACED), starting: Semaphore::new(MAX_STARTING) }
     }
 
-    /// Begins an attempt when few others have just begun. In a storm a service that answers quickly is then sent everything
-    /// over some connections instead of thousands, with a third less memory. One that hangs holds up nobody: it has just
-    /// begun for [`BEGINNING`] only.
+    /// Runs an attempt once few others are starting. In a storm, a fast service then gets
+    /// everything over a few connections instead of thousands, which saves a third of the memory. A
+    /// hung attempt holds its permit for only [`START_WINDOW`].
     pub(super) async fn run<F: Future + Unpin>(&self, start: impl FnOnce() -> F) -> F::Output {
         if let Ok(_permit) = self.unpaced.try_acquire() {
             return start().await;

@@ -1,7 +1,8 @@
-//! Structured values of a configuration: the webhook's `payload`, PagerDuty's `details`, Jira's `fields`.
+//! Nested config values: the webhook's `payload`, PagerDuty's `details` and Jira's `fields`.
 //!
-//! Texts in them are templates, and what a text renders to is read as YAML: `{{ .Alerts | toJson }}` becomes a list,
-//! `{{ len .Alerts }}` a number, a text that is no YAML, or YAML of a text, stays what it is. Such a text comes from whoever wrote the alert, so one with anchors stays a text too.
+//! Strings in them are templates whose output is parsed as YAML: `{{ .Alerts | toJson }}` becomes a
+//! list and `{{ len .Alerts }}` a number. Output that is invalid YAML or a YAML string is kept
+//! unchanged. So is output with anchors, because alert data is untrusted.
 
 use serde_json::Value;
 
@@ -10,11 +11,11 @@ use super::field::Field;
 use super::notifier::Build;
 use crate::config::yaml::reinterpret;
 
-/// A value whose texts are rendered.
+/// A JSON value whose strings are templates.
 #[derive(Debug)]
 pub(super) enum Structured {
     Text(Field),
-    /// A text that stays one, whatever it renders to.
+    /// A template whose output is not parsed as YAML.
     Verbatim(Field),
     List(Vec<Self>),
     Map(Vec<(Field, Self)>),
@@ -23,7 +24,7 @@ pub(super) enum Structured {
 }
 
 impl Structured {
-    /// Parses a value that stands at `key`. Keys in it are rendered like texts.
+    /// Parses the value at `key`. Object keys are templates too.
     pub(super) fn new(build: &mut Build<'_>, key: &str, value: &Value) -> Self {
         match value {
             Value::String(text) => Self::Text(build.text(key, text)),
@@ -46,8 +47,8 @@ impl Structured {
         }
     }
 
-    /// Parses a value whose texts stay texts, whatever they render to, and whose keys are taken as they are. Members
-    /// named in `html` are rendered with HTML escaping.
+    /// Parses a value whose strings stay strings and whose keys are literal. Fields named in `html`
+    /// are rendered with HTML escaping.
     pub(super) fn verbatim(build: &mut Build<'_>, key: &str, value: &Value, html: &[&str]) -> Self {
         match value {
             Value::String(text) => Self::Verbatim(build.text(key, text)),
@@ -75,7 +76,7 @@ impl Structured {
         }
     }
 
-    /// The value for a notification. A text whose template fails is the message in plain words.
+    /// Renders the value. A failed template yields the plain-text message.
     pub(super) fn render(&self, attempt: &mut Attempt) -> Value {
         match self {
             Self::Text(field) => match attempt.try_render(field) {
@@ -104,7 +105,7 @@ impl Structured {
 mod tests {
     use super::*;
 
-    /// Seen at Alertmanager 0.33.1, but for those that say otherwise.
+    /// The expected values were captured from Alertmanager 0.33.1, except where noted.
     #[test]
     fn rendered_strings_are_parsed_as_yaml() {
         for (text, json) in [

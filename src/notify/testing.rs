@@ -1,7 +1,7 @@
-//! What tests of integrations share: a service that records what it is asked, notifications as Alertmanager tells
-//! them, and the checks that every integration has to pass.
+//! Helpers for the integrations' tests: a mock service, sample notifications and the checks that
+//! every integration must pass.
 //!
-//! In the YAML of an integration `$URL` stands for the address of the service.
+//! In an integration's YAML, `$URL` stands for the mock service's address.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -25,7 +25,7 @@ use crate::template::{TemplateSet, Zone};
 /// 2026-11-21T14:00:10Z: the clock of all tests.
 pub(crate) const NOW: Timestamp = Timestamp::from_unix(1_795_269_610, 0);
 
-/// An alert that began ten seconds ago and ended `ended` ago; zero: it fires.
+/// An alert that started ten seconds ago and resolved `ended` ago, or is firing if `ended` is zero.
 pub(crate) fn alert(
     labels: &[(&str, &str)],
     annotations: &[(&str, &str)],
@@ -66,18 +66,18 @@ pub(crate) fn notification(alerts: Vec<Arc<Alert>>) -> Notification {
 const FIRING: [(&str, &str); 3] =
     [("alertname", "HighCPU"), ("cluster", "<eu>"), ("severity", "critical")];
 
-/// One alert fires. Of this very alert the expected requests were seen at Alertmanager 0.33.1.
+/// One firing alert. The expected requests were captured from Alertmanager 0.33.1 with this alert.
 pub(crate) fn firing() -> Notification {
     notification(vec![alert(&FIRING, &[("summary", "CPU ☃ is \"hot\"")], Duration::ZERO)])
 }
 
-/// The alert has ended.
+/// The same alert, resolved.
 pub(crate) fn resolved() -> Notification {
     let ended = vec![alert(&FIRING, &[("summary", "CPU ☃ is \"hot\"")], Duration::from_secs(5))];
     Notification { reason: NotificationReason::AllAlertsResolved, ..notification(ended) }
 }
 
-/// One alert fires and one has ended.
+/// One firing and one resolved alert.
 pub(crate) fn mixed() -> Notification {
     notification(vec![
         alert(&[("alertname", "HighCPU"), ("instance", "a:9100")], &[], Duration::ZERO),
@@ -85,7 +85,7 @@ pub(crate) fn mixed() -> Notification {
     ])
 }
 
-/// An alert whose annotation `text` is long and not ASCII.
+/// An alert whose `text` annotation has this many three-byte characters.
 pub(crate) fn with_long_text(characters: usize) -> Notification {
     let text = "汉".repeat(characters);
     notification(vec![alert(&FIRING, &[("text", &text)], Duration::ZERO)])
@@ -101,8 +101,8 @@ pub(crate) fn context() -> Arc<Context> {
     })
 }
 
-/// The receiver `team` with the integrations of `yaml`, such as `webhook_configs: [{url: …}]`; before a line `---`
-/// may stand the `global` section.
+/// Parses the receiver `team` from `yaml`, such as `webhook_configs: [{url: …}]`. A `global`
+/// section may come first, followed by a `---` line.
 pub(crate) fn receiver(yaml: &str) -> ReceiverConfig {
     let (global, yaml) = yaml.split_once("---\n").unwrap_or(("", yaml));
     let indented: String = yaml.lines().map(|line| format!("  {line}\n")).collect();
@@ -116,7 +116,7 @@ pub(crate) fn integration(yaml: &str) -> Integration {
     Integration::new("team", &receiver(yaml).integrations[0], &context()).unwrap()
 }
 
-/// An integration that notifies by `make`, for services whose address is fixed.
+/// An integration whose notifier comes from `make`, for services with a hard-coded URL.
 pub(crate) fn integration_with(
     yaml: &str,
     make: impl FnOnce(&Settings, &mut Build<'_>) -> Box<dyn Notifier>,
@@ -135,7 +135,7 @@ pub(crate) async fn attempt(
 pub(crate) struct MockService(Server);
 
 impl MockService {
-    /// One that says `ok` to everything.
+    /// Starts a service that responds `ok` to every request.
     pub(crate) async fn start() -> Self {
         Self::with_handler(|_| ok("ok")).await
     }
@@ -146,7 +146,7 @@ impl MockService {
         Self(Server::start(handler).await)
     }
 
-    /// Its address, without a slash at the end.
+    /// The base URL, without a trailing slash.
     pub(crate) fn url(&self) -> String {
         format!("http://{}", self.0.address)
     }
@@ -164,14 +164,15 @@ impl MockService {
     }
 }
 
-/// What one attempt came to.
+/// The result of one attempt and the requests that it made.
 pub(crate) struct Sent {
     pub(crate) result: Result<Delivered, Failure>,
     pub(crate) seen: Vec<Seen>,
 }
 
 impl Sent {
-    /// The only request was a POST to `path` (its query included) with this type of content, by Alertmanager.
+    /// Asserts a single POST to `path` (including the query) with this content type and
+    /// Alertmanager's user agent.
     #[track_caller]
     pub(crate) fn post(&self, path: &str, content_type: &str) {
         let [seen] = &self.seen[..] else {
@@ -195,12 +196,12 @@ impl Sent {
     }
 }
 
-/// Makes one attempt at a service that says `ok`.
+/// Makes one attempt against a service that responds `ok`.
 pub(crate) async fn send(yaml: &str, notification: Notification) -> Sent {
     send_with_handler(yaml, notification, |_| ok("ok")).await
 }
 
-/// Makes one attempt at a service that answers so.
+/// Makes one attempt against a service that responds through `handler`.
 pub(crate) async fn send_with_handler(
     yaml: &str,
     notification: Notification,
@@ -211,7 +212,7 @@ pub(crate) async fn send_with_handler(
     Sent { result, seen: service.seen() }
 }
 
-/// Makes one attempt at a service that takes the request and never answers. Under paused time.
+/// Makes one attempt against a service that never responds. Use it with paused time.
 pub(crate) async fn send_to_unresponsive(
     yaml: &str,
     notification: Notification,
@@ -221,8 +222,8 @@ pub(crate) async fn send_to_unresponsive(
     attempt(&integration(&yaml.replace("$URL", &url)), notification).await
 }
 
-/// Checks the verdict on statuses: 429, 5xx and `retried` are tried again, the rest is not; and, where `has_reason`, the
-/// reason in the metrics. A refused connection is tried again.
+/// Asserts that only 429, 5xx, `retried` and a refused connection are retried, and checks each
+/// failure's metric reason.
 pub(crate) async fn assert_status_handling(yaml: &str, retried: &[u16]) {
     use FailureReason::{AuthError, ClientError, Other, RateLimited, ServerError};
     for (status, reason) in [
@@ -241,7 +242,7 @@ pub(crate) async fn assert_status_handling(yaml: &str, retried: &[u16]) {
             (status, headers.clone(), "broken".to_owned())
         })
         .await;
-        let failure = sent.result.expect_err("the service refuses");
+        let failure = sent.result.expect_err("the service rejects the request");
         let retry = status == 429 || status >= 500 || retried.contains(&status);
         assert_eq!(failure.retry, retry, "{status}: {failure:?}");
         assert_eq!(failure.reason, reason, "{status}: {failure:?}");
@@ -253,16 +254,16 @@ pub(crate) async fn assert_status_handling(yaml: &str, retried: &[u16]) {
     assert!(failure.retry && failure.reason == Other, "{failure:?}");
 }
 
-/// An attempt at a service where nobody listens.
+/// Makes one attempt against a closed port.
 async fn send_to_closed_port(yaml: &str) -> Failure {
     let closed_port = Nobody::new();
     attempt(&integration(&yaml.replace("$URL", &closed_port.url())), firing())
         .await
-        .expect_err("nobody listens")
+        .expect_err("the port is closed")
 }
 
-/// Checks that no secret is part of an error, even if the service repeats all that it was sent, or of what the
-/// integration prints; and that no half of one stands where a long error is cut.
+/// Asserts that no secret appears in `Debug` output or in errors, even if the service echoes the
+/// whole request or the error is truncated.
 pub(crate) async fn assert_redacts(yaml: &str, secrets: &[&str]) {
     let echo = |seen: &Seen| {
         let body = String::from_utf8_lossy(&seen.body);
@@ -272,7 +273,7 @@ pub(crate) async fn assert_redacts(yaml: &str, secrets: &[&str]) {
     assert!(!sent.seen.is_empty(), "{:?}", sent.result);
     let integration = format!("{:?}", integration(&yaml.replace("$URL", "http://127.0.0.1:1")));
     let texts = [
-        sent.result.expect_err("it is refused").error,
+        sent.result.expect_err("the service rejects the request").error,
         send_to_closed_port(yaml).await.error,
         integration,
     ];
@@ -286,11 +287,11 @@ pub(crate) async fn assert_redacts(yaml: &str, secrets: &[&str]) {
     }
 }
 
-/// Characters of an error before what the service says, at most.
+/// The most characters that an error puts before the response text.
 const MAX_PREFIX_CHARS: usize = 64;
 
-/// The service repeats what it was sent, a little further right each time: so the cut of the error goes through the
-/// secret at one place and another, were it not taken out before.
+/// The service echoes the request at increasing offsets, so that truncation would split the secret
+/// if it came before redaction.
 async fn assert_redacted_before_truncation(yaml: &str, secret: &str) {
     let requests = AtomicUsize::new(0);
     let expected = secret.to_owned();
@@ -308,7 +309,7 @@ async fn assert_redacted_before_truncation(yaml: &str, secret: &str) {
             "_".repeat(1024 - MAX_PREFIX_CHARS + index * 2 - before),
             &echo[start..]
         );
-        // A status, or what the services say that refuse with 200.
+        // Alternate between an error status and the error bodies that some services send with 200.
         let rejection = serde_json::json!({
             "ok": false, "success": false, "error": text, "description": text, "error_code": 400,
             "errcode": 1, "errmsg": text, "code": 1, "msg": text,

@@ -1,9 +1,8 @@
-//! Cutting texts to what a service takes, as Alertmanager cuts them.
+//! Truncates text to a service's length limit, with the same results as Alertmanager.
 
-/// What stands for the part that was cut off.
 const ELLIPSIS: &str = "…";
 
-/// At most `limit` characters; the last of a text that is cut is `…`, unless there is no room for it.
+/// Truncates to `limit` characters. Truncated text ends with `…` if the limit is above 3.
 pub(super) fn chars(text: &str, limit: usize) -> String {
     if text.chars().count() <= limit {
         return text.to_owned();
@@ -16,8 +15,8 @@ pub(super) fn chars(text: &str, limit: usize) -> String {
     cut
 }
 
-/// At most `limit` bytes, never a part of a character; a text that is cut ends with `…`, or where there is no room
-/// for that with dots.
+/// Truncates to `limit` bytes at a character boundary. Truncated text ends with `…`, or is all dots
+/// if that does not fit.
 pub(super) fn bytes(text: &str, limit: usize) -> String {
     if text.len() <= limit {
         return text.to_owned();
@@ -46,7 +45,7 @@ mod tests {
             assert_eq!(chars(text, limit), by_runes, "{text} {limit}");
             assert_eq!(bytes(text, limit), by_bytes, "{text} {limit}");
         }
-        // Fewer characters than the limit has bytes.
+        // The limit is in bytes, so it applies although the text has fewer characters.
         assert_eq!(bytes(&"汉".repeat(3000), 7439).len(), 7437);
     }
 }

@@ -1,4 +1,4 @@
-//! Alertmanager's own JSON of a notification: the body of the webhook and of incident.io.
+//! Alertmanager's webhook JSON, used by the webhook, incident.io and exec integrations.
 
 use super::attempt::Attempt;
 use crate::model::push_json;
@@ -16,12 +16,12 @@ impl<'a> Message<'a> {
         Self { attempt, version, data: Data::clone(attempt.data()) }
     }
 
-    /// Leaves out all alerts but the first. They do not count as truncated.
+    /// Drops all alerts but the first. They are not counted in `truncatedAlerts`.
     pub(super) fn keep_first(&mut self) {
         self.data.alerts = self.data.alerts.slice(0, 1);
     }
 
-    /// The members are in Alertmanager's order, and a line break follows, as Go's encoder leaves it.
+    /// Serializes the message with Alertmanager's field order and trailing newline.
     pub(super) fn json(&self) -> Vec<u8> {
         let notification = self.attempt.notification();
         let mut json = Vec::with_capacity(4096);
@@ -33,7 +33,8 @@ impl<'a> Message<'a> {
         push_json(&notification.group_key, &mut json);
         json.extend_from_slice(br#","truncatedAlerts":"#);
         push_json(&self.attempt.truncated_alerts(), &mut json);
-        // Our own: that we step in for Alertmanagers. Left out of what an Alertmanager would send too.
+        // A tocsin extension. It is omitted when false, so that other messages match
+        // Alertmanager's.
         if notification.fallback {
             json.extend_from_slice(br#","fallback":true"#);
         }

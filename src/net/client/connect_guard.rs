@@ -1,7 +1,7 @@
-//! Requests that may not open a connection: whoever must speak to a server that has started anew before anything
-//! else learns from them that it is about to.
+//! Lets a request insist on reusing an open connection. The forwarder needs this: a new connection
+//! may lead to a restarted Alertmanager, which it must probe before sending alerts.
 //!
-//! The client opens connections within the future that sends the request, so a mark on that task says what it may do.
+//! reqwest connects inside the request's future, so a task-local flag can control the connector.
 
 use std::error::Error;
 use std::future::Future;
@@ -12,7 +12,7 @@ use std::time::Duration;
 use tower_layer::Layer;
 use tower_service::Service;
 
-/// How long a request waits for a connection that another one, just answered, is about to give back.
+/// How long to wait for a request that just finished to return its connection to the pool.
 const POOL_RETURN_DELAY: Duration = Duration::from_millis(20);
 
 tokio::task_local! {
@@ -24,12 +24,12 @@ tokio::task_local! {
 #[error("no connection is open")]
 pub(super) struct NoOpenConnection;
 
-/// Runs a request, without leave to open a connection unless `opens`.
+/// Runs `request`. It can open a new connection only if `may_connect` is true.
 pub(super) async fn run<T>(may_connect: bool, request: impl Future<Output = T>) -> T {
     if may_connect { request.await } else { REUSE_ONLY.scope((), request).await }
 }
 
-/// Stands before what opens connections.
+/// A connector layer that blocks new connections for reuse-only requests.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct ConnectGuard;
 

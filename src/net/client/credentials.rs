@@ -1,3 +1,5 @@
+//! Reads the credentials of an `http_config` and turns them into headers.
+
 use std::path::Path;
 
 use ::http::{HeaderName, HeaderValue};
@@ -7,7 +9,7 @@ use base64::engine::general_purpose::STANDARD;
 use super::error::SendError;
 use crate::config::{self, Authorization, BasicAuth, HttpHeader, Secret, Source};
 
-/// The text of a file that is read for each request, without the white space at its ends.
+/// Reads a credentials file and trims whitespace. Callers read it again for each request.
 pub(in crate::net) async fn read_file(
     what: &'static str,
     path: &Path,
@@ -59,7 +61,7 @@ pub(super) async fn authorization(config: &Authorization) -> Result<HeaderValue,
     header_value(&format!("{} {}", config.scheme, credentials.expose()))
 }
 
-/// A header value that prints nowhere.
+/// Builds a header value marked as sensitive, so that `Debug` does not print it.
 pub(super) fn header_value(text: &str) -> Result<HeaderValue, SendError> {
     let mut value = HeaderValue::from_bytes(text.as_bytes()).map_err(|_error| {
         SendError::Request("the credentials hold a character that no header may".to_owned())
@@ -68,7 +70,7 @@ pub(super) fn header_value(text: &str) -> Result<HeaderValue, SendError> {
     Ok(value)
 }
 
-/// The values of one of the `http_headers`, in their order.
+/// Resolves the values of one `http_headers` entry, in order.
 pub(super) async fn header_values(
     header: &HttpHeader,
 ) -> Result<Vec<(HeaderName, HeaderValue)>, SendError> {

@@ -1,7 +1,8 @@
-//! Looking up the addresses of hosts.
+//! DNS resolution with shared lookups.
 //!
-//! A lookup holds one of a few hundred threads for as long as a name server is silent, and nobody can stop it. So those
-//! who ask for the same name at the same time share one: thousands of requests to one service leave threads to the rest.
+//! A lookup occupies a blocking thread until the name server responds, and cannot be cancelled.
+//! Concurrent lookups of one name are therefore shared, so that thousands of requests to one
+//! service cannot exhaust the thread pool.
 
 use std::collections::HashMap;
 use std::io;
@@ -11,19 +12,19 @@ use std::sync::{Mutex, PoisonError};
 use reqwest::dns::{Addrs, Name, Resolve, Resolving};
 use tokio::sync::watch;
 
-/// What the system says, or its error; `None` while it has not.
+/// `None` while the lookup is in flight.
 type LookupResult = Option<Result<Vec<SocketAddr>, (io::ErrorKind, String)>>;
 
-/// Asks the system, as `getaddrinfo` does.
+/// Resolves names with the system resolver (`getaddrinfo`).
 #[derive(Debug, Default)]
 pub(super) struct Resolver {
-    /// The host whose addresses every name has; `None`: its own.
+    /// If set, every name resolves to the addresses of this host.
     host: Option<String>,
     in_flight: Mutex<HashMap<String, watch::Receiver<LookupResult>>>,
 }
 
 impl Resolver {
-    /// Gives every name the addresses of one host.
+    /// A resolver that resolves every name to the addresses of `host`.
     pub(super) fn pinned_to(host: &str) -> Self {
         Self { host: Some(host.to_owned()), ..Self::default() }
     }
@@ -45,7 +46,7 @@ impl Resolve for Resolver {
     fn resolve(&self, name: Name) -> Resolving {
         let host = self.host.as_deref().unwrap_or_else(|| name.as_str());
         let mut in_flight = self.in_flight.lock().unwrap_or_else(PoisonError::into_inner);
-        // Those that have ended say nothing of now.
+        // Finished lookups are not cached.
         in_flight.retain(|_, found| found.has_changed().is_ok());
         let mut found =
             in_flight.entry(host.to_owned()).or_insert_with(|| Self::start(host)).clone();

@@ -7,28 +7,28 @@ use std::time::Duration;
 
 use super::connect_guard::NoOpenConnection;
 
-/// Why there is no answer. The texts name no URL: the caller, who logs it, does.
+/// Why a request got no response. Messages omit the URL; the caller adds it if it is safe to log.
 #[derive(Debug, thiserror::Error)]
 pub enum SendError {
-    /// Not finished within the request's timeout.
+    /// The request exceeded its timeout.
     #[error("no answer within {}", crate::model::format_duration(round_timeout(*.0)))]
     Timeout(Duration),
-    /// The peer's machine refused the connection: nobody listens there.
+    /// Nothing is listening at the address.
     #[error("connection refused")]
     Refused,
-    /// The host's name has no address.
+    /// The DNS lookup failed.
     #[error("cannot resolve the host: {0}")]
     Resolve(String),
-    /// The handshake failed, or a certificate changed to one that cannot be used.
+    /// The TLS handshake failed, or a certificate file became invalid.
     #[error("TLS: {0}")]
     Tls(String),
-    /// No connection is open, and the request forbids to open one. Nothing was sent.
+    /// No connection is open and the request may not open one. Nothing was sent.
     #[error("no connection is open")]
     NoConnection,
-    /// The connection could not be made for another reason, among them the proxy's.
+    /// Connecting failed for another reason, such as a proxy error.
     #[error("cannot connect: {0}")]
     Connect(String),
-    /// The connection ended before the answer did.
+    /// The connection closed before the response was complete.
     #[error("connection lost: {0}")]
     Closed(String),
     /// A file that the request needs (password, token, header, certificate) cannot be read.
@@ -40,25 +40,25 @@ pub enum SendError {
         /// Why it cannot be read.
         source: io::Error,
     },
-    /// The OAuth 2 server gave no token.
+    /// The OAuth 2 token could not be fetched.
     #[error("oauth2: cannot fetch token: {0}")]
     Token(String),
-    /// AWS gave no credentials to sign with.
+    /// AWS credentials could not be obtained.
     #[error("sigv4: {0}")]
     Sign(String),
-    /// More redirects than a client follows.
+    /// The redirect chain is too long.
     #[error("stopped after 10 redirects")]
     TooManyRedirects,
-    /// The answer redirects to something that is no HTTP URL.
+    /// The redirect target is not an HTTP URL.
     #[error("redirected to {0:?}, which is not an HTTP URL")]
     BadRedirect(String),
-    /// The request itself cannot be written: a scheme that is not HTTP, a header value with a line break.
+    /// The request is invalid, for example because of a non-HTTP scheme or a newline in a header.
     #[error("{0}")]
     Request(String),
 }
 
 impl SendError {
-    /// Whether there is nobody to send anything to: no connection came about.
+    /// Returns true if no connection could be established.
     #[must_use]
     pub fn is_unreachable(&self) -> bool {
         matches!(self, Self::Refused | Self::Resolve(_) | Self::Tls(_) | Self::Connect(_))
@@ -83,7 +83,7 @@ impl SendError {
             }
         }
         if resolving {
-            // What is around it says the same in other words.
+            // The outer errors only repeat the innermost one.
             Self::Resolve(causes(&error).last().map_or(text, ToString::to_string))
         } else if error.is_connect() {
             Self::Connect(text)
@@ -95,7 +95,8 @@ impl SendError {
     }
 }
 
-/// What is left of ten seconds counts as ten: the same is said of every attempt.
+/// Rounds to whole seconds, so that attempts with slightly different time left report the same
+/// error.
 fn round_timeout(timeout: Duration) -> Duration {
     if timeout < Duration::from_secs(1) {
         timeout
@@ -104,7 +105,7 @@ fn round_timeout(timeout: Duration) -> Duration {
     }
 }
 
-/// An error with its causes on one line, without the layers that only say that a request was sent.
+/// Joins an error and its causes on one line, omitting reqwest's generic wrappers.
 pub(super) fn describe(error: &(dyn Error + 'static)) -> String {
     let mut text = String::new();
     for part in causes(error).map(ToString::to_string) {
@@ -119,7 +120,8 @@ pub(super) fn describe(error: &(dyn Error + 'static)) -> String {
     if text.is_empty() { error.to_string() } else { text }
 }
 
-/// An error and its causes. What an I/O error wraps counts as its cause, which std passes over.
+/// Iterates over an error and its causes, including errors wrapped in `io::Error`, which `source`
+/// skips.
 fn causes<'a>(error: &'a (dyn Error + 'static)) -> impl Iterator<Item = &'a (dyn Error + 'static)> {
     std::iter::successors(Some(error), |&error: &&'a (dyn Error + 'static)| {
         match error.downcast_ref::<io::Error>().and_then(io::Error::get_ref) {

@@ -1,3 +1,5 @@
+//! The HTTP client: authentication, redirects and timeouts.
+
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,17 +21,17 @@ use crate::config::{Authentication, HttpClientConfig, SigV4Config};
 use crate::net::sigv4::Signer;
 use crate::net::{NetError, Redactor};
 
-/// How long a body is waited for where the status suffices.
+/// How long to wait for the body if [`Request::body_is_optional`] is set.
 const OPTIONAL_BODY_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// What an [`HttpClient`] needs beside its configuration.
+/// Settings of an [`HttpClient`] that are not part of `http_config`.
 #[derive(Debug, Clone)]
 pub struct ClientOptions {
-    /// `User-Agent` of every request that brings none.
+    /// The default `User-Agent`.
     pub user_agent: String,
-    /// Signs every request for AWS.
+    /// Signs every request with AWS SigV4.
     pub sigv4: Option<SigV4Config>,
-    /// Connects to this socket whatever host the URL names; proxies do not apply.
+    /// Connects to this socket regardless of the URL's host. Proxies do not apply.
     pub unix_socket: Option<PathBuf>,
 }
 
@@ -40,7 +42,7 @@ impl Default for ClientOptions {
     }
 }
 
-/// An HTTP client with one configuration. Cheap to clone; the clones share their connections.
+/// An HTTP client for one `http_config`. Cheap to clone; clones share a connection pool.
 #[derive(Debug, Clone)]
 pub struct HttpClient(Arc<Inner>);
 
@@ -54,14 +56,14 @@ struct Inner {
 }
 
 impl HttpClient {
-    /// Builds a client. Certificates and keys are read and checked here, and AWS credentials found; passwords and
-    /// tokens are not, since they are read for each request.
+    /// Builds a client. This validates certificates and keys and picks the AWS credential source.
+    /// Passwords and tokens are read later, for each request.
     ///
     /// # Errors
     ///
-    /// [`NetError::File`] for a certificate or key file that cannot be read, [`NetError::Setup`] for one that
-    /// cannot be used, a TLS version or proxy that is not possible, a region or credentials that AWS's files and
-    /// environment do not give.
+    /// [`NetError::File`] if a certificate or key file is unreadable, [`NetError::Setup`] if it,
+    /// the TLS version or the proxy is invalid, and [`NetError::Aws`] if no AWS region or
+    /// credentials are found.
     pub fn new(config: &HttpClientConfig, options: ClientOptions) -> Result<Self, NetError> {
         let ClientOptions { user_agent, sigv4, unix_socket } = options;
         let user_agent = HeaderValue::from_str(&user_agent).map_err(|_error| NetError::Setup {
@@ -84,26 +86,27 @@ impl HttpClient {
         Ok(Self(Arc::new(Inner { config: config.clone(), user_agent, transport, tokens, signer })))
     }
 
-    /// Builds a client with the defaults of every `http_config`: for peers that no configuration describes.
+    /// Builds a client with the default `http_config`.
     ///
     /// # Errors
     ///
-    /// The system's certificates cannot be used.
+    /// The system's CA certificates are unusable.
     pub fn plain(options: ClientOptions) -> Result<Self, NetError> {
         Self::new(&HttpClientConfig::default(), options)
     }
 
-    /// Where the service of AWS is called that requests are signed for; `None` without [`ClientOptions::sigv4`].
+    /// The endpoint of the AWS service that requests are signed for. `None` without
+    /// [`ClientOptions::sigv4`].
     #[must_use]
     pub fn aws_endpoint(&self) -> Option<&Url> {
         self.0.signer.as_ref().map(Signer::endpoint)
     }
 
-    /// Posts `body`. The answer may have any status: whether it is a success is the caller's to judge.
+    /// Posts `body`. The caller checks the response status.
     ///
     /// # Errors
     ///
-    /// There is no answer, or not within `timeout`.
+    /// The request fails or exceeds `timeout`.
     pub async fn post(
         &self,
         url: &Url,
@@ -119,12 +122,12 @@ impl HttpClient {
         self.send(request).await
     }
 
-    /// Sends a request, follows redirects as configured, and reads the answer. A refusal is there to be shown: it comes
-    /// without the secrets of the configuration.
+    /// Sends a request, follows redirects if configured, and reads the response. The body of a
+    /// non-2xx response ends up in error messages, so configured secrets are redacted from it.
     ///
     /// # Errors
     ///
-    /// There is no answer, or not within the request's timeout.
+    /// The request fails or exceeds its timeout.
     pub async fn send(&self, request: Request) -> Result<Response, SendError> {
         let timeout = request.timeout;
         let max = request.max_answer;
@@ -153,12 +156,12 @@ impl HttpClient {
             .map_err(|_elapsed| SendError::Timeout(timeout))?
     }
 
-    /// Sends a request whose answer goes on for as long as the server has something to say. The request's timeout is
-    /// that of the answer's head.
+    /// Sends a request with a long-lived response body, such as a watch. The request's timeout
+    /// covers only the response headers.
     ///
     /// # Errors
     ///
-    /// There is no answer, or not within the request's timeout.
+    /// The request fails or exceeds its timeout.
     pub async fn stream(&self, request: Request) -> Result<Streamed, SendError> {
         let timeout = request.timeout;
         let max = request.max_answer;
@@ -171,7 +174,7 @@ impl HttpClient {
     }
 }
 
-/// An answer whose body is read as it comes.
+/// A response whose body is read incrementally.
 #[derive(Debug)]
 pub struct Streamed {
     response: reqwest::Response,
@@ -185,21 +188,20 @@ impl Streamed {
         self.response.status()
     }
 
-    /// The next bytes; `None` at the end. Can be cancelled.
+    /// Returns the next chunk, or `None` at the end. Cancel-safe.
     ///
     /// # Errors
     ///
-    /// The connection ended before the answer did.
+    /// The connection closed before the end of the body.
     pub async fn chunk(&mut self) -> Result<Option<Bytes>, SendError> {
         self.response.chunk().await.map_err(SendError::from_reqwest)
     }
 
-    /// Reads the rest as [`HttpClient::send`] does, within the request's timeout: for an answer that turned out to be
-    /// an error.
+    /// Reads the rest of the body within the request's timeout. Use it for error responses.
     ///
     /// # Errors
     ///
-    /// The answer does not end in time, or the connection ended before it.
+    /// The read times out or the connection closes early.
     pub async fn whole(self) -> Result<Response, SendError> {
         let whole = tokio::time::timeout(self.timeout, read(self.response, self.max)).await;
         whole.map_err(|_elapsed| SendError::Timeout(self.timeout))?
@@ -207,10 +209,10 @@ impl Streamed {
 }
 
 impl Inner {
-    /// The head of the final answer.
+    /// Sends the request and follows redirects. Returns the final response with its body unread.
     async fn follow_redirects(&self, mut request: Request) -> Result<reqwest::Response, SendError> {
         let origin = request.url.clone();
-        // Once a hop has left the host, the credentials stay away for the rest of the chain.
+        // After one redirect to another host, no later hop gets credentials.
         let mut trusted = true;
         for _hop in 0..redirect::MAX_HOPS {
             let response = self.exchange(&mut request, trusted).await?;
@@ -242,7 +244,7 @@ impl Inner {
         Response { truncated: response.truncated || !rest.is_empty(), body, ..response }
     }
 
-    /// One request and the head of its answer.
+    /// Authenticates and sends one hop. Returns the response with its body unread.
     async fn exchange(
         &self,
         request: &mut Request,
@@ -255,7 +257,7 @@ impl Inner {
             token = self.authenticate(&mut headers).await?;
         }
         if let Some(signer) = self.signer.as_ref().filter(|_| trusted) {
-            // Boxed, as the token below: what they may have to fetch would take room in every request.
+            // Boxed so that the large credential-fetching future does not bloat every request.
             Box::pin(signer.sign(&request.method, &mut request.url, &mut headers, &request.body))
                 .await?;
         }
@@ -273,13 +275,13 @@ impl Inner {
         if response.status() == StatusCode::UNAUTHORIZED
             && let (Some(tokens), Some(token)) = (&self.tokens, &token)
         {
-            // The server has revoked it: the next request fetches another.
+            // The token may be revoked, so the next request fetches a new one.
             tokens.forget(token);
         }
         Ok(response)
     }
 
-    /// Adds the `Authorization` header; returns the token in it when that was fetched.
+    /// Adds the `Authorization` header. Returns its value if it is an OAuth 2 token.
     async fn authenticate(
         &self,
         headers: &mut HeaderMap,

@@ -1,3 +1,5 @@
+//! The OAuth 2 JWT bearer grant.
+
 use aws_lc_rs::rand::SystemRandom;
 use aws_lc_rs::signature::{self, RsaEncoding, RsaKeyPair};
 use base64::Engine as _;
@@ -9,16 +11,16 @@ use crate::config::{JwtBearer, OAuth2, Secret, SignatureAlgorithm};
 use crate::model::Timestamp;
 use crate::net::pem;
 
-/// The name of the grant (RFC 7523).
+/// The grant type of RFC 7523.
 pub(super) const GRANT_TYPE: &str = "urn:ietf:params:oauth:grant-type:jwt-bearer";
 /// How long a signed assertion is valid.
 const VALID_SECONDS: i64 = 600;
 
-/// The signed token that asks for an access token (RFC 7523 2.1), made at `now`.
+/// Builds the signed assertion for a token request (RFC 7523 2.1), issued at `now`.
 ///
 /// # Errors
 ///
-/// The key is no RSA key in PEM, or refuses to sign.
+/// The key is not a usable RSA key in PEM format.
 pub(super) fn assertion(
     config: &OAuth2,
     jwt: &JwtBearer,

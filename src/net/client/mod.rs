@@ -1,13 +1,19 @@
-//! HTTP clients built from an [`HttpClientConfig`](crate::config::HttpClientConfig): the only place that builds one.
+//! Builds HTTP clients from an [`HttpClientConfig`](crate::config::HttpClientConfig). No other
+//! module builds one.
 //!
-//! What follows prometheus/common: files named by the configuration are read again for every request (passwords,
-//! tokens, header files, certificates), so rotation needs no reload; a certificate, key or CA whose content changed
-//! gives a new transport; no proxy is taken from the environment unless the configuration says so; credentials stay
-//! behind when a redirect leaves the host. What differs: a 301, 302 or 303 answer to anything but GET and HEAD is
-//! handed back as it is (a POST must not become a GET that loses its body), and fetching an OAuth 2 token counts in
-//! the request's own timeout.
+//! As in prometheus/common:
 //!
-//! Answers are bounded: see [`Request::max_answer`].
+//! - Password, token, header and certificate files are read for every request, so rotation needs no
+//!   reload. A changed certificate, key or CA starts a new connection pool.
+//! - Proxy environment variables apply only if the config asks for them.
+//! - Credentials are dropped when a redirect leaves the host.
+//!
+//! Unlike prometheus/common:
+//!
+//! - A 301, 302 or 303 is followed only for GET and HEAD, so a POST never loses its body.
+//! - Fetching an OAuth 2 token counts toward the request's timeout.
+//!
+//! Response size is limited by [`Request::max_answer`].
 
 mod connect_guard;
 pub(super) mod credentials;

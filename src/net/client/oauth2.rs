@@ -1,3 +1,5 @@
+//! Fetches OAuth 2 access tokens.
+
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -17,20 +19,20 @@ use crate::config::{Grant, OAuth2, Secret};
 use crate::net::token_cache::TokenCache;
 use crate::net::{NetError, Redactor, clock};
 
-/// A token is not used in its last seconds (golang.org/x/oauth2 `expiryDelta`).
+/// A token is renewed this long before it expires, as in golang.org/x/oauth2.
 const EXPIRY_MARGIN: Duration = Duration::from_secs(10);
-/// The largest answer of a token server that is read.
 const MAX_RESPONSE_BYTES: usize = 1 << 20;
 
-/// Fetches and keeps the access token of one `oauth2` block. A changed secret file gives a new token.
+/// Fetches and caches the access token of one `oauth2` block. A changed secret file invalidates the
+/// token.
 #[derive(Debug)]
 pub(super) struct TokenSource {
     config: OAuth2,
     transport: Transport,
     user_agent: HeaderValue,
     token: TokenCache<Token>,
-    /// Whether the server wants id and secret in the form instead of a header. Found out by trying, as
-    /// golang.org/x/oauth2 does.
+    /// Whether the server wants the client ID and secret in the form instead of a header. Detected
+    /// by trying both.
     in_form: AtomicBool,
 }
 
@@ -40,7 +42,7 @@ struct Token {
     secret: Secret,
 }
 
-/// The fields of a token server's answer (RFC 6749 5.1 and 5.2) that matter.
+/// The relevant fields of a token response (RFC 6749 5.1 and 5.2).
 #[derive(Debug, Deserialize)]
 struct TokenResponse {
     #[serde(default)]
@@ -76,7 +78,7 @@ impl TokenSource {
         })
     }
 
-    /// The `Authorization` header, fetching a token if there is none that can be used.
+    /// Returns the `Authorization` header, fetching a token unless a valid one is cached.
     pub(super) async fn header(&self) -> Result<HeaderValue, SendError> {
         let (what, source) = match &self.config.grant {
             Grant::ClientCredentials { client_secret } => ("oauth2 client secret", client_secret),
@@ -87,7 +89,7 @@ impl TokenSource {
         Ok(token.header)
     }
 
-    /// Drops a token that a server answered 401 to.
+    /// Drops a token after a server rejected it with 401.
     pub(super) fn forget(&self, header: &HeaderValue) {
         self.token.forget(|token| token.header == *header);
     }
@@ -137,7 +139,7 @@ impl TokenSource {
                 Ok(granted) => return Ok(granted),
                 Err(first_error) => first_error,
             };
-        // Many servers read only one of the two forms that RFC 6749 2.3.1 allows.
+        // Many servers support only one of the two methods in RFC 6749 2.3.1.
         match self.request_token(&in_form, None).await.and_then(parse_response) {
             Ok(granted) => {
                 self.in_form.store(true, Ordering::Relaxed);
@@ -167,7 +169,8 @@ impl TokenSource {
         read(response, MAX_RESPONSE_BYTES).await
     }
 
-    /// The fields with the scope and the configured parameters, which may replace `grant_type`, in sorted order.
+    /// Encodes `fields`, the scope and `endpoint_params`, sorted by name. `endpoint_params` may
+    /// override `grant_type`.
     fn form(&self, fields: &[(&str, &str)]) -> Bytes {
         let scope = self.config.scopes.join(" ");
         let mut form: BTreeMap<&str, &str> = fields.iter().copied().collect();
@@ -181,7 +184,7 @@ impl TokenSource {
     }
 }
 
-/// Reads an answer of the token server, JSON or a form.
+/// Parses a token response, which is JSON or form-encoded.
 fn parse_response(response: Response) -> Result<TokenResponse, SendError> {
     let text = String::from_utf8_lossy(&response.body);
     if !response.status.is_success() {
@@ -218,19 +221,19 @@ fn parse_response(response: Response) -> Result<TokenResponse, SendError> {
     Ok(granted)
 }
 
-/// `expires_in`: a number, or, from some servers, a text with one. 0 means that the token does not expire.
+/// Parses `expires_in`, which some servers send as a string. 0 means that the token never expires.
 fn parse_expires_in(value: &serde_json::Value) -> Option<Duration> {
     let seconds = match value {
         serde_json::Value::String(text) => text.parse().ok(),
         other => other.as_u64(),
     };
-    // A century at most: later deadlines do not fit a clock.
+    // Capped at a century, so that the expiry cannot overflow `Instant`.
     seconds
         .filter(|seconds| *seconds > 0)
         .map(|seconds: u64| Duration::from_secs(seconds.min(3_155_760_000)))
 }
 
-/// The scheme that a token is sent with.
+/// The `Authorization` scheme for a token type.
 fn auth_scheme(token_type: &str) -> &str {
     if token_type.is_empty() || token_type.eq_ignore_ascii_case("bearer") {
         "Bearer"

@@ -1,3 +1,5 @@
+//! Proxy selection and `no_proxy` matching.
+
 use std::net::IpAddr;
 
 use ::http::{HeaderMap, HeaderName, HeaderValue};
@@ -5,13 +7,12 @@ use url::{Host, Url};
 
 use crate::config::{Proxy, ProxyAddress};
 
-/// Which requests go through which proxy (golang.org/x/net/http/httpproxy).
+/// Selects the proxy for a request, with the semantics of Go's `httpproxy`.
 #[derive(Debug, Clone)]
 pub(super) struct ProxyRule {
     http: Option<Url>,
     https: Option<Url>,
-    /// Whether the list of exceptions applies. A plain `proxy_url` without `no_proxy` takes everything, loopback
-    /// included.
+    /// `None` for a `proxy_url` without `no_proxy`, which proxies everything, including loopback.
     exceptions: Option<NoProxy>,
     connect_header: HeaderMap,
 }
@@ -27,12 +28,12 @@ struct NoProxy {
 enum Pattern {
     Ip(IpAddr),
     Network(IpAddr, u8),
-    /// A domain without its leading dot, and whether the name itself counts beside those below it.
+    /// A domain without its leading dot, and whether it matches itself as well as its subdomains.
     Domain(String, bool),
 }
 
 impl ProxyRule {
-    /// The rule of a configuration; `env` looks up an environment variable.
+    /// Builds the rule. `env` looks up an environment variable.
     pub(super) fn new(
         config: &Proxy,
         env: &dyn Fn(&str) -> Option<String>,
@@ -75,7 +76,7 @@ impl ProxyRule {
         }
     }
 
-    /// The proxy for a request to `url`; `None`: go there directly.
+    /// Returns the proxy for `url`, or `None` to connect directly.
     pub(super) fn select(&self, url: &Url) -> Option<Url> {
         let proxy = if url.scheme() == "https" { &self.https } else { &self.http };
         let proxy = proxy.as_ref()?;
@@ -89,7 +90,7 @@ impl ProxyRule {
     }
 }
 
-/// A proxy as the environment writes it: `http://` may be left out.
+/// Parses a proxy environment variable, where `http://` is optional.
 fn parse_env_proxy(text: &str) -> Result<Url, String> {
     let known = |url: &Url| matches!(url.scheme(), "http" | "https" | "socks5" | "socks5h");
     let url = match Url::parse(text) {

@@ -1,15 +1,17 @@
+//! Which redirects are followed, and which keep their credentials.
+
 use ::http::{HeaderMap, Method, StatusCode, header};
 use url::{Host, Url};
 
 use super::error::SendError;
 
-/// How many requests one redirected request may become (Go's net/http).
+/// The maximum number of requests in a redirect chain, as in Go's net/http.
 pub(super) const MAX_HOPS: usize = 10;
 
-/// Where an answer sends a request, if it is to be followed.
+/// Returns the redirect target if the redirect should be followed.
 ///
-/// 307 and 308 repeat the request as it was. 301, 302 and 303 are followed for GET and HEAD; for anything else they
-/// would turn the request into a GET without its body, so the answer is handed back instead.
+/// 307 and 308 repeat the request unchanged. 301, 302 and 303 are followed only for GET and HEAD,
+/// because they would turn any other request into a GET without a body.
 pub(super) fn target(
     method: &Method,
     at: &Url,
@@ -31,8 +33,8 @@ pub(super) fn target(
     }
 }
 
-/// Whether a request may carry to `host` the credentials meant for `origin`: the same host, or one below it. The
-/// port does not matter.
+/// Returns true if `url` may receive the credentials meant for `origin`: it has the same host or a
+/// subdomain, on any port.
 pub(super) fn is_trusted(url: &Url, origin: &Url) -> bool {
     match (url.host(), origin.host()) {
         (Some(Host::Domain(host)), Some(Host::Domain(origin))) => {
@@ -42,7 +44,7 @@ pub(super) fn is_trusted(url: &Url, origin: &Url) -> bool {
     }
 }
 
-/// Takes out what must not leave the origin's host: what Go's net/http keeps back, and every secret value.
+/// Removes the standard credential headers and every header marked as sensitive.
 pub(super) fn strip_credentials(headers: &mut HeaderMap) {
     let secret =
         headers.iter().filter(|(_, value)| value.is_sensitive()).map(|(name, _)| name.clone());

@@ -1,3 +1,5 @@
+//! Request and response types.
+
 use std::time::Duration;
 
 use ::http::{HeaderMap, Method, StatusCode, header};
@@ -6,34 +8,35 @@ use url::Url;
 
 use crate::model::Timestamp;
 
-/// How much of an answer is kept where the caller does not say.
 pub(super) const DEFAULT_MAX_BODY_BYTES: usize = 64 * 1024;
 
 /// A request to send with an [`HttpClient`](super::HttpClient).
 #[derive(Debug, Clone)]
 pub struct Request {
-    /// The method. Answers 301, 302 and 303 are followed for GET and HEAD only.
+    /// 301, 302 and 303 redirects are followed only for GET and HEAD.
     pub method: Method,
     pub url: Url,
-    /// Headers beside those of the configuration. `User-Agent` and `Authorization` given here win over the client's.
+    /// Sent in addition to the configured headers. `User-Agent` and `Authorization` override the
+    /// client's.
     pub headers: HeaderMap,
-    /// The whole body; it is sent again when a 307 or 308 is followed.
+    /// Sent again when a 307 or 308 is followed.
     pub body: Bytes,
-    /// The limit from now to the end of the answer: reading files, fetching a token, connecting and redirects
-    /// included.
+    /// Covers the whole request: reading files, fetching a token, connecting, redirects and reading
+    /// the response.
     pub timeout: Duration,
-    /// How many bytes of the answer's body are kept; 64 KiB by default. What is longer comes back cut
-    /// ([`Response::truncated`]).
+    /// How many bytes of the response body are kept, 64 KiB by default. See
+    /// [`Response::truncated`].
     pub max_answer: usize,
-    /// Whether it may open a connection to the server; else it fails with [`SendError::NoConnection`] where none is
-    /// open. True by default.
+    /// Whether the request may open a connection; true by default. If false and none is open, it
+    /// fails with [`SendError::NoConnection`](super::SendError::NoConnection).
     pub opens: bool,
-    /// Whether the status says all that counts: a body that breaks off or is late is no error then, and comes back empty.
+    /// Set if only the status matters. An incomplete or slow body is then returned as empty instead
+    /// of failing the request.
     pub body_is_optional: bool,
 }
 
 impl Request {
-    /// A request with no headers of its own and no body.
+    /// A request without headers or body.
     #[must_use]
     pub fn new(method: Method, url: Url, timeout: Duration) -> Self {
         Self {
@@ -49,21 +52,21 @@ impl Request {
     }
 }
 
-/// An answer, read to its end.
+/// A fully read response.
 #[derive(Debug, Clone)]
 pub struct Response {
-    /// The status of the final answer.
+    /// The status after following redirects.
     pub status: StatusCode,
     pub headers: HeaderMap,
-    /// The first bytes of its body, at most [`Request::max_answer`].
+    /// The body, up to [`Request::max_answer`] bytes.
     pub body: Bytes,
-    /// Whether the body was longer than that.
+    /// Whether part of the body was discarded.
     pub truncated: bool,
 }
 
 impl Response {
-    /// What `Retry-After` asks for (RFC 9110 10.2.3): seconds, or a date, counted from `now`. `None` without the
-    /// header or when it makes no sense.
+    /// The delay that `Retry-After` asks for (RFC 9110 10.2.3), given in seconds or as a date.
+    /// `None` if the header is missing or invalid.
     #[must_use]
     pub fn retry_after(&self, now: Timestamp) -> Option<Duration> {
         let text = self.headers.get(header::RETRY_AFTER)?.to_str().ok()?.trim();

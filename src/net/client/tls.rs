@@ -1,3 +1,5 @@
+//! Builds a rustls client config from a `tls_config`.
+
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -11,15 +13,14 @@ use crate::config::{Position, Secret, Source, TlsConfig};
 use crate::net::tls_versions::{self, VersionError};
 use crate::net::{NetError, pem};
 
-/// The bytes that a client's TLS is made of. When one of the files changes, these compare unequal and the
-/// transport is made anew.
+/// The contents of the CA, certificate and key. Compared for each request to detect rotation.
 #[derive(Clone, PartialEq, Eq, Default)]
 pub(in crate::net) struct TlsMaterial {
     ca: Option<Vec<u8>>,
     certificate: Option<(Vec<u8>, Vec<u8>)>,
 }
 
-/// A file of the TLS configuration that cannot be read.
+/// A TLS file could not be read.
 #[derive(Debug)]
 pub(in crate::net) struct ReadError {
     pub(in crate::net) what: &'static str,
@@ -49,8 +50,7 @@ impl std::fmt::Debug for TlsMaterial {
 }
 
 impl TlsMaterial {
-    /// Reads what `config` names. Blocking: small files, called when a client is built and otherwise on a thread
-    /// for blocking work.
+    /// Reads the files in `config`. This blocks, so the request path calls it in `spawn_blocking`.
     pub(in crate::net) fn read(config: &TlsConfig) -> Result<Self, ReadError> {
         let ca = config.ca.as_ref().map(|ca| read(CA, ca, |text| text.as_bytes())).transpose()?;
         let certificate = match &config.certificate {
@@ -78,7 +78,7 @@ fn read<T>(
     }
 }
 
-/// Whether anything has to be read again for each request.
+/// Returns true if any part comes from a file and must be checked for each request.
 pub(super) fn has_files(config: &TlsConfig) -> bool {
     let certificate = config.certificate.as_ref();
     matches!(config.ca, Some(Source::File(_)))
@@ -87,7 +87,7 @@ pub(super) fn has_files(config: &TlsConfig) -> bool {
         })
 }
 
-/// rustls' form of a `tls_config` with the material at hand.
+/// Builds the rustls config for a `tls_config`.
 pub(in crate::net) fn client_config(
     config: &TlsConfig,
     material: &TlsMaterial,
@@ -154,7 +154,7 @@ pub(super) fn server_name(name: &str) -> Result<ServerName<'static>, String> {
     })
 }
 
-/// The file of a source for messages; an inline value has no name.
+/// The file name for error messages, or `inline`.
 fn source_name<T>(source: Option<&Source<T>>) -> String {
     match source {
         Some(Source::File(path)) => Path::display(path).to_string(),

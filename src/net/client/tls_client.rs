@@ -12,13 +12,14 @@ use super::tls::{self, TlsMaterial};
 use crate::config::TlsConfig;
 use crate::net::NetError;
 
-/// The TLS side of a client that speaks something other than HTTP. Its files are looked at for every connection, so a
-/// renewed certificate is used at once; while a file is missing or broken the last good one stays.
+/// A TLS client for protocols other than HTTP. It rereads its files for every connection, so a
+/// renewed certificate applies immediately. While a file is missing or invalid, the last valid
+/// config stays in use.
 #[derive(Debug)]
 pub(in crate::net) struct TlsClient {
     config: TlsConfig,
     server_name: Option<ServerName<'static>>,
-    /// Held to look up or swap a value only.
+    /// Never held across an await.
     current: Mutex<Current>,
 }
 
@@ -26,7 +27,7 @@ pub(in crate::net) struct TlsClient {
 struct Current {
     material: TlsMaterial,
     client: Arc<ClientConfig>,
-    /// The last fault of the files, so that it is logged once and not per connection.
+    /// Kept so that a file error is logged once, not for every connection.
     last_error: Option<String>,
 }
 
@@ -42,8 +43,8 @@ impl TlsClient {
         Ok(Self { config: config.clone(), server_name, current })
     }
 
-    /// Makes `connection`, which leads to `ip`, a TLS connection. `server_name`, or else the address, must be in the
-    /// certificate of the other side.
+    /// Performs the handshake with the peer at `ip`. Its certificate must contain `server_name`, or
+    /// `ip` if that is unset.
     pub(in crate::net) async fn connect(
         &self,
         ip: IpAddr,

@@ -10,7 +10,8 @@ use super::error::SendError;
 use super::request::Response;
 use super::transport::Transport;
 
-/// How much of an answer is read and thrown away to keep its connection; beyond it the connection is closed.
+/// How much excess body is discarded to keep a connection reusable. Beyond it, the connection is
+/// closed.
 const MAX_DISCARDED_BYTES: usize = 1 << 20;
 
 /// Sends one request over `transport`.
@@ -29,7 +30,7 @@ pub(in crate::net) async fn transmit(
         headers.entry(header::HOST).or_insert(host);
     }
     let request = route.client.request(method.clone(), route.url).headers(headers);
-    // A GET without a body must not say "Content-Length: 0".
+    // A GET without a body must not send `Content-Length: 0`.
     let request = if body.is_empty() && matches!(*method, Method::GET | Method::HEAD) {
         request
     } else {
@@ -38,7 +39,7 @@ pub(in crate::net) async fn transmit(
     request.send().await.map_err(SendError::from_reqwest)
 }
 
-/// Reads an answer: `max` bytes are kept, the rest is passed over.
+/// Reads a response, keeping up to `max` bytes of the body and discarding the rest.
 pub(in crate::net) async fn read(
     mut response: reqwest::Response,
     max: usize,
@@ -56,7 +57,7 @@ pub(in crate::net) async fn read(
     Ok(Response { status, headers, body: body.freeze(), truncated: discarded > 0 })
 }
 
-/// The same as [`read`], but without a body if that does not come whole and in time.
+/// Like [`read`], but returns an empty body if reading fails or times out.
 pub(super) async fn read_within(
     response: reqwest::Response,
     max: usize,

@@ -1,3 +1,5 @@
+//! Connection pools, rebuilt when certificates rotate.
+
 use std::collections::HashMap;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -14,16 +16,17 @@ use super::tls::{self, TlsMaterial};
 use crate::config::{Proxy, TlsConfig};
 use crate::net::NetError;
 
-/// Transport constants of Prometheus (reference: prometheus/common `http_config.go`).
+/// Same as in Prometheus.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(300);
-/// An HTTP/2 connection that is silent this long is pinged, and given up after [`PING_TIMEOUT`].
+/// An HTTP/2 connection idle for this long is pinged, and closed if there is no reply within
+/// [`PING_TIMEOUT`].
 const PING_INTERVAL: Duration = Duration::from_secs(60);
 const PING_TIMEOUT: Duration = Duration::from_secs(15);
-/// How many clients for single hosts a transport with a `server_name` keeps.
+/// The size limit of `Current::by_host`.
 const MAX_HOST_CLIENTS: usize = 256;
 
-/// Connections with one TLS and proxy setting. Holds the reqwest client for the current content of the
-/// certificate files and makes a new one when the content changes; the old one's idle connections then close.
+/// A connection pool for one TLS and proxy config. When a certificate file changes, the reqwest
+/// client is replaced and its idle connections close.
 #[derive(Debug)]
 pub(in crate::net) struct Transport {
     tls: TlsConfig,
@@ -31,7 +34,7 @@ pub(in crate::net) struct Transport {
     http2: bool,
     unix_socket: Option<PathBuf>,
     has_files: bool,
-    /// Held only to look up or swap a client, never while waiting.
+    /// Never held across an await.
     current: Mutex<Current>,
 }
 
@@ -40,24 +43,24 @@ struct Current {
     material: TlsMaterial,
     rustls: rustls::ClientConfig,
     client: reqwest::Client,
-    /// With a `server_name` that SNI must carry: a client for each host dialled under that name.
+    /// One client per real host, used when SNI must carry `server_name`.
     by_host: HashMap<String, reqwest::Client>,
 }
 
-/// A client and what the request must look like for it.
+/// The client to use for a request, and the URL to give it.
 pub(super) struct Route {
     pub(super) client: reqwest::Client,
     pub(super) url: Url,
-    /// The `Host` header, where `url` no longer shows it.
+    /// The `Host` header, if `url` was rewritten to `server_name`.
     pub(super) host: Option<HeaderValue>,
 }
 
 impl Transport {
-    /// Reads the files of `tls` and makes the first client.
+    /// Reads the TLS files and builds the first client.
     ///
     /// # Errors
     ///
-    /// A file cannot be read or holds nothing usable; the versions, the server name or the proxy are not possible.
+    /// A file is unreadable or invalid, or the TLS versions, server name or proxy are unsupported.
     pub(in crate::net) fn new(
         tls: &TlsConfig,
         proxy: Option<&Proxy>,
@@ -85,7 +88,7 @@ impl Transport {
         })
     }
 
-    /// The client for a request to `url`, after a look at the certificate files.
+    /// Checks the certificate files for changes and returns the route for `url`.
     pub(super) async fn route(&self, url: &Url) -> Result<Route, SendError> {
         if self.has_files {
             self.refresh().await?;
@@ -104,9 +107,12 @@ impl Transport {
         }
     }
 
-    /// SNI carries the host of the URL. For it to carry `server_name` the request goes to that name, which a
-    /// resolver of its own maps to the real host. A proxy would see the name, so there only the verification uses
-    /// it; the same with an IP address, which SNI never carries.
+    /// Returns the real host and `server_name` if the URL must be rewritten for SNI.
+    ///
+    /// reqwest takes SNI from the URL, so the request is addressed to `server_name` and a pinned
+    /// resolver maps that to the real host. This is skipped behind a proxy, which would connect to
+    /// the wrong name, and for an IP address, which SNI cannot carry. There, `server_name` affects
+    /// only verification.
     fn sni_override(&self, url: &Url) -> Option<(String, String)> {
         let name = self.tls.server_name.as_deref()?;
         let host = url.host_str()?;
@@ -182,7 +188,7 @@ impl Current {
 
 fn builder(rustls: rustls::ClientConfig, http2: bool) -> reqwest::ClientBuilder {
     let builder = reqwest::Client::builder()
-        // First of all: the environment's proxies count only where the configuration says so.
+        // Ignore proxy environment variables. Configured proxies are added afterwards.
         .no_proxy()
         .redirect(reqwest::redirect::Policy::none())
         .referer(false)
@@ -190,7 +196,8 @@ fn builder(rustls: rustls::ClientConfig, http2: bool) -> reqwest::ClientBuilder 
         .pool_max_idle_per_host(idle_per_host())
         .pool_idle_timeout(IDLE_TIMEOUT)
         .tcp_nodelay(true)
-        // As Go's client: who has taken a page and answers sloppily would be sent it again and again.
+        // Tolerate malformed headers, as Go does. Otherwise a service that accepted a notification
+        // would get it again on every retry.
         .http1_allow_obsolete_multiline_headers_in_responses(true)
         .http1_allow_spaces_after_header_name_in_responses(true)
         .http1_ignore_invalid_headers_in_responses(true)
@@ -203,7 +210,8 @@ fn builder(rustls: rustls::ClientConfig, http2: bool) -> reqwest::ClientBuilder 
     }
 }
 
-/// The rule as reqwest takes it: twice, because its extra headers would otherwise go to plain requests too.
+/// Converts the rule to two reqwest proxies, so that CONNECT headers are not added to plain HTTP
+/// requests.
 fn proxies(rule: &Arc<ProxyRule>) -> [reqwest::Proxy; 2] {
     let tunnelled = Arc::clone(rule);
     let plain = Arc::clone(rule);
@@ -224,13 +232,14 @@ fn with_host(url: &Url, host: &str) -> Option<Url> {
     Some(url)
 }
 
-/// Host and, unless it is the scheme's own, port.
+/// The host, with the port unless it is the scheme's default.
 pub(crate) fn authority(url: &Url) -> String {
     let host = url.host_str().unwrap_or_default();
     url.port().map_or_else(|| host.to_owned(), |port| format!("{host}:{port}"))
 }
 
-/// After a storm every receiver keeps its connections: those of dozens must leave files for the rule engines.
+/// Scales the idle pool with the file limit. After an alert storm, the idle connections of dozens
+/// of receivers must leave file descriptors for intake.
 fn idle_per_host() -> usize {
     let files = rlimit::Resource::NOFILE.get_hard().unwrap_or(1024);
     (files / 128).clamp(2, 512) as usize

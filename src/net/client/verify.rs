@@ -1,3 +1,5 @@
+//! Server certificate verification.
+
 use std::sync::{Arc, OnceLock};
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
@@ -7,11 +9,11 @@ use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
 use rustls::{CertificateError, DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
 
-/// How the certificate of a server is judged.
+/// Verifies server certificates according to a `tls_config`.
 #[derive(Debug)]
 pub(super) struct Verifier {
     trust: Trust,
-    /// `server_name`: checked instead of the name that was dialled.
+    /// `server_name`, verified instead of the URL's host.
     name: Option<ServerName<'static>>,
     provider: Arc<CryptoProvider>,
 }
@@ -20,9 +22,10 @@ pub(super) struct Verifier {
 enum Trust {
     /// `insecure_skip_verify`.
     Insecure,
-    /// Exactly the configured certificates.
+    /// Only the configured CA certificates.
     Configured { verifier: Arc<WebPkiServerVerifier>, roots: Vec<CertificateDer<'static>> },
-    /// The system's, loaded when the first handshake needs them: a client of plain HTTP never pays for them.
+    /// The system's roots. They are loaded at the first handshake, so plain HTTP does not pay for
+    /// them.
     System,
 }
 
@@ -84,7 +87,8 @@ impl ServerCertVerifier for Verifier {
                 let verified =
                     verifier.verify_server_cert(end_entity, intermediates, name, ocsp, now);
                 match verified {
-                    // The dates were in order, or they would be the error. The name would have come next.
+                    // webpki checks validity dates before this error and the name after it, so only
+                    // the name is left to check.
                     Err(error) if is_known_ca(&error, end_entity, roots) => {
                         verify_server_name(&ParsedCertificate::try_from(end_entity)?, name)?;
                         Ok(ServerCertVerified::assertion())
@@ -120,8 +124,8 @@ impl ServerCertVerifier for Verifier {
     }
 }
 
-/// Whether a certificate was refused only for being a CA, and is itself one of the configured ones, byte for byte: a
-/// self-signed one as `openssl req -x509` makes it. webpki refuses these, Go does not.
+/// Returns true if a certificate was rejected only for being a CA and is itself a configured root.
+/// `openssl req -x509` creates such self-signed certificates; Go accepts them and webpki does not.
 pub(in crate::net) fn is_known_ca(
     error: &Error,
     certificate: &CertificateDer<'_>,

@@ -4,7 +4,7 @@ use std::str::FromStr;
 
 use crate::net::NetError;
 
-/// Where to listen, as `--web.listen-address` writes it: `host:port`, `:port` (every interface) or
+/// A value of `--web.listen-address`: `host:port`, `:port` (all interfaces) or
 /// `unix:/path/of.sock`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ListenAddress {

@@ -10,12 +10,12 @@ use tokio_rustls::server::TlsStream;
 
 use super::limit::{Activity, Slot};
 
-/// Who is at the other end of a [`Connection`].
+/// The remote end of a [`Connection`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Peer {
     /// A TCP peer's address.
     Tcp(SocketAddr),
-    /// A Unix peer's credentials, as the kernel vouches for them.
+    /// A Unix peer's credentials, as reported by the kernel.
     Unix {
         /// The process that connected; not known on every platform.
         pid: Option<i32>,
@@ -36,8 +36,8 @@ impl fmt::Display for Peer {
     }
 }
 
-/// An accepted connection: a byte stream that holds its place under the [`ConnectionLimit`](super::ConnectionLimit)
-/// until it is dropped.
+/// An accepted connection. It holds a slot of the [`ConnectionLimit`](super::ConnectionLimit) until
+/// it is dropped.
 #[derive(Debug)]
 pub struct Connection {
     pub(in crate::net) stream: Stream,
@@ -54,19 +54,19 @@ pub(in crate::net) enum Stream {
 }
 
 impl Connection {
-    /// Who is at the other end.
+    /// The remote end.
     #[must_use]
     pub fn peer(&self) -> Peer {
         self.peer
     }
 
-    /// Where to tell what happens on it.
+    /// A handle for reporting requests on this connection to the limit.
     #[must_use]
     pub fn activity(&self) -> Activity {
         self.slot.activity()
     }
 
-    /// Waits until the client sends something. Until then it is the first to give way.
+    /// Waits until the client sends data. Until then, the connection has the shortest grace period.
     pub async fn first_bytes(&self) -> io::Result<()> {
         match &self.stream {
             Stream::Tcp(stream) => stream.readable().await?,
@@ -77,7 +77,7 @@ impl Connection {
         Ok(())
     }
 
-    /// Whether the bytes travel under TLS.
+    /// Returns true if the connection uses TLS.
     #[cfg(test)]
     #[must_use]
     pub fn is_tls(&self) -> bool {

@@ -1,8 +1,9 @@
-//! How many connections may be open at once, and who gives way when there are more.
+//! Limits the number of open connections and evicts slow clients at the limit.
 //!
-//! Each listener has a part of the limit to itself, so that a crowd at one leaves the others open; the rest is for all.
-//! At the limit new connections take the places of those that have kept us waiting the longest: for a request, for the rest
-//! of it, or for taking its answer. Whoever asks and reads as clients do is never among them.
+//! Each listener has a reserved share, so a flood on one cannot block the others. The rest is
+//! shared. At the limit, a new connection replaces those that have stalled the longest, whether
+//! idle, sending a request or reading a response. Clients that work at normal speed are never
+//! evicted.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -12,70 +13,70 @@ use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-/// A request that takes longer has no client any more that waits for it.
+/// A request that has been handled for longer than this may be evicted: its client has probably
+/// timed out.
 const MAX_HANDLING_TIME: Duration = Duration::from_secs(10);
 
-/// Where no place has become free by itself for so long, others have to make room: a crowd is served quickly. From then on
-/// they make it at once, until nobody has had to for a while.
+/// Eviction starts if no slot frees up within this time. It then continues without delay until none
+/// was needed for `OVERLOAD_WINDOW`.
 const EVICTION_DELAY: Duration = Duration::from_millis(50);
 const OVERLOAD_WINDOW: Duration = Duration::from_secs(10);
 
-/// Who has kept us waiting for less is no slower than a good client on a long line: for its first byte, which comes right
-/// behind the connection, for its first request, and for another.
+/// How long a connection may stall before it can be evicted: before its first byte, before its
+/// first request, and between requests. A healthy client on a slow link stays within these.
 const FIRST_BYTE_GRACE: Duration = Duration::from_millis(40);
 const FIRST_REQUEST_GRACE: Duration = Duration::from_millis(250);
 const IDLE_GRACE: Duration = Duration::from_secs(1);
 
-/// What is to give way has so long to show a request that is on its way.
+/// How long a connection marked for eviction has to show a request that is already in transit.
 const EVICTION_GRACE: Duration = Duration::from_millis(5);
 
-/// How often at most the log says that the limit is reached.
+/// The minimum time between warnings about the limit.
 const WARNING_INTERVAL: Duration = Duration::from_secs(600);
 
-/// How many connections may be open at once, over all the listeners that share it.
+/// A limit on open connections, shared by several listeners.
 #[derive(Debug, Clone)]
 pub struct ConnectionLimit(Arc<Shared>);
 
 #[derive(Debug)]
 struct Shared {
     max: usize,
-    /// Held for a look or a change.
+    /// Never held across an await.
     state: Mutex<State>,
 }
 
 #[derive(Debug, Default)]
 struct State {
-    /// In the order in which they came.
+    /// Keyed by an ID that increases with each connection.
     connections: BTreeMap<u64, ConnectionState>,
     listeners: Vec<Share>,
     next: u64,
-    /// When connections last had to make room.
     last_eviction: Option<Instant>,
     last_warning: Option<Instant>,
 }
 
-/// A listener's part.
+/// The usage of one listener.
 #[derive(Debug, Default)]
 struct Share {
     open: usize,
-    /// Woken whenever a connection has ended.
+    /// Notified whenever a connection closes.
     freed: Arc<Notify>,
 }
 
 #[derive(Debug)]
 struct ConnectionState {
     listener: usize,
-    /// How many of its requests have arrived whole and are not answered yet.
+    /// Requests that are fully received and still being handled.
     active_requests: usize,
     received: Received,
-    /// When it last did something: came, sent the head or the end of a request, was answered.
+    /// The time of the last accept, first byte, request head, request end or response.
     last_activity: Instant,
-    /// It is to give way if nothing has happened on it since this time.
+    /// Set when the connection is marked for eviction. Later activity cancels the eviction.
     evict_if_idle_since: Option<Instant>,
     wake: Arc<Notify>,
 }
 
-/// What has come over a connection so far.
+/// What a connection has sent so far.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Received {
     Nothing,
@@ -90,7 +91,7 @@ impl ConnectionLimit {
         Self(Arc::new(Shared { max: connections.max(1), state: Mutex::default() }))
     }
 
-    /// The part of one more listener.
+    /// Registers a listener and returns its share.
     pub(super) fn share(&self) -> ListenerShare {
         let mut state = self.0.lock();
         let freed = Arc::<Notify>::default();
@@ -104,7 +105,8 @@ impl Shared {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Changes what is known of a connection; what has left already is not there any more.
+    /// Records activity on a connection and applies `change`. Does nothing if the connection has
+    /// closed.
     fn change(&self, id: u64, change: impl FnOnce(&mut ConnectionState)) {
         if let Some(open) = self.lock().connections.get_mut(&id) {
             open.last_activity = Instant::now();
@@ -114,7 +116,7 @@ impl Shared {
 }
 
 impl State {
-    /// What each listener has to itself.
+    /// The number of slots reserved for each listener.
     fn reserved(&self, max: usize) -> usize {
         max / (4 * self.listeners.len().max(1))
     }
@@ -127,8 +129,8 @@ impl State {
             || shared_in_use < max - reserved * self.listeners.len()
     }
 
-    /// Tells the connections that have kept us waiting the longest to give way, some at once. Those of listeners that have
-    /// no more than their own part stay.
+    /// Marks a batch of the longest-stalled connections for eviction. Listeners within their
+    /// reserved share are exempt.
     fn evict(&mut self, max: usize, now: Instant) {
         self.last_eviction = Some(now);
         let reserved = self.reserved(max);
@@ -151,7 +153,7 @@ impl State {
     }
 }
 
-/// A listener's part of the limit.
+/// One listener's handle to the limit.
 #[derive(Debug)]
 pub(super) struct ListenerShare {
     shared: Arc<Shared>,
@@ -160,7 +162,7 @@ pub(super) struct ListenerShare {
 }
 
 impl ListenerShare {
-    /// A place for one more connection. Waits for one while the limit is reached.
+    /// Acquires a slot for a new connection, waiting while the limit is reached.
     pub(super) async fn acquire(&self, address: &str) -> Slot {
         let mut has_waited = false;
         loop {
@@ -213,7 +215,7 @@ impl ListenerShare {
     }
 }
 
-/// The place of a connection, free again when this is dropped.
+/// A connection's slot under the limit, released on drop.
 #[derive(Debug)]
 pub(in crate::net) struct Slot(Activity);
 
@@ -239,7 +241,7 @@ impl Drop for Slot {
     }
 }
 
-/// What happens on a connection, which decides whether it gives way to others.
+/// Tracks the requests on a connection, which decide whether it can be evicted.
 #[derive(Debug, Clone)]
 pub struct Activity {
     shared: Arc<Shared>,
@@ -248,14 +250,15 @@ pub struct Activity {
 }
 
 impl Activity {
-    /// The head of a request is there. The request lasts until what this gives is dropped.
+    /// Records that a request's headers have arrived. The request lasts until the returned guard is
+    /// dropped.
     #[must_use]
     pub fn request(&self) -> Arc<Exchange> {
         self.shared.change(self.id, |open| open.received = Received::Request);
         Arc::new(Exchange { activity: self.clone(), is_complete: AtomicBool::new(false) })
     }
 
-    /// Whether a request has come at all.
+    /// Returns true if the connection has sent at least one request.
     #[must_use]
     pub fn has_asked(&self) -> bool {
         self.shared
@@ -265,13 +268,14 @@ impl Activity {
             .is_some_and(|open| open.received == Received::Request)
     }
 
-    /// Whether so many connections are open that none should be kept for later.
+    /// Returns true if over three quarters of the limit are in use, so keep-alive should be
+    /// disabled.
     #[must_use]
     pub fn is_crowded(&self) -> bool {
         self.shared.lock().connections.len() > self.shared.max / 4 * 3
     }
 
-    /// Returns when the connection has to give way to another.
+    /// Completes when the connection is evicted.
     pub async fn displaced(&self) {
         loop {
             self.wake.notified().await;
@@ -288,7 +292,7 @@ impl Activity {
     }
 }
 
-/// A request on its connection.
+/// A guard for one request on a connection.
 #[derive(Debug)]
 pub struct Exchange {
     activity: Activity,
@@ -296,7 +300,7 @@ pub struct Exchange {
 }
 
 impl Exchange {
-    /// The request is there as a whole: from now on the client waits for us.
+    /// Records that the whole request has arrived, so any further delay is the server's.
     pub fn is_whole(&self) {
         if !self.is_complete.swap(true, Ordering::Relaxed) {
             self.activity.shared.change(self.activity.id, |open| open.active_requests += 1);

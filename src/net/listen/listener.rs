@@ -11,22 +11,21 @@ use super::unix::{self, SocketFile};
 use super::{ListenAddress, SocketOptions};
 use crate::net::NetError;
 
-/// The first pause after a failed accept; it doubles up to [`ACCEPT_BACKOFF_MAX`].
+/// The initial backoff after a failed accept. It doubles up to [`ACCEPT_BACKOFF_MAX`].
 const ACCEPT_BACKOFF: Duration = Duration::from_millis(5);
 const ACCEPT_BACKOFF_MAX: Duration = Duration::from_secs(1);
 
-/// How many connections wait in the kernel until we come to them; it has a limit of its own (`net.core.somaxconn`). One
-/// that does not fit is lost for a second at least.
+/// The listen backlog, capped by `net.core.somaxconn`. A connection that overflows it is delayed by
+/// at least a second.
 const BACKLOG: u32 = 4096;
 
-/// A bound socket that connections come from. Dropping it removes the socket file that it made; one that systemd
-/// made stays.
+/// A listening socket. Dropping it removes its socket file, unless systemd created that.
 #[derive(Debug)]
 pub struct Listener {
     socket: Socket,
     address: String,
     share: ListenerShare,
-    /// A connection that waits for its place.
+    /// An accepted connection that is waiting for a slot.
     accepted: Option<Accepted>,
     failures: u32,
 }
@@ -40,12 +39,12 @@ enum Socket {
 type Accepted = (Stream, Peer);
 
 impl Listener {
-    /// Binds `address`. `options` matter for a Unix socket only.
+    /// Binds `address`. `options` apply only to Unix sockets.
     ///
     /// # Errors
     ///
-    /// The address cannot be bound, its name has no address, the group does not exist, the path is a file that is no
-    /// socket, or a process listens there.
+    /// The address cannot be resolved or bound, the group does not exist, or the path is in use or
+    /// not a socket.
     pub async fn bind(
         address: &ListenAddress,
         options: &SocketOptions,
@@ -59,7 +58,7 @@ impl Listener {
             }
             ListenAddress::Tcp { host, port } => {
                 let bound = if host.is_empty() {
-                    // `::` takes IPv4 as well; a machine without IPv6 refuses it.
+                    // `::` accepts IPv4 too, but cannot be bound on a host without IPv6.
                     match bind_tcp("::", *port).await {
                         Ok(listener) => Ok(listener),
                         Err(error) if error.kind() == io::ErrorKind::AddrInUse => Err(error),
@@ -76,7 +75,7 @@ impl Listener {
         }
     }
 
-    /// Where this listens, for logs: with the port that the kernel chose, or `unix:PATH`.
+    /// The address for logs: `host:port` with the actual port, or `unix:PATH`.
     #[must_use]
     pub fn address(&self) -> &str {
         &self.address
@@ -95,7 +94,7 @@ impl Listener {
         Self { socket, address, share: limit.share(), accepted: None, failures: 0 }
     }
 
-    /// The next connection that has a place. May be cancelled without losing a connection.
+    /// Accepts a connection and waits for its slot. Cancel-safe.
     pub async fn accept(&mut self) -> Connection {
         loop {
             if self.accepted.is_some() {
@@ -108,7 +107,7 @@ impl Listener {
         }
     }
 
-    /// The next connection. A failing accept is logged and tried again.
+    /// Accepts a connection, logging and retrying errors.
     async fn next(&mut self) -> Accepted {
         loop {
             match self.socket.accept().await {
@@ -116,7 +115,7 @@ impl Listener {
                     self.failures = 0;
                     return accepted;
                 }
-                // The peer went away before we came: its own affair.
+                // The client disconnected before the accept, which is not worth logging.
                 Err(error)
                     if matches!(
                         error.kind(),
@@ -149,7 +148,7 @@ async fn bind_tcp(host: &str, port: u16) -> io::Result<TcpListener> {
 
 fn listen(address: SocketAddr) -> io::Result<TcpListener> {
     let socket = if address.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
-    // Connections of the last run may linger on the port.
+    // Connections of the previous process may still be in TIME_WAIT.
     socket.set_reuseaddr(true)?;
     socket.bind(address)?;
     socket.listen(BACKLOG)
@@ -160,7 +159,7 @@ impl Socket {
         match self {
             Self::Tcp(listener) => {
                 let (stream, address) = listener.accept().await?;
-                // Answers are small; waiting to fill a segment only delays them.
+                // Responses are small, so Nagle's algorithm would only delay them.
                 stream.set_nodelay(true)?;
                 Ok((Stream::Tcp(stream), Peer::Tcp(address)))
             }
@@ -178,8 +177,8 @@ impl Socket {
     }
 }
 
-/// The sockets that systemd has opened for this process (sd_listen_fds(3)), in its order; none if it was not
-/// started that way. Must be called at most once, early: it takes the descriptors over.
+/// Takes over the sockets passed by systemd (sd_listen_fds(3)), in order. Empty without socket
+/// activation. Call it at most once, early in startup.
 ///
 /// # Errors
 ///
@@ -196,7 +195,7 @@ fn take(
 ) -> Result<Listener, NetError> {
     let failed = |source| NetError::Activation { index, source };
     let missing = || failed(io::Error::other("already taken"));
-    // A failed take leaves the descriptor where it was, so the other kind can be tried.
+    // A failed take does not consume the descriptor, so TCP can be tried next.
     if let Ok(unix) = descriptors.take_unix_listener(index) {
         let unix = unix.ok_or_else(missing)?;
         unix.set_nonblocking(true).map_err(failed)?;

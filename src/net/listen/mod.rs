@@ -1,7 +1,7 @@
-//! Listening sockets: TCP, Unix, and the ones systemd hands over.
+//! Listening sockets: TCP, Unix and systemd socket activation.
 //!
-//! One [`Listener`] type for all of them. A listener never fails once it is bound: an accept that fails is logged
-//! and tried again with a back-off, and a [`ConnectionLimit`] bounds how many connections are open.
+//! A bound [`Listener`] never fails: accept errors are logged and retried with backoff. A
+//! [`ConnectionLimit`] caps the number of open connections.
 
 mod address;
 mod connection;

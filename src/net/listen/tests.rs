@@ -69,7 +69,7 @@ async fn the_backlog_holds_a_burst_of_connections() {
     let mut connections = Vec::new();
     for _ in 0..somaxconn.trim().parse().unwrap_or(300).min(300) {
         let connection = TcpStream::connect(listener.local_addr().unwrap());
-        // The kernel tries a lost one again after a second, and then ever more rarely.
+        // A connection that overflowed the backlog would keep retrying and time out here.
         connections.push(
             tokio::time::timeout(Duration::from_secs(10), connection).await.unwrap().unwrap(),
         );
@@ -106,7 +106,7 @@ async fn unix_reports_peer_credentials_and_removes_the_socket() {
     let Peer::Unix { pid, .. } = listener.accept().await.peer() else { panic!("not a Unix peer") };
     assert_eq!(pid, Some(i32::try_from(std::process::id()).unwrap()));
     drop(listener);
-    assert!(!path.exists(), "the socket file stays behind");
+    assert!(!path.exists(), "the socket file was not removed");
 }
 
 #[tokio::test]
@@ -123,7 +123,7 @@ async fn a_stale_socket_is_replaced_and_a_live_one_is_not() {
         error.to_string(),
         format!("cannot listen on {address}: another process is listening there")
     );
-    // Neither the knock nor the refusal has harmed the live one.
+    // The probe and the failed bind did not disturb the live listener.
     let _probe = live.accept().await;
     let _client = UnixStream::connect(&path).await.unwrap();
     let _connection = live.accept().await;
@@ -177,7 +177,7 @@ fn is_activated_child() -> bool {
     std::env::var("LISTEN_PID") == Ok(std::process::id().to_string())
 }
 
-/// The second process: writes the address of the socket that it was given to the first connection.
+/// The child process: writes its socket's address to the first connection.
 async fn activated_child() {
     let mut listeners = activated(&ConnectionLimit::new(8)).unwrap();
     assert_eq!(listeners.len(), 1);

@@ -9,16 +9,16 @@ use tokio::time::timeout;
 
 use crate::net::NetError;
 
-/// How long a process behind an existing socket file has to take a connection before the file counts as live
-/// anyway: a full backlog is a busy process, not a dead one.
+/// How long to probe an existing socket file. On timeout it counts as in use, because a full
+/// backlog means a busy process.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Who may connect to a Unix socket: connecting needs write permission on its file.
+/// Permissions of a Unix socket file. Connecting requires write permission.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SocketOptions {
     /// The file's permission bits.
     pub mode: u32,
-    /// The group that owns the file, by name or number; ours if not given.
+    /// The owning group, by name or number. Defaults to the process's group.
     pub group: Option<String>,
 }
 
@@ -29,8 +29,7 @@ impl Default for SocketOptions {
     }
 }
 
-/// The file of a socket that we made; it is removed when this is dropped, unless somebody has put another file in
-/// its place.
+/// Removes the socket file on drop, unless another file has replaced it.
 #[derive(Debug)]
 pub(super) struct SocketFile {
     path: PathBuf,
@@ -48,7 +47,7 @@ impl Drop for SocketFile {
     }
 }
 
-/// Binds `path`, replacing a socket file that nobody listens on.
+/// Binds `path`, replacing a stale socket file.
 pub(super) async fn bind(
     path: &Path,
     options: &SocketOptions,
@@ -59,7 +58,7 @@ pub(super) async fn bind(
     let listener = UnixListener::bind(path).map_err(failed)?;
     let metadata = fs::symlink_metadata(path).map_err(failed)?;
     let file = SocketFile { path: path.to_owned(), device: metadata.dev(), inode: metadata.ino() };
-    // The mode comes last: until the group is set nobody new may connect.
+    // Set the group before the mode, so that the wrong group never gains access.
     if group.is_some() {
         chown(path, None, group).map_err(failed)?;
     }
@@ -67,7 +66,7 @@ pub(super) async fn bind(
     Ok((listener, file))
 }
 
-/// Removes a stale socket file; a live one, or a file that is no socket, is an error.
+/// Removes a stale socket file. A live socket or another kind of file is an error.
 async fn remove_stale(path: &Path) -> Result<(), NetError> {
     let failed = |source| NetError::Listen { address: format!("unix:{}", path.display()), source };
     match fs::symlink_metadata(path) {
@@ -83,7 +82,7 @@ async fn remove_stale(path: &Path) -> Result<(), NetError> {
             tracing::info!(file = %path.display(), "Replacing the socket file of a process that is gone");
             fs::remove_file(path).map_err(failed)
         }
-        // Gone between the look and the knock.
+        // The file was removed after the metadata check.
         Ok(Err(error)) if error.kind() == io::ErrorKind::NotFound => Ok(()),
         Ok(Err(error)) if error.kind() == io::ErrorKind::PermissionDenied => Err(failed(error)),
         Ok(_) | Err(_) => Err(NetError::SocketInUse { path: path.to_owned() }),
@@ -99,7 +98,7 @@ fn group_id(name: &str) -> Result<u32, NetError> {
     find_group(&groups, name).ok_or_else(unknown)
 }
 
-/// The number of a group in the text of `/etc/group` (group(5): `name:password:number:members`).
+/// Finds a group ID in the contents of `/etc/group` (`name:password:GID:users`).
 pub(super) fn find_group(groups: &str, name: &str) -> Option<u32> {
     groups.lines().find_map(|line| {
         let mut fields = line.split(':');

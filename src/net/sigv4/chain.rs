@@ -1,3 +1,5 @@
+//! The AWS credential provider chain.
+
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 
@@ -6,22 +8,22 @@ use super::env::Env;
 use super::metadata::Metadata;
 use crate::config::{Secret, SigV4Config};
 
-/// Where keys come from, settled when a client is built.
+/// Where credentials come from. Chosen when the client is built.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum CredentialSource {
-    /// Keys at hand.
+    /// Static keys from the config, the environment or a profile.
     Fixed(Credentials),
-    /// Keys that STS hands out for a token in a file.
+    /// Temporary keys from STS, in exchange for the token in a file.
     WebIdentity { token_file: PathBuf, role_arn: String, session: String },
-    /// Keys of the role that the container or the machine has.
+    /// Temporary keys of the container's or instance's role.
     Metadata(Metadata),
 }
 
-/// Finds the region and the origin of the keys.
+/// Determines the region and the credential source.
 ///
 /// # Errors
 ///
-/// What is missing and where it was looked for.
+/// Either is missing. The message lists the places that were checked.
 pub(super) fn resolve(
     config: &SigV4Config,
     env: Env<'_>,
@@ -87,7 +89,7 @@ pub(super) fn resolve(
         .ok_or(missing)
 }
 
-/// The files that the AWS tools share.
+/// The paths of the shared AWS credentials and config files.
 struct SharedFiles {
     credentials: PathBuf,
     config: PathBuf,
@@ -105,8 +107,8 @@ impl SharedFiles {
         }
     }
 
-    /// The keys of a profile, those in the credentials file before those in the config file. A missing file is an
-    /// empty one.
+    /// Reads a profile's settings. The credentials file overrides the config file, and a missing
+    /// file counts as empty.
     fn profile(&self, name: &str) -> Result<HashMap<String, String>, String> {
         let named = format!("profile {name}");
         let mut found =
@@ -163,7 +165,7 @@ fn read(path: &Path) -> Result<String, String> {
     }
 }
 
-/// The keys of one section of an AWS file. Indented lines belong to a nested value and are passed over.
+/// Parses one section of an AWS INI file. Indented lines belong to nested values and are skipped.
 fn section(text: &str, wanted: &str) -> HashMap<String, String> {
     let mut inside = false;
     let mut found = HashMap::new();

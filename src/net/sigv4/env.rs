@@ -1,4 +1,4 @@
 //! Access to environment variables.
 
-/// The process's environment, as a value so that tests have their own.
+/// Looks up an environment variable. It is a parameter so that tests can supply their own.
 pub(super) type Env<'a> = &'a dyn Fn(&str) -> Option<String>;

@@ -1,4 +1,4 @@
-//! The keys of the role that a container or a machine has: a service beside it hands them out.
+//! Role credentials from the container credentials endpoint or the EC2 instance metadata service.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -15,21 +15,20 @@ use crate::config::{Secret, Source};
 use crate::model::Timestamp;
 use crate::net::client::{Transport, credentials, read, transmit};
 
-/// The service answers at once, or there is none: outside of Amazon's network nobody answers at all.
+/// Short, because the service is local and outside AWS the address does not respond at all.
 const TIMEOUT: Duration = Duration::from_secs(3);
-/// The largest answer that is read.
 const MAX_RESPONSE_BYTES: usize = 64 * 1024;
 
-/// Who hands out the keys.
+/// The service that issues the credentials.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Metadata {
-    /// A container's service, with what it wants to see as `Authorization`.
+    /// The container endpoint and its `Authorization` token.
     Container { url: Url, authorization: Option<Source<Secret>> },
-    /// The machine's service, version 2.
+    /// IMDSv2.
     Instance { endpoint: Url },
 }
 
-/// What both services answer.
+/// The response format of both services.
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
 struct CredentialsResponse {
@@ -40,7 +39,8 @@ struct CredentialsResponse {
 }
 
 impl Metadata {
-    /// The service that AWS's variables name, or else the machine's; `None` if it must not be asked.
+    /// Returns the container endpoint if the environment names one, otherwise the instance service.
+    /// `None` if `AWS_EC2_METADATA_DISABLED` rules that out.
     pub(super) fn locate(env: Env<'_>) -> Result<Option<Self>, String> {
         let parse = |url: &str| {
             Url::parse(url).map_err(|error| format!("metadata service {url:?}: {error}"))
@@ -70,7 +70,7 @@ impl Metadata {
         Ok(Some(Self::Instance { endpoint }))
     }
 
-    /// Asks for keys; gives how long they may be used too.
+    /// Fetches credentials and returns them with their lifetime.
     pub(super) async fn fetch(
         &self,
         transport: &Transport,
@@ -115,7 +115,7 @@ impl Metadata {
     }
 }
 
-/// A session first, then the name of the role, then its keys.
+/// The IMDSv2 sequence: get a session token, then the role name, then the role's credentials.
 async fn instance(transport: &Transport, endpoint: &Url) -> Result<Bytes, String> {
     let at = |path: &str| endpoint.join(path).map_err(|error| error.to_string());
     let mut headers = HeaderMap::new();

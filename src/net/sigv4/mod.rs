@@ -1,11 +1,17 @@
-//! AWS Signature Version 4: each request signed with keys that expire or stay.
+//! AWS Signature Version 4.
 //!
-//! Where the keys come from is settled when the client is built, so that a configuration that cannot work fails its
-//! reload: `access_key` and `secret_key`; else a `profile` of the shared files; else the environment
-//! (`AWS_ACCESS_KEY_ID`, `AWS_SECRET_ACCESS_KEY`, `AWS_SESSION_TOKEN`); else a web identity
-//! (`AWS_WEB_IDENTITY_TOKEN_FILE` and `AWS_ROLE_ARN`); else the default profile; else the role of the container or the
-//! machine. Not done: `credential_process`, SSO; a configuration that would need one of them is refused with a text that
-//! says so. Whoever hands out keys is asked when the first request needs them.
+//! The credential source is chosen when the client is built, so that a bad config is reported at
+//! load time. The first of these applies:
+//!
+//! - `access_key` and `secret_key`
+//! - `profile`, from the shared files
+//! - `AWS_ACCESS_KEY_ID`, `AWS_SECRET_ACCESS_KEY` and `AWS_SESSION_TOKEN`
+//! - `AWS_WEB_IDENTITY_TOKEN_FILE` and `AWS_ROLE_ARN`
+//! - the default profile
+//! - the container's or instance's role
+//!
+//! Temporary credentials are fetched when the first request needs them. `credential_process` and
+//! SSO are unsupported and give an error.
 
 mod chain;
 mod env;
@@ -20,7 +26,7 @@ use sign::Credentials;
 pub(super) use signer::Signer;
 pub(crate) use sts::element;
 
-/// For tests of whole requests: what a server that verifies needs.
+/// Lets a mock server verify signatures.
 #[cfg(test)]
 pub(super) mod testing {
     pub(in crate::net) use super::sign::{Credentials, authorization};

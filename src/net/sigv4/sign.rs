@@ -1,3 +1,5 @@
+//! The SigV4 algorithm.
+
 use std::fmt::Write as _;
 
 use ::http::{HeaderMap, HeaderName, HeaderValue, Method, header};
@@ -7,13 +9,13 @@ use url::Url;
 use crate::config::Secret;
 use crate::model::Timestamp;
 
-/// Keys that requests are signed with.
+/// AWS credentials.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(in crate::net) struct Credentials {
-    /// The id, which is no secret.
+    /// The access key ID, which is not secret.
     pub access_key: String,
     pub secret_key: Secret,
-    /// Sent along with keys that expire.
+    /// Set for temporary credentials.
     pub session_token: Option<Secret>,
 }
 
@@ -28,10 +30,10 @@ const UNSIGNED_HEADERS: [&str; 7] = [
     "connection",
 ];
 
-/// `headers` with the signature added: `Host`, `X-Amz-Date`, the session's token, `Authorization`.
+/// Adds `Host`, `X-Amz-Date`, the session token and `Authorization` to `headers`.
 #[expect(
     clippy::too_many_arguments,
-    reason = "the parts of a request, its scope and its time: no two belong together"
+    reason = "the inputs of a signature are independent of each other"
 )]
 pub(super) fn signed_headers(
     credentials: &Credentials,
@@ -61,11 +63,11 @@ pub(super) fn signed_headers(
     Ok(headers)
 }
 
-/// The `Authorization` header for a request whose `headers` hold everything to be signed, `host` and `x-amz-date`
-/// included (AWS General Reference, "Signature Version 4 signing process").
+/// Computes the `Authorization` header. `headers` must hold everything to be signed, including
+/// `host` and `x-amz-date`.
 #[expect(
     clippy::too_many_arguments,
-    reason = "the parts of a request, its scope and its time: no two belong together"
+    reason = "the inputs of a signature are independent of each other"
 )]
 pub(in crate::net) fn authorization(
     credentials: &Credentials,
@@ -100,7 +102,7 @@ pub(in crate::net) fn authorization(
     )
 }
 
-/// A time as `x-amz-date` carries it: `20150830T123600Z`.
+/// Formats a time for `x-amz-date`: `20150830T123600Z`.
 pub(super) fn amz_date(now: Timestamp) -> String {
     now.to_rfc3339_millis()
         .chars()
@@ -110,7 +112,7 @@ pub(super) fn amz_date(now: Timestamp) -> String {
         .collect()
 }
 
-/// A path without `.`, `..` and doubled slashes (Go's `path.Clean`), which is also the path to send.
+/// Removes `.`, `..` and repeated slashes. The request must be sent to the cleaned path.
 pub(super) fn clean_path(path: &str) -> String {
     let mut kept: Vec<&str> = Vec::new();
     for segment in path.split('/') {
@@ -125,7 +127,7 @@ pub(super) fn clean_path(path: &str) -> String {
     format!("/{}", kept.join("/"))
 }
 
-/// The path encoded once more: for every service but S3 the signature covers the twice encoded path.
+/// Encodes the path again: every service except S3 signs the double-encoded path.
 fn canonical_path(path: &str) -> String {
     let mut text = String::with_capacity(path.len());
     for byte in path.bytes() {
@@ -175,7 +177,7 @@ fn canonical_headers(headers: &HeaderMap) -> (String, String) {
     (names.join(";"), lines)
 }
 
-/// A value without white space at its ends, runs of blanks made one.
+/// Trims a header value and collapses runs of spaces.
 fn normalize_whitespace(value: &[u8]) -> String {
     let text = String::from_utf8_lossy(value);
     let words: Vec<&str> = text.split(' ').filter(|word| !word.is_empty()).collect();

@@ -1,3 +1,5 @@
+//! Obtains credentials and signs requests with them.
+
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -12,7 +14,7 @@ use crate::net::client::Transport;
 use crate::net::token_cache::TokenCache;
 use crate::net::{NetError, SendError, clock};
 
-/// How long an assumed role's keys are asked for (the SDK's default).
+/// The session duration requested for an assumed role (the AWS SDK's default).
 const ROLE_SECONDS: &str = "900";
 
 /// Signs the requests of one client.
@@ -23,9 +25,9 @@ pub(in crate::net) struct Signer {
     endpoint: Url,
     source: CredentialSource,
     role: Option<Role>,
-    /// Only with a role or a web identity.
+    /// Set if a role or web identity is used.
     sts: Option<Sts>,
-    /// Only where the container's or the machine's role gives the keys.
+    /// Set if credentials come from a metadata service.
     metadata: Option<(Transport, TokenCache<Credentials>)>,
 }
 
@@ -39,14 +41,14 @@ struct Role {
 struct Sts {
     endpoint: Url,
     transport: Transport,
-    /// The keys of the web identity, where that is the origin.
+    /// Cached web identity credentials.
     identity: TokenCache<Credentials>,
-    /// The keys of the role.
+    /// Cached credentials of the assumed role.
     role: TokenCache<Credentials>,
 }
 
 impl Signer {
-    /// Settles region and keys.
+    /// Determines the region and the credential source.
     pub(in crate::net) fn new(config: &SigV4Config) -> Result<Self, NetError> {
         Self::with_env(config, &|name| std::env::var(name).ok())
     }
@@ -65,7 +67,7 @@ impl Signer {
         let sts = needs_sts.then(|| Sts::new(&region, config, env)).transpose().map_err(setup)?;
         let service = config.service_name.clone();
         let endpoint = endpoint(&service, &region, false, env).map_err(setup)?;
-        // The service is beside us: no proxy knows the way.
+        // The metadata service is link-local, so it is never reached through a proxy.
         let transport = || Transport::new(&TlsConfig::default(), None, false, None);
         let metadata =
             matches!(source, CredentialSource::Metadata(_)).then(transport).transpose()?;
@@ -73,12 +75,12 @@ impl Signer {
         Ok(Self { region, service, endpoint, source, role, sts, metadata })
     }
 
-    /// The service's own address in the region, or what AWS's environment says instead.
+    /// The service's regional endpoint, or its override from the environment.
     pub(in crate::net) fn endpoint(&self) -> &Url {
         &self.endpoint
     }
 
-    /// Adds the headers of the signature, and cleans the path of `url`, which the signature covers.
+    /// Adds the signature headers and normalizes the path of `url`, which the signature covers.
     pub(in crate::net) async fn sign(
         &self,
         method: &Method,
@@ -148,7 +150,7 @@ impl Signer {
 impl Sts {
     fn new(region: &str, config: &SigV4Config, env: Env<'_>) -> Result<Self, String> {
         let endpoint = endpoint("sts", region, config.use_fips_sts_endpoint, env)?;
-        // AWS's own tools take the environment's proxy, and so do theirs who set one for them.
+        // AWS tools honor the proxy environment variables for STS, so users expect the same here.
         let proxy = Proxy { address: ProxyAddress::Environment, connect_header: BTreeMap::new() };
         let tls = TlsConfig { position: Position::clone(&config.position), ..TlsConfig::default() };
         let transport =
@@ -166,7 +168,8 @@ impl Sts {
     }
 }
 
-/// Where a service of AWS is called: `AWS_ENDPOINT_URL_<SERVICE>`, `AWS_ENDPOINT_URL`, or its address in the region.
+/// The endpoint of an AWS service: `AWS_ENDPOINT_URL_<SERVICE>`, `AWS_ENDPOINT_URL` or the regional
+/// default.
 fn endpoint(service: &str, region: &str, fips: bool, env: Env<'_>) -> Result<Url, String> {
     let set = |name: &str| env(name).filter(|value| !value.is_empty());
     let own = format!("AWS_ENDPOINT_URL_{}", service.to_ascii_uppercase());

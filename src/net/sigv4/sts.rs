@@ -1,3 +1,5 @@
+//! Temporary credentials from AWS STS.
+
 use std::time::Duration;
 
 use ::http::{HeaderMap, HeaderValue, Method, header};
@@ -10,16 +12,16 @@ use crate::config::Secret;
 use crate::model::Timestamp;
 use crate::net::client::{Transport, read, transmit};
 
-/// The largest answer of STS that is read.
 const MAX_RESPONSE_BYTES: usize = 256 * 1024;
-/// Keys are renewed this long before they expire, or they would expire under way.
+/// Credentials are renewed this long before expiry, so that they do not expire in flight.
 const EXPIRY_MARGIN: Duration = Duration::from_secs(60);
 
-/// Asks STS for keys. `signed_by` signs the request; a web identity is asked for unsigned.
+/// Requests credentials from STS. `signed_by` is `None` for a web identity, whose request is
+/// unsigned.
 ///
 /// # Errors
 ///
-/// STS did not answer, refused, or sent something else.
+/// STS is unreachable, rejects the request or returns no credentials.
 pub(super) async fn fetch(
     transport: &Transport,
     endpoint: &Url,
@@ -68,7 +70,7 @@ fn form(fields: &[(&str, &str)]) -> Bytes {
     Bytes::from(form.finish())
 }
 
-/// The keys in an answer, and how long they may be used from `now`.
+/// Extracts the credentials and their lifetime from an STS response.
 pub(super) fn parse_credentials(
     text: &str,
     now: Timestamp,
@@ -81,14 +83,14 @@ pub(super) fn parse_credentials(
     Some((credentials, Some(lifetime(&element(text, "Expiration")?, now)?)))
 }
 
-/// How long keys may be used from `now` that expire then.
+/// How long credentials that expire at `expiration` may be used from `now`.
 pub(super) fn lifetime(expiration: &str, now: Timestamp) -> Option<Duration> {
     let expires = Timestamp::parse(expiration).ok()?;
     Some(expires.since(now).saturating_sub(EXPIRY_MARGIN))
 }
 
-/// The text of the first element of this name: the answers of STS and SNS are flat and known, so no parser of XML is
-/// needed.
+/// Returns the text of the first XML element called `name`. STS and SNS responses are simple enough
+/// not to need an XML parser.
 pub(crate) fn element(text: &str, name: &str) -> Option<String> {
     let (_, rest) = text.split_once(&format!("<{name}>"))?;
     let (inside, _) = rest.split_once(&format!("</{name}>"))?;

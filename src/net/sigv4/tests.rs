@@ -282,7 +282,7 @@ async fn fetches_instance_and_container_credentials() {
             signer.sign(&Method::POST, &mut url, &mut headers, b"[]").await.unwrap();
             assert_eq!(headers["x-amz-security-token"], "tok");
         }
-        assert_eq!(server.seen().len() - before, requests, "they are asked for once");
+        assert_eq!(server.seen().len() - before, requests, "credentials are fetched once");
     }
     let env = |name: &str| (name == "AWS_CONTAINER_CREDENTIALS_FULL_URI").then(|| pod.clone());
     let signer = Signer::with_env(&config(), &env).unwrap();
@@ -293,7 +293,7 @@ async fn fetches_instance_and_container_credentials() {
     assert!(error.contains("/pod sent no credentials"), "{error}");
 }
 
-/// STS's answer to the `number`th request: keys for a quarter of an hour.
+/// The STS response to request `number`, with credentials valid for 15 minutes.
 fn sts_response(number: usize) -> String {
     let end = Timestamp::from_unix(clock::now().unix_seconds() + 900, 0);
     let numbered = STS_RESPONSE
@@ -315,7 +315,7 @@ async fn role_credentials_are_renewed_before_expiry() {
         SigV4Config { role_arn: Some("arn:aws:iam::1:role/x".to_owned()), keys, ..config() };
     let signer = Signer::with_env(&config, &env).unwrap();
     for (minutes, number) in [(0, 1), (5, 1), (5, 1), (4, 2), (10, 2), (60, 3)] {
-        // Only between requests: while one waits for its answer, paused time would run to its end.
+        // Pause only between requests: paused time would skip ahead to the request's timeout.
         tokio::time::pause();
         tokio::time::advance(Duration::from_secs(minutes * 60 + u64::from(number == 2))).await;
         tokio::time::resume();

@@ -7,14 +7,15 @@ use super::error::SmtpError;
 use super::types::Credentials;
 use crate::config::Secret;
 
-/// A way to authenticate, with what it needs.
+/// An authentication mechanism with its credentials.
 pub(super) enum Mechanism<'a> {
     Plain { identity: &'a str, username: &'a str, password: &'a Secret },
     Login { username: &'a str, password: &'a Secret },
     CramMd5 { username: &'a str, secret: &'a Secret },
 }
 
-/// The first of the mechanisms that the server offers for which we have what it needs; else why there is none.
+/// Picks the first offered mechanism that `credentials` supports. The error says why each was
+/// unusable.
 pub(super) fn choose<'a>(
     offered: &str,
     credentials: &'a Credentials,
@@ -48,7 +49,7 @@ impl Mechanism<'_> {
         }
     }
 
-    /// The AUTH command. PLAIN is for TLS and for this machine only, as in Go.
+    /// Builds the AUTH command. As in Go, PLAIN requires TLS or localhost.
     pub(super) fn start(&self, host: &str, is_tls: bool) -> Result<String, SmtpError> {
         let name = self.name();
         let Self::Plain { identity, username, password } = self else {
@@ -70,7 +71,7 @@ impl Mechanism<'_> {
         let response = match self {
             Self::Plain { .. } => return Err(problem("unexpected server challenge")),
             Self::Login { username, password } => match challenge.to_ascii_lowercase() {
-                // `Username:` of most servers, `User Name` of some.
+                // Most servers prompt with `Username:`, some with `User Name`.
                 prompt if prompt.starts_with(b"user") => (*username).to_owned(),
                 prompt if prompt.starts_with(b"pass") => password.expose().to_owned(),
                 _ => return Err(problem("unexpected server challenge")),
@@ -83,7 +84,7 @@ impl Mechanism<'_> {
     }
 }
 
-/// HMAC (RFC 2104) over MD5, which is what CRAM-MD5 (RFC 2195) uses and nothing else here should.
+/// HMAC-MD5 (RFC 2104), only for CRAM-MD5 (RFC 2195). Do not use it elsewhere.
 fn hmac_md5(key: &[u8], message: &[u8]) -> md5::Digest {
     let mut block = [0_u8; 64];
     let hashed = md5::compute(key);

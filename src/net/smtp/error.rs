@@ -1,12 +1,12 @@
 use std::io;
 
-/// Why a mail was not taken.
+/// Why an email was not delivered.
 #[derive(Debug, thiserror::Error)]
 pub enum SmtpError {
-    /// There is no connection.
+    /// Connecting failed.
     #[error("establish connection to server: {0}")]
     Connect(io::Error),
-    /// TLS as configured is not possible, whatever the server says.
+    /// The TLS config is invalid.
     #[error("TLS: {0}")]
     TlsConfig(String),
     /// The handshake failed.
@@ -15,7 +15,7 @@ pub enum SmtpError {
     /// The connection broke.
     #[error("{command}: {error}")]
     Io {
-        /// What was being said.
+        /// The step that failed.
         command: &'static str,
         error: io::Error,
     },
@@ -25,35 +25,35 @@ pub enum SmtpError {
     /// The server does not speak SMTP.
     #[error("{command}: {problem}")]
     Protocol {
-        /// What was being said.
+        /// The step that failed.
         command: &'static str,
-        /// What is wrong with the answer.
+        /// What is wrong with the reply.
         problem: &'static str,
     },
-    /// The server says no.
+    /// The server returned an error code.
     #[error("{command}: {code} {text}")]
     Rejected {
         command: &'static str,
         /// The code, such as 550.
         code: u16,
-        /// The text of its answer.
+        /// The text of the reply.
         text: String,
     },
-    /// TLS is required and not offered.
+    /// TLS is required, but the server does not offer STARTTLS.
     #[error(
         "'require_tls' is true (default) but {host:?} does not advertise the STARTTLS extension"
     )]
     NoStartTls { host: String },
-    /// No way to authenticate that the server offers can be used.
+    /// None of the offered AUTH mechanisms is usable.
     #[error("find auth mechanism: {0}")]
     NoMechanism(String),
-    /// Authentication did not work out on our side.
+    /// The client aborted authentication.
     #[error("{mechanism} auth: {problem}")]
     Auth { mechanism: &'static str, problem: &'static str },
 }
 
 impl SmtpError {
-    /// Whether the next attempt fails too unless the configuration changes.
+    /// Returns true if retrying cannot help until the config changes.
     #[must_use]
     pub fn is_permanent(&self) -> bool {
         matches!(self, Self::TlsConfig(_))

@@ -1,4 +1,4 @@
-//! A mail server for tests, those from outside too: offers and refuses what the test wants, and keeps what it hears.
+//! A scriptable SMTP server that records what it receives. The integration tests use it too.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -12,18 +12,18 @@ use tokio_rustls::TlsAcceptor;
 /// How a [`MailServer`] behaves.
 #[derive(Clone, Default)]
 pub(crate) struct Behaviour {
-    /// The lines after the first of its answer to EHLO; `STARTTLS` among them only before TLS.
+    /// The extensions in the EHLO reply. `STARTTLS` is omitted once TLS is active.
     pub(crate) extensions: Vec<&'static str>,
     /// Its certificate, for STARTTLS and implicit TLS.
     pub(crate) tls: Option<Arc<rustls::ServerConfig>>,
     pub(crate) implicit_tls: bool,
-    /// Answers by the first word of a command, in upper case; `.` is the end of DATA, `greeting` the greeting.
+    /// Replies by upper-case command verb. `.` is the end of DATA and `greeting` the greeting.
     pub(crate) answers: BTreeMap<&'static str, &'static str>,
-    /// The challenges of AUTH, in base64, before it succeeds.
+    /// Base64 challenges to send before AUTH succeeds.
     pub(crate) challenges: Vec<&'static str>,
 }
 
-/// A mail server on loopback; it ends when it is dropped.
+/// An SMTP server on loopback that stops when dropped.
 pub(crate) struct MailServer {
     pub(crate) address: SocketAddr,
     heard: Arc<Mutex<Vec<String>>>,
@@ -51,13 +51,12 @@ impl MailServer {
         Self { address, heard, task: task.abort_handle() }
     }
 
-    /// All lines that were heard, without their ends; `[TLS]` where TLS began.
+    /// All received lines without line endings. `[TLS]` marks a handshake.
     pub(crate) fn heard(&self) -> Vec<String> {
-        self.heard.lock().expect("no poison").clone()
+        self.heard.lock().expect("the lock is not poisoned").clone()
     }
 
-    /// The lines of each mail that is there in whole, the dot at the end left out. They must have come one after the
-    /// other.
+    /// The lines of each complete email, without the final dot. Sessions must not overlap.
     pub(crate) fn mails(&self) -> Vec<Vec<String>> {
         let heard = self.heard();
         let begins = heard.split(|line| line == "DATA").skip(1);
@@ -75,19 +74,19 @@ async fn connection(
     let acceptor = behaviour.tls.clone().map(TlsAcceptor::from);
     if behaviour.implicit_tls {
         let tls = acceptor?.accept(stream).await.ok()?;
-        heard.lock().expect("no poison").push("[TLS]".to_owned());
+        heard.lock().expect("the lock is not poisoned").push("[TLS]".to_owned());
         return run_session(&mut BufReader::new(tls), &behaviour, &heard, true).await.map(|_| ());
     }
     let mut stream = BufReader::new(stream);
     if run_session(&mut stream, &behaviour, &heard, false).await? {
         let tls = acceptor?.accept(stream.into_inner()).await.ok()?;
-        heard.lock().expect("no poison").push("[TLS]".to_owned());
+        heard.lock().expect("the lock is not poisoned").push("[TLS]".to_owned());
         run_session(&mut BufReader::new(tls), &behaviour, &heard, true).await?;
     }
     Some(())
 }
 
-/// Speaks until QUIT; whether TLS is to begin instead.
+/// Serves commands until QUIT or STARTTLS. Returns true for STARTTLS.
 async fn run_session<S: AsyncRead + AsyncWrite + Unpin>(
     stream: &mut BufReader<S>,
     behaviour: &Behaviour,
@@ -109,7 +108,7 @@ async fn run_session<S: AsyncRead + AsyncWrite + Unpin>(
             return None;
         }
         let line = line.trim_end_matches(['\r', '\n']).to_owned();
-        heard.lock().expect("no poison").push(line.clone());
+        heard.lock().expect("the lock is not poisoned").push(line.clone());
         let word = line.split(' ').next().unwrap_or_default().to_ascii_uppercase();
         if in_data {
             if line == "." {

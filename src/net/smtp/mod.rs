@@ -1,7 +1,7 @@
-//! Handing a mail to a server: SMTP (RFC 5321) as Go's `net/smtp` and Alertmanager speak it.
+//! An SMTP client (RFC 5321) that behaves like Alertmanager's.
 //!
-//! One mail is one connection. What the server says is bounded: a line to 2 KiB, an answer to 100 lines. Nothing waits
-//! for ever, since the caller sets the time: dropping the future closes the connection.
+//! Each email uses its own connection. A reply is limited to 100 lines of 2 KiB each. The caller
+//! sets the timeout: dropping the future closes the connection.
 
 mod auth;
 mod error;
@@ -20,15 +20,16 @@ use self::session::Session;
 use self::stream::Stream;
 pub use self::types::{Credentials, Envelope, SmtpServer};
 
-/// How long the answer to QUIT is waited for: a mail that is taken must not run out of time there, and be sent again.
+/// Limits the wait for the QUIT reply, so that an accepted email does not time out there and get
+/// sent again.
 const QUIT_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Delivers a mail; the server's last answer. Without credentials, or where the server offers no AUTH, the mail goes
-/// without.
+/// Delivers an email and returns the server's final reply. Authentication is skipped if there are
+/// no credentials or the server does not offer AUTH.
 ///
 /// # Errors
 ///
-/// The server is not there, answers no, or TLS or AUTH is not to be had as wanted.
+/// The server is unreachable or rejects a command, or TLS or authentication fails.
 pub async fn deliver(
     server: &SmtpServer,
     credentials: Option<&Credentials>,
@@ -37,11 +38,11 @@ pub async fn deliver(
     run_session(Stream::connect(server).await?, server, credentials, envelope).await
 }
 
-/// [`deliver`] over a connection that is there already.
+/// Like [`deliver`], but over an existing connection.
 ///
 /// # Errors
 ///
-/// As [`deliver`].
+/// See [`deliver`].
 #[cfg(feature = "internals")]
 pub async fn deliver_over(
     connection: impl tokio::io::AsyncRead + tokio::io::AsyncWrite + Send + Unpin + 'static,
@@ -67,7 +68,7 @@ async fn run_session(
             Ok(reply)
         }
         Err(error) => {
-            // Only politeness: the error that counts is the first.
+            // QUIT is a courtesy. The original error is the one to report.
             session.quit().await.ok();
             Err(error)
         }

@@ -1,22 +1,21 @@
-//! What is said, in which order.
+//! The SMTP command sequence.
 
 use super::auth::{self, Mechanism};
 use super::error::SmtpError;
 use super::stream::Stream;
 use super::types::{Credentials, Envelope, SmtpServer};
 
-/// The most lines of one answer.
 const MAX_REPLY_LINES: usize = 100;
 
-/// A conversation with a mail server.
+/// A session with an SMTP server.
 pub(super) struct Session {
-    /// Gone only while it goes over to TLS.
+    /// `None` during the STARTTLS handshake.
     stream: Option<Stream>,
-    /// What the server offers, by keyword in upper case.
+    /// The EHLO extensions: upper-case keyword and parameters.
     extensions: Vec<(String, String)>,
 }
 
-/// An answer: the code and the lines without it.
+/// A reply code and the text of each line.
 struct Reply {
     code: u16,
     lines: Vec<String>,
@@ -32,7 +31,7 @@ const GREETING: &str = "create SMTP client";
 const STARTTLS: &str = "send STARTTLS command";
 
 impl Session {
-    /// Hears the greeting over a new connection.
+    /// Starts a session and reads the greeting.
     pub(super) async fn open(mut stream: Stream, server: &SmtpServer) -> Result<Self, SmtpError> {
         if server.implicit_tls {
             stream = stream.encrypt(server).await?;
@@ -42,7 +41,7 @@ impl Session {
         Ok(session)
     }
 
-    /// All but QUIT.
+    /// Runs every step from EHLO to the end of DATA. Returns the final reply.
     pub(super) async fn send_mail(
         &mut self,
         server: &SmtpServer,
@@ -121,7 +120,7 @@ impl Session {
                 334 => match mechanism.respond(&reply.text()) {
                     Ok(next) => line = next,
                     Err(error) => {
-                        // Tells the server that we give up.
+                        // `*` cancels the authentication exchange.
                         self.exchange("*", AUTH).await.ok();
                         return Err(error);
                     }
@@ -155,7 +154,7 @@ impl Session {
         Ok(format!("{} {}", reply.code, reply.text()))
     }
 
-    /// Says a line and wants an answer with `code`: all of it, or its first digits.
+    /// Sends a command and expects a reply with `code`, which may be a prefix such as 25.
     async fn command(
         &mut self,
         line: &str,
@@ -166,7 +165,7 @@ impl Session {
         self.expect(command, code).await
     }
 
-    /// Says a line and takes any answer.
+    /// Sends a line and returns the reply, whatever its code.
     async fn exchange(&mut self, line: &str, command: &'static str) -> Result<Reply, SmtpError> {
         self.write(format!("{line}\r\n").as_bytes(), command).await?;
         self.read(command).await
@@ -215,7 +214,7 @@ fn closed(command: &'static str) -> SmtpError {
     SmtpError::Protocol { command, problem: "the connection is gone" }
 }
 
-/// A message as DATA carries it: lines that begin with a dot get another, and a dot alone ends it.
+/// Doubles leading dots and appends the line that ends DATA (RFC 5321 4.5.2).
 fn dot_stuff(message: &[u8]) -> Vec<u8> {
     let mut data = Vec::with_capacity(message.len() + 64);
     for line in message.split_inclusive(|byte| *byte == b'\n') {

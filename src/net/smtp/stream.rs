@@ -1,4 +1,4 @@
-//! The connection under the dialogue: plain, then perhaps TLS, read by lines.
+//! A line-based connection that can be upgraded to TLS.
 
 use std::io;
 use std::sync::Arc;
@@ -15,10 +15,10 @@ use super::error::SmtpError;
 use super::types::SmtpServer;
 use crate::net::client::{TlsMaterial, client_config};
 
-/// The longest line, its end included; RFC 5321 allows 512 bytes.
+/// Includes the line ending. RFC 5321 allows only 512 bytes.
 const MAX_LINE_BYTES: u64 = 2048;
 
-/// Bytes both ways.
+/// A bidirectional byte stream.
 pub(super) trait Duplex: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Duplex for T {}
 
@@ -34,18 +34,19 @@ impl Stream {
             let problem = format!("unknown port {:?}", server.port);
             SmtpError::Connect(io::Error::new(io::ErrorKind::InvalidInput, problem))
         })?;
-        // As in Go, no host is this one.
+        // As in Go, an empty host means localhost.
         let host = if server.host.is_empty() { "localhost" } else { &server.host };
         let tcp = TcpStream::connect((host, port)).await.map_err(SmtpError::Connect)?;
         Ok(Self::over(tcp))
     }
 
-    /// A connection that is there already, without TLS.
+    /// Wraps an existing plaintext connection.
     pub(super) fn over(bytes: impl Duplex + 'static) -> Self {
         Self { bytes: BufReader::new(Box::new(bytes)), is_tls: false }
     }
 
-    /// Goes over to TLS. What the server sent ahead of it is not trusted: it could be anybody's.
+    /// Upgrades to TLS. Data buffered before the handshake is an error, because an attacker could
+    /// have injected it.
     pub(super) async fn encrypt(self, server: &SmtpServer) -> Result<Self, SmtpError> {
         if !self.bytes.buffer().is_empty() {
             let problem = "the server spoke on before TLS began";
@@ -61,7 +62,7 @@ impl Stream {
         Ok(Self { bytes: BufReader::new(Box::new(tls)), is_tls: true })
     }
 
-    /// A line without its end.
+    /// Reads a line and strips its ending.
     pub(super) async fn read_line(&mut self) -> io::Result<String> {
         let mut line = Vec::new();
         let read = (&mut self.bytes).take(MAX_LINE_BYTES).read_until(b'\n', &mut line).await?;
@@ -86,7 +87,7 @@ impl Stream {
     }
 }
 
-/// The files of a `tls_config` are read on a thread for blocking work.
+/// Builds the TLS config on a blocking thread, because it reads files.
 async fn tls_config(server: &SmtpServer) -> Result<ClientConfig, SmtpError> {
     let tls = server.tls.clone();
     let built = tokio::task::spawn_blocking(move || {
@@ -102,7 +103,7 @@ async fn tls_config(server: &SmtpServer) -> Result<ClientConfig, SmtpError> {
     });
     let built = built.await.map_err(|error| SmtpError::TlsConfig(error.to_string()))?;
     let mut config = built.map_err(SmtpError::TlsConfig)?;
-    // Mail servers know nothing of HTTP.
+    // The default ALPN protocols are for HTTP.
     config.alpn_protocols.clear();
     Ok(config)
 }

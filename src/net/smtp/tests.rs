@@ -1,4 +1,4 @@
-//! The dialogue against a server of ours.
+//! SMTP sessions against the mock server.
 
 use std::sync::Arc;
 
@@ -114,7 +114,7 @@ async fn starttls_is_used_only_if_required() {
     let mail = MailServer::start(behaviour.clone()).await;
     send(&server(&mail), None).await.unwrap();
     assert!(!mail.heard().contains(&"STARTTLS".to_owned()));
-    // Whom nobody certified is not spoken to.
+    // An untrusted certificate fails the handshake.
     let mail = MailServer::start(behaviour).await;
     let untrusted =
         TlsConfig { ca: Some(Source::Inline(Authority::new("other").pem)), ..TlsConfig::default() };
@@ -188,7 +188,7 @@ async fn authentication() {
     assert_eq!(&mail.heard()[1..], ["AUTH LOGIN", "*", "QUIT"]);
 }
 
-/// A refusal at each step, for a while and for good: each ends the dialogue with the server's words.
+/// A 4xx or 5xx reply at any step ends the session, and the error quotes the reply.
 #[tokio::test]
 async fn rejections_are_reported_at_each_step() {
     for (step, command) in [
@@ -212,7 +212,7 @@ async fn rejections_are_reported_at_each_step() {
             assert!(!error.is_permanent());
         }
     }
-    // EHLO and STARTTLS, and a server that hangs up.
+    // Failures at EHLO and STARTTLS, and a malformed reply.
     for (step, reply, wanted) in [
         ("EHLO", "421 later", ""),
         ("STARTTLS", "454 later", "send STARTTLS command: 454 later"),
@@ -229,7 +229,7 @@ async fn rejections_are_reported_at_each_step() {
         let wanted = if wanted.is_empty() { "send EHLO command: 550 never" } else { wanted };
         assert_eq!(error.to_string(), wanted);
     }
-    // That it says goodbye badly does not undo that it took the mail.
+    // A failed QUIT does not undo the delivery.
     let behaviour = Behaviour { answers: [("QUIT", "500 what?")].into(), ..Behaviour::default() };
     let mail = MailServer::start(behaviour).await;
     send(&server(&mail), None).await.unwrap();
@@ -249,7 +249,7 @@ async fn a_lost_connection_is_unconfirmed_only_after_data() {
 }
 
 proptest::proptest! {
-    /// Whatever a server says, the dialogue ends.
+    /// The session terminates for any server output.
     #[test]
     fn terminates_on_arbitrary_replies(lines in "(((220|250|334|235|354|221|4[0-9]{2})[ -]?)?(AUTH LOGIN|STARTTLS|VXNlcm5hbWU6|[ -~]{0,9})\r?\n){0,12}[ -~]{0,9}") {
         let server = SmtpServer {

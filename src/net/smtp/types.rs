@@ -2,24 +2,25 @@
 
 use crate::config::{Secret, TlsConfig};
 
-/// A mail server and how to speak to it.
+/// An SMTP server and its connection settings.
 #[derive(Debug, Clone)]
 pub struct SmtpServer {
     /// A name or address, without brackets.
     pub host: String,
     /// A port, or `smtp`, `smtps`, `submission` or `submissions`.
     pub port: String,
-    /// The name for EHLO; empty: `localhost`.
+    /// The name sent in EHLO, or empty for `localhost`.
     pub hello: String,
     /// TLS from the first byte.
     pub implicit_tls: bool,
-    /// No mail without TLS: STARTTLS unless TLS is there already. Without it STARTTLS is not used even if offered.
+    /// Requires STARTTLS unless `implicit_tls` is set. If false, STARTTLS is not used even when
+    /// offered.
     pub require_tls: bool,
-    /// TLS; its files are read for each mail.
+    /// Its files are read for each email.
     pub tls: TlsConfig,
 }
 
-/// Who we are. What is missing rules out the mechanisms that need it.
+/// SMTP credentials. A missing field rules out the mechanisms that need it.
 #[derive(Debug, Clone, Default)]
 pub struct Credentials {
     pub username: String,
@@ -27,15 +28,15 @@ pub struct Credentials {
     pub password: Option<Secret>,
     /// For CRAM-MD5.
     pub secret: Option<Secret>,
-    /// On whose behalf, for PLAIN.
+    /// The authorization identity for PLAIN.
     pub identity: String,
 }
 
-/// A mail with its addresses, bare and without line breaks.
+/// An email with its sender and recipients. Addresses have no display name or line break.
 #[derive(Debug, Clone, Copy)]
 pub struct Envelope<'a> {
     pub from: &'a str,
-    /// To whom; the first that is refused ends the dialogue.
+    /// The first rejected recipient aborts the delivery.
     pub to: &'a [String],
     /// Headers and body, lines ending with CRLF.
     pub message: &'a [u8],

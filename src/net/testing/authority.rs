@@ -1,11 +1,10 @@
-//! A certificate authority for tests, those from outside too.
+//! A certificate authority for tests. The integration tests use it too.
 
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
 };
 
-/// A certificate for these names that vouches for itself and is a CA, as `openssl req -x509` makes it. One that is over is
-/// from another time.
+/// A self-signed CA certificate for `names`, like those from `openssl req -x509`.
 pub(crate) fn self_signed(names: &[&str], is_expired: bool) -> Pair {
     let mut params =
         CertificateParams::new(names.iter().map(|&name| name.to_owned()).collect::<Vec<_>>())
@@ -19,7 +18,7 @@ pub(crate) fn self_signed(names: &[&str], is_expired: bool) -> Pair {
     Pair { cert: params.self_signed(&key).expect("a certificate").pem(), key: key.serialize_pem() }
 }
 
-/// A certificate authority of one test.
+/// A throwaway certificate authority.
 pub(crate) struct Authority {
     issuer: Issuer<'static, KeyPair>,
     pub(crate) pem: String,

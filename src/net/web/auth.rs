@@ -1,3 +1,5 @@
+//! Basic authentication with bcrypt.
+
 use std::collections::hash_map::RandomState;
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::hash::BuildHasher as _;
@@ -11,44 +13,44 @@ use tokio::sync::Semaphore;
 
 use crate::config::{Secret, WebConfig};
 
-/// How many wrong passwords are remembered; beyond it all are forgotten, which only costs time.
+/// When the cache of wrong passwords reaches this size it is cleared, which only costs time.
 const MAX_CACHED_FAILURES: usize = 256;
-/// How many queues there are for the slow comparison.
+/// The number of queues for bcrypt checks.
 const QUEUES: usize = 16;
 
 /// The `basic_auth_users` of a web configuration file. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct WebAuth(Arc<Inner>);
 
-/// Comparing with bcrypt is slow by design, so a crowd that guesses must not be in the way of those who know. One
-/// comparison runs at a time, guessing must not take all the processors; callers queue by address and user, and at most one
-/// of each queue waits for its turn. A password that has fitted is known again without a comparison.
+/// bcrypt is slow by design, so password guessing must not starve valid users or use every CPU. One
+/// check runs at a time. Callers queue by address and user, and only the head of each queue
+/// competes for it. A password that has been verified is cached and needs no check.
 #[derive(Debug)]
 struct Inner {
     users: BTreeMap<String, Secret>,
-    /// Held for a look.
+    /// Never held across an await.
     cached: Mutex<Cache>,
     queues: [Arc<Semaphore>; QUEUES],
-    /// Which queue somebody is in: nobody outside can tell.
+    /// Assigns callers to queues. Randomly keyed, so that clients cannot predict the assignment.
     hasher: RandomState,
     bcrypt_permit: Arc<Semaphore>,
 }
 
-/// Results of comparisons, by the SHA-256 of user, hash and password.
+/// Results of bcrypt checks, keyed by the SHA-256 of user, hash and password.
 #[derive(Debug, Default)]
 struct Cache {
-    /// The password of each user that has logged in.
+    /// The verified password digest of each user.
     valid: HashMap<String, [u8; 32]>,
     invalid: HashSet<[u8; 32]>,
 }
 
-/// The request shows no user and password that fit: answer 401 with `WWW-Authenticate: Basic`.
+/// The request has no valid credentials. Respond with 401 and `WWW-Authenticate: Basic`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("Unauthorized")]
 pub struct Unauthorized;
 
 impl WebAuth {
-    /// The check for a configuration.
+    /// Builds the check from a web config.
     #[must_use]
     pub fn new(config: &WebConfig) -> Self {
         Self(Arc::new(Inner {
@@ -60,18 +62,18 @@ impl WebAuth {
         }))
     }
 
-    /// Whether anybody must log in at all.
+    /// Returns true if any users are configured.
     #[must_use]
     pub fn is_required(&self) -> bool {
         !self.0.users.is_empty()
     }
 
-    /// Checks a request by its `Authorization` header; `from` is the address that it came from. The slow comparison runs
-    /// on a thread for blocking work.
+    /// Checks a request's `Authorization` header. `from` is the client's address. bcrypt runs on a
+    /// blocking thread.
     ///
     /// # Errors
     ///
-    /// Users are configured, and this is none of them.
+    /// Users are configured and the header matches none of them.
     pub async fn check(
         &self,
         authorization: Option<&HeaderValue>,
@@ -82,7 +84,8 @@ impl WebAuth {
         }
         let inner = &*self.0;
         let (user, password) = authorization.and_then(credentials).ok_or(Unauthorized)?;
-        // For a user that does not exist somebody else's password is compared: it takes as long.
+        // For an unknown user, check against another user's hash, so that timing does not reveal
+        // which users exist.
         let name_hash = usize::try_from(inner.hasher.hash_one(&user) >> 1).unwrap_or(0);
         let hash = inner
             .users
@@ -97,13 +100,13 @@ impl WebAuth {
             usize::try_from(inner.hasher.hash_one((&user, from)) >> 1).unwrap_or(0) % QUEUES;
         let queue_permit = Arc::clone(&inner.queues[queue]).acquire_owned().await;
         let bcrypt_permit = Arc::clone(&inner.bcrypt_permit).acquire_owned().await;
-        // Somebody before us may have asked the same.
+        // An earlier request in the queue may have checked the same password.
         if let Some(cached) = inner.cached(&user, &key) {
             return cached;
         }
         let inner = Arc::clone(&self.0);
         let hash = hash.to_owned();
-        // Whoever hangs up ends the wait, but not the work.
+        // The permits move into the task, because bcrypt keeps running if the client disconnects.
         let compare = move || {
             let _permits = (queue_permit, bcrypt_permit);
             let is_valid = bcrypt::verify(password.expose(), &hash).unwrap_or(false);

@@ -1,3 +1,5 @@
+//! Reads subject alternative names from a DER certificate.
+
 use std::net::{Ipv4Addr, Ipv6Addr};
 
 /// The object identifier 2.5.29.17, subjectAltName.
@@ -10,8 +12,8 @@ const SEQUENCE: u8 = 0x30;
 /// `[3]` of a TBSCertificate: the extensions.
 const EXTENSIONS: u8 = 0xa3;
 
-/// The DNS names, e-mail addresses, URIs and IP addresses of a certificate's subjectAltName (RFC 5280 4.2.1.6), as
-/// texts. Anything that cannot be read ends the list: a name that is not understood allows nobody in.
+/// Returns the DNS names, email addresses, URIs and IP addresses in a certificate's subjectAltName
+/// (RFC 5280 4.2.1.6). Parsing stops at malformed data, so an unreadable name never grants access.
 #[must_use]
 pub fn alternative_names(certificate: &[u8]) -> Vec<String> {
     let mut names = Vec::new();
@@ -20,7 +22,7 @@ pub fn alternative_names(certificate: &[u8]) -> Vec<String> {
     while let Some((tag, value, after)) = element(rest) {
         rest = after;
         match tag {
-            // rfc822Name, dNSName, uniformResourceIdentifier: texts in ASCII.
+            // rfc822Name, dNSName and uniformResourceIdentifier are ASCII strings.
             0x81 | 0x82 | 0x86 => names.extend(std::str::from_utf8(value).map(str::to_owned)),
             0x87 => names.extend(address(value)),
             _ => {}
@@ -65,7 +67,7 @@ fn expect(wanted: u8, der: &[u8]) -> Option<(&[u8], &[u8])> {
     (tag == wanted).then_some((value, rest))
 }
 
-/// One element of DER: its tag, its content, and what follows it.
+/// Splits off one DER element. Returns its tag, its content and the remaining input.
 fn element(der: &[u8]) -> Option<(u8, &[u8], &[u8])> {
     let (&tag, rest) = der.split_first()?;
     let (&first, rest) = rest.split_first()?;

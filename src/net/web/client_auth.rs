@@ -1,3 +1,5 @@
+//! Client certificate verification.
+
 use std::sync::Arc;
 
 use rustls::crypto::CryptoProvider;
@@ -13,11 +15,11 @@ use super::certificate::alternative_names;
 use crate::config::ClientAuth;
 use crate::net::client::is_known_ca;
 
-/// The verifier for a `client_auth_type`; `None` if no client is asked for a certificate.
+/// Builds the verifier for a `client_auth_type`, or `None` if no client certificate is requested.
 ///
 /// # Errors
 ///
-/// The certificates of the client CA cannot be used.
+/// The client CA certificates are invalid.
 pub(super) fn verifier(
     kind: ClientAuth,
     roots: Vec<CertificateDer<'static>>,
@@ -49,7 +51,7 @@ pub(super) fn verifier(
     Ok(Some(Arc::new(AllowedClients { inner, roots, names: allowed_sans.map(<[String]>::to_vec) })))
 }
 
-/// Takes any certificate of a client that has its key.
+/// Accepts any certificate whose private key the client holds.
 #[derive(Debug)]
 struct AcceptAnyClient {
     mandatory: bool,
@@ -99,8 +101,8 @@ impl ClientCertVerifier for AcceptAnyClient {
     }
 }
 
-/// Lets in whom the inner verifier does, and a client whose self-signed certificate is itself among the configured ones;
-/// of these only certificates with one of the names (`client_allowed_sans`).
+/// Accepts what `inner` accepts, plus self-signed certificates that are configured as roots. If
+/// `client_allowed_sans` is set, the certificate must also contain one of those names.
 #[derive(Debug)]
 struct AllowedClients {
     inner: Arc<dyn ClientCertVerifier>,

@@ -2,8 +2,8 @@ use ::http::{HeaderMap, HeaderName, HeaderValue};
 
 use crate::config::WebConfig;
 
-/// The headers that a web configuration file adds to every answer. Names and values that no header can have are
-/// left out: the file's reader has refused them.
+/// The headers that the web config adds to every response. The config parser has already rejected
+/// invalid ones.
 #[must_use]
 pub fn response_headers(config: &WebConfig) -> HeaderMap {
     let pairs = config.headers.iter().filter_map(|(name, value)| {

@@ -1,5 +1,5 @@
-//! What a web configuration file asks of an HTTP server (exporter-toolkit): [`WebSettings`], made of TLS for connections,
-//! and of login, rate limit and headers for requests.
+//! Enforces the web config file (exporter-toolkit format): TLS, basic auth, rate limiting and
+//! response headers. See [`WebSettings`].
 
 mod auth;
 mod certificate;

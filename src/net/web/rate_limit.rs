@@ -4,11 +4,11 @@ use tokio::time::Instant;
 
 use crate::config::RateLimit;
 
-/// A token bucket: one request every interval, and as many at once as the burst.
+/// A token bucket that holds `burst` tokens and gains one per `interval`.
 #[derive(Debug)]
 pub struct RateLimiter {
     limit: RateLimit,
-    /// When the bucket was last looked at, and what was in it. Held for a look.
+    /// The time of the last refill and the token count.
     bucket: Mutex<(Instant, f64)>,
 }
 
@@ -19,7 +19,7 @@ impl RateLimiter {
         Self { limit, bucket: Mutex::new((now, limit.burst as f64)) }
     }
 
-    /// Whether a request that comes `now` may go on; otherwise the answer is 429.
+    /// Takes a token. If this returns false, respond with 429.
     #[must_use]
     pub fn allow(&self, now: Instant) -> bool {
         let mut bucket = self.bucket.lock().unwrap_or_else(PoisonError::into_inner);

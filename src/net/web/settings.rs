@@ -1,4 +1,4 @@
-//! The web configuration file, made ready.
+//! The loaded web config.
 
 use std::path::Path;
 
@@ -12,25 +12,25 @@ use super::tls::TlsServer;
 use crate::config::{ClientAuth, ConfigError, WebConfig};
 use crate::net::NetError;
 
-/// What one version of the file asks of connections and requests.
+/// The settings from one version of the web config file.
 #[derive(Debug)]
 pub struct WebSettings {
-    /// How connections are encrypted.
+    /// `None` serves plain HTTP.
     pub tls: Option<TlsServer>,
-    /// How many requests are answered.
+    /// `None` disables rate limiting.
     pub limiter: Option<RateLimiter>,
-    /// Who may ask.
+    /// Basic authentication.
     pub auth: WebAuth,
-    /// Whether clients must show a certificate.
+    /// Whether the server requests client certificates.
     requests_client_cert: bool,
-    /// What every answer carries.
+    /// Added to every response.
     pub headers: HeaderMap,
 }
 
 /// Why a web configuration cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum WebError {
-    /// The file cannot be read, or says what it must not.
+    /// The file is unreadable or invalid.
     #[error(transparent)]
     Config(#[from] ConfigError),
     /// A certificate or key cannot be used.
@@ -39,11 +39,12 @@ pub enum WebError {
 }
 
 impl WebSettings {
-    /// Reads the file and what it names; without one everybody may ask, without TLS.
+    /// Loads the file and the certificates that it names. Without a file, there is no TLS or
+    /// authentication.
     ///
     /// # Errors
     ///
-    /// The file or something that it names cannot be used.
+    /// The file, a certificate or a key is invalid.
     pub fn read(file: Option<&Path>) -> Result<Self, WebError> {
         let config = file.map(WebConfig::load).transpose()?.unwrap_or_default();
         Ok(Self {
@@ -58,7 +59,8 @@ impl WebSettings {
         })
     }
 
-    /// Whether it opens what `other` kept closed.
+    /// Returns true if these settings drop authentication, TLS or client certificates that `other`
+    /// has.
     #[must_use]
     pub fn asks_for_less_than(&self, other: &Self) -> bool {
         (other.auth.is_required() && !self.auth.is_required())

@@ -17,7 +17,7 @@ async fn serve(config: &ServerTls) -> Server {
     Server::start_tls(TlsServer::new(config, true).unwrap(), |_| ok("in")).await
 }
 
-/// Whether a client that trusts `ca` and shows `pair` gets in.
+/// Returns true if the server accepts a client that trusts `ca` and presents `pair`.
 async fn is_accepted(server: &Server, ca: &Authority, pair: Option<&Pair>) -> bool {
     let certificate = pair.map(|pair| ClientCertificate {
         cert: Source::Inline(pair.cert.clone()),
@@ -42,7 +42,7 @@ async fn client_auth_types() {
     let pair = ca.issue(&["localhost"]);
     let known = clients.issue(&["client"]);
     let unknown = Authority::new("others").issue(&["client"]);
-    // Who gets in: without a certificate, with an unknown one, with a known one.
+    // Expected results: with no certificate, an untrusted one and a trusted one.
     for (kind, expected) in [
         (ClientAuth::None, [true, true, true]),
         (ClientAuth::Request, [true, true, true]),
@@ -128,12 +128,12 @@ async fn a_renewed_certificate_is_used_at_once_and_a_broken_one_is_not() {
     assert!(is_accepted(&server, &second, None).await);
     assert!(!is_accepted(&server, &first, None).await);
     std::fs::write(&key, "half a key").unwrap();
-    assert!(is_accepted(&server, &second, None).await, "the last good certificate stays");
+    assert!(is_accepted(&server, &second, None).await, "the last valid certificate stays in use");
     std::fs::remove_file(&cert).unwrap();
     assert!(is_accepted(&server, &second, None).await);
 }
 
-// Numbers that IANA gave to suites and groups.
+// IANA IDs of cipher suites and groups.
 const RSA_WITH_AES_128_CBC: u16 = 0x002f;
 const ECDHE_ECDSA_WITH_AES_128_GCM: u16 = 0xc02b;
 const CURVE_P256: u16 = 23;

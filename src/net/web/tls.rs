@@ -1,3 +1,5 @@
+//! Server-side TLS with certificate rotation.
+
 use std::io;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -12,11 +14,11 @@ use crate::net::listen::Connection;
 use crate::net::tls_versions::{self, VersionError};
 use crate::net::{NetError, pem};
 
-/// A client has this long for its handshake.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The TLS side of a server. Its files are looked at on every handshake, so a renewed certificate is used at once;
-/// while a file is missing or broken the last good certificate stays, with an error in the log.
+/// Server-side TLS. Files are reread for every handshake, so a renewed certificate applies
+/// immediately. While a file is missing or invalid, an error is logged and the last valid
+/// certificate stays in use.
 #[derive(Debug, Clone)]
 pub struct TlsServer(Arc<Inner>);
 
@@ -24,20 +26,20 @@ pub struct TlsServer(Arc<Inner>);
 struct Inner {
     config: ServerTls,
     protocols: &'static [&'static [u8]],
-    /// Whose server it is, in the log.
+    /// The `component` field in logs.
     component: &'static str,
-    /// Held to look up or swap a value only.
+    /// Never held across an await.
     current: Mutex<Current>,
 }
 
 struct Current {
     material: TlsMaterial,
     server: Arc<ServerConfig>,
-    /// The last fault of the files, so that it is logged once and not per handshake.
+    /// Kept so that a file error is logged once, not for every handshake.
     last_error: Option<String>,
 }
 
-/// The bytes that the server's TLS is made of.
+/// The contents of the certificate, key and client CA.
 #[derive(Clone, PartialEq, Eq)]
 struct TlsMaterial {
     cert: Vec<u8>,
@@ -45,24 +47,24 @@ struct TlsMaterial {
     client_ca: Option<Vec<u8>>,
 }
 
-/// Why a connection did not become a TLS connection.
+/// Why a TLS handshake failed.
 #[derive(Debug, thiserror::Error)]
 pub enum HandshakeError {
     /// The client took over 10 seconds.
     #[error("TLS handshake not finished within 10s")]
     Timeout,
-    /// The client speaks no TLS, or none that fits, or shows no certificate that is allowed.
+    /// The client does not speak a supported TLS version, or its certificate was rejected.
     #[error("TLS handshake: {0}")]
     Failed(#[from] io::Error),
 }
 
 impl TlsServer {
-    /// Reads and checks the files of `config`; `http2` offers HTTP/2 by ALPN.
+    /// Reads and validates the files in `config`. `http2` offers HTTP/2 through ALPN.
     ///
     /// # Errors
     ///
-    /// A file that cannot be read or used, a version, cipher or curve that is not possible, a client CA without a
-    /// client auth type.
+    /// A file is unreadable or invalid, a version, cipher or curve is unsupported, or a client CA
+    /// is set without `client_auth_type`.
     pub fn new(config: &ServerTls, http2: bool) -> Result<Self, NetError> {
         Self::with_protocols(
             config,
@@ -71,7 +73,7 @@ impl TlsServer {
         )
     }
 
-    /// The same for a server that offers `protocols` by ALPN, under the name `component` in the log.
+    /// Like [`Self::new`], with custom ALPN `protocols` and log `component`.
     pub(in crate::net) fn with_protocols(
         config: &ServerTls,
         protocols: &'static [&'static [u8]],
@@ -84,11 +86,11 @@ impl TlsServer {
         Ok(Self(Arc::new(Inner { config: config.clone(), protocols, component, current })))
     }
 
-    /// Makes a connection a TLS connection. Run it in the connection's own task: it waits for the client.
+    /// Performs the handshake. It waits for the client, so run it in the connection's own task.
     ///
     /// # Errors
     ///
-    /// The handshake fails or takes too long.
+    /// The handshake fails or times out.
     pub async fn handshake(&self, connection: Connection) -> Result<Connection, HandshakeError> {
         let server = self.current().await;
         let Connection { stream, peer, slot } = connection;
@@ -98,7 +100,7 @@ impl TlsServer {
         Ok(Connection { stream: crate::net::listen::Stream::Tls(Box::new(stream)), peer, slot })
     }
 
-    /// What a connection that comes now is served with.
+    /// Rereads the files and returns the config for a new connection.
     pub(in crate::net) async fn current(&self) -> Arc<ServerConfig> {
         let inner = Arc::clone(&self.0);
         let read = tokio::task::spawn_blocking(move || TlsMaterial::read(&inner.config)).await;
@@ -214,12 +216,12 @@ fn server_config(
     Ok(Arc::new(server))
 }
 
-/// The provider with the configured ciphers and curves only. What Go knows and this library lacks is passed over,
-/// unless nothing is left.
+/// A provider restricted to the configured ciphers and curves. Those that Go supports and rustls
+/// does not are ignored, unless none is left.
 fn provider(config: &ServerTls) -> Result<CryptoProvider, String> {
     let mut provider = aws_lc_rs::default_provider();
     if !config.cipher_suites.is_empty() {
-        // The suites of TLS 1.3 cannot be chosen, in Go neither.
+        // As in Go, TLS 1.3 cipher suites are not configurable.
         provider.cipher_suites.retain(|suite| {
             suite.tls13().is_some() || config.cipher_suites.contains(&u16::from(suite.suite()))
         });

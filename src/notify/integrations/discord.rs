@@ -1,4 +1,4 @@
-//! `discord`: a message with one embed, by a webhook.
+//! Discord: posts a message with one embed to a webhook.
 
 use serde::Serialize;
 use url::Url;
@@ -11,7 +11,6 @@ use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier}
 use crate::notify::service::Service;
 use crate::notify::truncate;
 
-/// The most characters of title, description and content.
 const MAX_TITLE_CHARS: usize = 256;
 const MAX_DESCRIPTION_CHARS: usize = 4096;
 const MAX_CONTENT_CHARS: usize = 2000;
@@ -26,7 +25,7 @@ pub(super) struct Discord {
     title: Field,
     message: Field,
     username: String,
-    /// Empty if it is no URL.
+    /// Empty if the configured value is not a URL.
     avatar_url: String,
 }
 
@@ -92,7 +91,7 @@ mod tests {
 
     const MINIMAL_CONFIG: &str = "discord_configs: [{webhook_url: '$URL/api/webhooks/1/hunter2'}]";
 
-    /// As Alertmanager 0.33.1 sent it.
+    /// The expected request was captured from Alertmanager 0.33.1.
     #[tokio::test]
     async fn request_matches_alertmanager() {
         let yaml = "discord_configs: [{webhook_url: '$URL/discord', username: '{{ u }}', avatar_url: 'http://x/y.png'}]";

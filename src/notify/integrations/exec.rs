@@ -1,11 +1,11 @@
-//! `exec`: a program that gets the webhook's JSON on its standard input. Off unless a flag of the daemon allows it.
+//! Exec: runs a program with the webhook JSON on standard input. Requires `--notify.allow-exec`.
 //!
-//! No shell stands between, and nothing of an alert becomes an argument or a variable: the command is what the
-//! configuration says. The program inherits our environment, with the configuration's variables added. It has to end
-//! within its time limit, by which it is killed; what it may have started itself goes on.
+//! There is no shell, and alert data never becomes an argument or variable. The program inherits
+//! tocsin's environment plus the configured variables. It is killed at its timeout; its own
+//! children are not.
 //!
-//! Status 0 is success. 64, 65 and 78 (`EX_USAGE`, `EX_DATAERR`, `EX_CONFIG` of BSD's sysexits) refuse for good. Any
-//! other status, a signal and the time limit are tried again.
+//! Exit code 0 is success. 64, 65 and 78 (`EX_USAGE`, `EX_DATAERR` and `EX_CONFIG` in sysexits) are
+//! permanent failures. Other codes, signals and timeouts are retried.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -23,13 +23,12 @@ use crate::notify::failure::Failure;
 use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier};
 use crate::notify::webhook_message::Message;
 
-/// The version of the webhook's JSON.
+/// The webhook message version.
 const VERSION: &str = "4";
-/// The statuses that refuse for good.
 const PERMANENT_EXIT_CODES: [i32; 3] = [64, 65, 78];
-/// How many bytes that the program writes are read; the rest is thrown away.
+/// Output beyond this is discarded.
 const MAX_OUTPUT_BYTES: usize = 64 * 1024;
-/// How long what the program has written is waited for once it has ended: others may hold its outputs.
+/// How long to keep reading after the program exits. Its children may hold the pipes open.
 const OUTPUT_DRAIN_TIMEOUT: Duration = Duration::from_millis(500);
 
 #[derive(Debug)]
@@ -123,14 +122,14 @@ fn spawn_failure(program: &str, error: &io::Error) -> Failure {
     }
 }
 
-/// Runs the program to its end: how it ended and what it wrote.
+/// Waits for the program. Returns its exit status, stdout and stderr.
 async fn run(mut child: Child, input: Vec<u8>) -> io::Result<(ExitStatus, String, String)> {
     let stdin = child.stdin.take();
     let stdout = child.stdout.take();
     let stderr = child.stderr.take();
     let write = async {
         if let Some(mut stdin) = stdin {
-            // A program need not read what it does not want.
+            // The program may exit without reading its input.
             stdin.write_all(&input).await.ok();
         }
     };
@@ -153,7 +152,7 @@ async fn run(mut child: Child, input: Vec<u8>) -> io::Result<(ExitStatus, String
     Ok((status, text(&out), text(&err)))
 }
 
-/// Reads to the end and keeps the first bytes.
+/// Reads to the end, keeping the first [`MAX_OUTPUT_BYTES`].
 async fn drain(from: Option<impl AsyncRead + Unpin>, kept: &mut Vec<u8>) {
     let Some(mut from) = from else { return };
     let mut chunk = [0; 4096];
@@ -182,7 +181,7 @@ mod tests {
         Integration::new("team", &testing::receiver(yaml).integrations[0], &Arc::new(context))
     }
 
-    /// Runs a program in place of a command line: the scripts of the tests need a shell, the integration has none.
+    /// Runs `script` through `/bin/sh`, because the integration itself uses no shell.
     async fn run(
         script: &str,
         keys: &str,
@@ -212,7 +211,7 @@ mod tests {
         let script = format!("cat > {out}; echo \"$1 $ROOM\"");
         let response =
             run(&script, ", max_alerts: 1, environment: {ROOM: '{{ .x }}'}", mixed()).await;
-        // Nothing is expanded, and what a program repeats of its variables is not shown.
+        // Arguments are not expanded, and echoed variables are redacted.
         assert_eq!(response.unwrap().answer(), "$(id) <redacted>\n");
         let sent = testing::send("webhook_configs: [{url: '$URL/', max_alerts: 1}]", mixed()).await;
         assert_eq!(std::fs::read_to_string(out).unwrap(), sent.body());
@@ -241,7 +240,8 @@ mod tests {
         );
     }
 
-    /// Neither a program that reads nothing, nor one that writes much, nor one whose children stay hangs the attempt.
+    /// Covers a program that ignores its input, one with huge output and one that leaves a child
+    /// running.
     #[tokio::test]
     async fn misbehaving_programs_do_not_hang_the_attempt() {
         run("exec 0<&-; exit 0", "", with_long_text(200_000)).await.unwrap();

@@ -1,4 +1,4 @@
-//! `hipchat`: messages to a room, as Alertmanager sent them until 0.20.
+//! HipChat: posts to a room, as Alertmanager did up to 0.20.
 
 use serde::Serialize;
 use url::Url;

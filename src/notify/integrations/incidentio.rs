@@ -1,4 +1,4 @@
-//! `incidentio`: the webhook's JSON to an alert source of incident.io.
+//! incident.io: posts the webhook JSON to an alert source.
 
 use ::http::{HeaderValue, Method, header};
 use serde::Deserialize;
@@ -13,9 +13,8 @@ use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier}
 use crate::notify::service::{self, Service};
 use crate::notify::webhook_message::Message;
 
-/// The version of the JSON that incident.io knows.
+/// The message version that incident.io expects.
 const VERSION: &str = "1";
-/// How many bytes a message should have.
 const MAX_MESSAGE_BYTES: usize = 512 * 1024;
 
 #[derive(Debug)]
@@ -76,7 +75,8 @@ fn bearer(token: &Secret) -> Result<HeaderValue, Failure> {
     )
 }
 
-/// The message; of one that is too long the first alert, and that is sent whatever its size.
+/// Builds the body. An oversized message is reduced to its first alert, which is sent regardless of
+/// size.
 fn body(attempt: &Attempt) -> Vec<u8> {
     let mut message = Message::new(attempt, VERSION);
     let body = message.json();
@@ -105,7 +105,7 @@ struct ErrorResponse {
     errors: Vec<String>,
 }
 
-/// What incident.io says is wrong.
+/// Extracts the message from an incident.io error response.
 fn details(response: &Response) -> String {
     let rejection: ErrorResponse = serde_json::from_slice(&response.body).unwrap_or_default();
     let parts = [rejection.message, rejection.error, rejection.errors.join(", ")];
@@ -168,11 +168,11 @@ mod tests {
     #[tokio::test]
     async fn an_oversized_message_keeps_only_the_first_alert() {
         let long = |name: &str, characters: usize| {
-            // Texts that differ are no common annotation.
+            // The texts differ, so that they are not repeated in `commonAnnotations`.
             let text = format!("{name}{}", "汉".repeat(characters));
             alert(&[("alertname", "A"), ("instance", name)], &[("text", &text)], Duration::ZERO)
         };
-        // The bodies are just below and above the limit, and each alert alone may be above it.
+        // Just below the limit, just above it, and above it even with one alert.
         for (each, count) in [(80_000, 2), (90_000, 1), (180_000, 1)] {
             let notification = notification(vec![long("a", each), long("b", each)]);
             let body = testing::send(MINIMAL_CONFIG, notification).await.json();

@@ -1,5 +1,5 @@
-//! `jira`: an issue for each group. It is searched by a label with the group's hash, created while the group fires,
-//! updated, reopened and resolved.
+//! Jira: keeps one issue per group, found by a label with the group key's hash. The issue is
+//! created when the group fires, and later updated, resolved or reopened.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -21,9 +21,7 @@ use crate::notify::service::{self, Service};
 use crate::notify::structured::Structured;
 use crate::notify::truncate;
 
-/// How many characters a summary may have.
 const MAX_SUMMARY_CHARS: usize = 255;
-/// How many characters a description may have.
 const MAX_DESCRIPTION_CHARS: usize = 32_767;
 
 #[derive(Debug)]
@@ -76,7 +74,7 @@ impl Jira {
         })
     }
 
-    /// The issue of the group, if there is one that counts.
+    /// Finds the group's open or reopenable issue.
     async fn search(&self, attempt: &Attempt, project: &str) -> Result<Option<Issue>, Failure> {
         let search = Search { fields: ["status"], jql: self.jql(attempt, project), max_results: 2 };
         let response = self.call(attempt, Method::POST, &self.search_url, Some(&search)).await?;
@@ -144,7 +142,7 @@ impl Jira {
         Ok(fields)
     }
 
-    /// The description; version 3 of the API wants a document in JSON instead of a text.
+    /// Renders the description. API v3 expects a JSON document instead of a string.
     fn description(&self, attempt: &mut Attempt) -> Result<Option<FieldValue>, Failure> {
         let earlier_errors = attempt.template_errors().len();
         let is_document = self.api_url.path().trim_end_matches('/').ends_with("/3");
@@ -168,7 +166,8 @@ impl Jira {
         Ok(Some(FieldValue::Raw(raw)))
     }
 
-    /// Moves a known issue to where it belongs, if it is elsewhere and the configuration names a way.
+    /// Reopens or resolves the issue if its status does not match the group and a transition is
+    /// configured.
     async fn transition(&self, attempt: &Attempt, issue: &Issue) -> Result<(), Failure> {
         let Some(status) = issue.fields.as_ref().and_then(|fields| fields.status.as_ref()) else {
             return Ok(());
@@ -249,7 +248,7 @@ impl Notifier for Jira {
     }
 }
 
-/// The label by which the group's issue is found.
+/// The label that identifies the group's issue.
 fn label(attempt: &Attempt) -> String {
     format!("ALERT{{{}}}", attempt.key_hash())
 }
@@ -259,7 +258,7 @@ fn decode<'a, T: Deserialize<'a>>(response: &'a [u8]) -> Result<T, Failure> {
         .map_err(|error| Failure::permanent(format!("unexpected answer: {error}")))
 }
 
-/// The cloud's search has an address of its own, and there only in version 3.
+/// Jira Cloud has its own search endpoint, which exists only in API v3.
 fn search_url(api_url: &Url, api_type: &str) -> Url {
     let is_atlassian = api_url.host_str().is_some_and(|host| host.ends_with("atlassian.net"));
     if api_type == "cloud" || (api_type == "auto" && is_atlassian) {
@@ -304,7 +303,7 @@ struct Body {
 #[serde(untagged)]
 enum FieldValue {
     Plain(Value),
-    /// JSON of the configuration, members in its order.
+    /// Rendered JSON, kept raw to preserve its field order.
     Raw(Box<RawValue>),
 }
 

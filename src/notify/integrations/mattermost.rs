@@ -1,4 +1,4 @@
-//! `mattermost`: messages to a channel by an incoming webhook.
+//! Mattermost: posts to a channel through an incoming webhook.
 
 use serde::Serialize;
 
@@ -11,7 +11,6 @@ use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier}
 use crate::notify::service::Service;
 use crate::notify::truncate;
 
-/// How many characters a text may have.
 const MAX_TEXT_CHARS: usize = 16_383;
 
 #[derive(Debug)]
@@ -25,7 +24,7 @@ pub(super) struct Mattermost {
     kind: Field,
     card: Option<Field>,
     priority: Option<(Field, bool, bool)>,
-    /// The text above the attachments, if those are configured one by one.
+    /// The top-level text. Set only if `attachments` is configured.
     text: Option<Field>,
     attachments: Vec<Fields>,
 }
@@ -109,7 +108,8 @@ impl Mattermost {
             priority: self.priority(attempt),
         };
         match &self.text {
-            // The text of the message carries what failed in the attachments.
+            // The top-level text is rendered last, so that it reports template errors in the
+            // attachments.
             Some(text) => {
                 let attachments = self.attachments.iter();
                 body.attachments = attachments
@@ -160,7 +160,7 @@ impl Fields {
         }
     }
 
-    /// Renders the attachment, its text last and by `message`.
+    /// Renders the attachment. Its text is rendered last, by calling `message`.
     fn render(
         &self,
         attempt: &mut Attempt,
@@ -247,7 +247,7 @@ struct Priority {
     persistent_notifications: bool,
 }
 
-#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde hands over a reference")]
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
 fn is_false(value: &bool) -> bool {
     !value
 }

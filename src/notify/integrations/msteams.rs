@@ -1,4 +1,4 @@
-//! `msteams`: a message card for the old connectors of Microsoft Teams.
+//! Microsoft Teams: posts a message card to a legacy connector.
 
 use serde::Serialize;
 
@@ -69,7 +69,7 @@ mod tests {
 
     const MINIMAL_CONFIG: &str = "msteams_configs: [{webhook_url: '$URL/webhook/hunter2'}]";
 
-    /// As Alertmanager 0.33.1 sent it.
+    /// The expected request was captured from Alertmanager 0.33.1.
     #[tokio::test]
     async fn card_matches_alertmanager() {
         let sent = testing::send(MINIMAL_CONFIG, firing()).await;

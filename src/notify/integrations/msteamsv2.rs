@@ -1,4 +1,4 @@
-//! `msteamsv2`: an adaptive card for a workflow of Microsoft Teams.
+//! Microsoft Teams: posts an Adaptive Card to a workflow.
 
 use serde::Serialize;
 
@@ -123,7 +123,7 @@ mod tests {
     const MINIMAL_CONFIG: &str =
         "msteamsv2_configs: [{webhook_url: '$URL/workflows/hunter2?sig=s1gnature'}]";
 
-    /// As Alertmanager 0.33.1 sent it.
+    /// The expected request was captured from Alertmanager 0.33.1.
     #[tokio::test]
     async fn card_matches_alertmanager() {
         let sent = testing::send(MINIMAL_CONFIG, firing()).await;

@@ -1,4 +1,4 @@
-//! `opsgenie`: alerts by OpsGenie's Alert API.
+//! Opsgenie: creates, updates and closes alerts through the Alert API.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +15,6 @@ use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier}
 use crate::notify::service::{Service, append_path, json_request};
 use crate::notify::truncate;
 
-/// The most characters of a message.
 const MAX_MESSAGE_CHARS: usize = 130;
 
 #[derive(Debug)]
@@ -147,7 +146,7 @@ impl Notifier for OpsGenie {
     }
 }
 
-/// The items of a list separated by commas; empty ones are left out.
+/// Splits a comma-separated list, dropping empty items.
 fn split(text: &str) -> Vec<String> {
     text.trim().split(',').filter(|item| !item.is_empty()).map(str::to_owned).collect()
 }
@@ -187,7 +186,7 @@ struct Responder {
 }
 
 impl Responder {
-    /// One for each team of a list of teams; none if there is nothing in it.
+    /// Expands a `teams` responder into one responder per team, and drops an empty responder.
     fn expand(self) -> Vec<Self> {
         let Self { id, name, username, kind } = &self;
         if [id, name, username, kind].iter().all(|text| text.is_empty()) {
@@ -225,7 +224,7 @@ mod tests {
     const MINIMAL_CONFIG: &str = "opsgenie_configs: [{api_key: k3y-hunter2, api_url: '$URL/og'}]";
     const HASH: &str = "9f2a099adf99adbf3e1d24abbd84835468e75b8b96fca010db3f2b763340e4c1";
 
-    /// As Alertmanager 0.33.1 sent it.
+    /// The expected request was captured from Alertmanager 0.33.1.
     #[tokio::test]
     async fn creates_and_updates() {
         let yaml = "opsgenie_configs:\n- {api_key: KEY, api_url: '$URL/og', tags: ' a, b,,c ', update_alerts: true, \
@@ -310,7 +309,7 @@ mod tests {
     async fn classifies_statuses_and_redacts_secrets() {
         testing::assert_status_handling(MINIMAL_CONFIG, &[]).await;
         testing::assert_redacts(MINIMAL_CONFIG, &["k3y-hunter2"]).await;
-        // The first call that fails ends it.
+        // The first failed request ends the attempt.
         let yaml = "opsgenie_configs: [{api_key: KEY, api_url: '$URL', update_alerts: true}]";
         let sent = testing::send_with_handler(yaml, firing(), |seen| match seen.method.as_str() {
             "PUT" => (503, Vec::new(), String::new()),

@@ -1,4 +1,4 @@
-//! `pagerduty`: PagerDuty's Events API, version 2 by a routing key and version 1 by a service key.
+//! PagerDuty: Events API v2 with a routing key, or v1 with a service key.
 
 use std::collections::BTreeMap;
 
@@ -15,11 +15,8 @@ use crate::notify::service::{self, Service};
 use crate::notify::structured::Structured;
 use crate::notify::truncate;
 
-/// Where version 1 lives.
 const V1_URL: &str = "https://events.pagerduty.com/generic/2010-04-15/create_event.json";
-/// The most characters of a summary.
 const MAX_SUMMARY_CHARS: usize = 1024;
-/// The most bytes of an event.
 const MAX_EVENT_BYTES: usize = 512_000;
 const DETAILS_REMOVED: &str =
     "Custom details have been removed because the original event exceeds the maximum size of 512KB";
@@ -207,7 +204,7 @@ fn event_type(attempt: &Attempt) -> &'static str {
     if attempt.is_firing() { "trigger" } else { "resolve" }
 }
 
-/// What PagerDuty says is wrong with an event; of other answers nothing.
+/// Extracts PagerDuty's message from a 400 response. Other statuses have no details.
 fn error_details(response: &Response) -> String {
     #[derive(Deserialize)]
     struct Reply {
@@ -225,7 +222,7 @@ fn error_details(response: &Response) -> String {
         .unwrap_or_default()
 }
 
-/// An event whose details can be taken out.
+/// An event whose details can be removed if it is too large.
 trait Oversized {
     fn details(&mut self) -> &mut BTreeMap<String, Value>;
 }
@@ -318,7 +315,7 @@ mod tests {
         r#""startsAt":"2026-11-21T14:00:00.123Z","status":"firing"}],"num_firing":1,"num_resolved":0,"resolved":[]}"#
     );
 
-    /// As Alertmanager 0.33.1 sent it.
+    /// The expected request was captured from Alertmanager 0.33.1.
     #[tokio::test]
     async fn version_2() {
         let yaml = "pagerduty_configs:\n- routing_key: KEY\n  url: '$URL/pd'\n  \

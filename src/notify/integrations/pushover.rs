@@ -1,4 +1,4 @@
-//! `pushover`: a push message; everything stands in the query of the URL.
+//! Pushover: sends a push message, with all parameters in the query string.
 
 use std::collections::BTreeMap;
 
@@ -13,11 +13,10 @@ use crate::notify::service::{Service, query_escape, request};
 use crate::notify::truncate;
 
 const URL: &str = "https://api.pushover.net/1/messages.json";
-/// The most characters of a title, a message and a URL.
 const MAX_TITLE_CHARS: usize = 250;
 const MAX_MESSAGE_CHARS: usize = 1024;
 const MAX_URL_CHARS: usize = 512;
-/// Pushover refuses a message without a text.
+/// Pushover rejects an empty message.
 const NO_TEXT: &str = "(no details)";
 
 #[derive(Debug)]
@@ -31,7 +30,7 @@ pub(super) struct Pushover {
     link: Field,
     /// `url_title`, `device`, `sound`, `priority`.
     others: [Field; 4],
-    /// What does not depend on the notification.
+    /// Parameters that do not depend on the notification.
     fixed: Vec<(&'static str, String)>,
 }
 

@@ -1,4 +1,4 @@
-//! The static table of the integrations.
+//! The table of all integration kinds.
 
 use super::discord::Discord;
 use super::email::Email;
@@ -23,7 +23,7 @@ use super::wechat::Wechat;
 use crate::config::alertmanager::Integration as Settings;
 use crate::notify::notifier::{Build, BuildError, Notifier};
 
-/// Builds a notifier, if the settings are those of its kind.
+/// Builds a notifier, or returns `None` if the settings belong to another kind.
 type BuildNotifier = fn(&Settings, &mut Build<'_>) -> Option<Result<Box<dyn Notifier>, BuildError>>;
 
 /// A kind of integration.
@@ -34,7 +34,7 @@ pub struct Kind {
     pub(in crate::notify) build: BuildNotifier,
 }
 
-/// The row of a kind: its name, the variant of its settings, and the notifier with its `new`.
+/// A table row from the kind's name, its settings variant and its notifier type.
 macro_rules! kind {
     ($name:literal, $settings:ident, $notifier:ty) => {
         Kind {
@@ -50,7 +50,7 @@ macro_rules! kind {
     };
 }
 
-/// All kinds, in the order in which Alertmanager builds them; what it does not have stands last.
+/// All kinds, in the order that Alertmanager builds them. Kinds that Alertmanager lacks come last.
 pub const KINDS: &[Kind] = &[
     kind!("webhook", Webhook, Webhook),
     kind!("email", Email, Email),

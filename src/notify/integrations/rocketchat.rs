@@ -1,4 +1,4 @@
-//! `rocketchat`: messages to a channel by Rocket.Chat's own API.
+//! Rocket.Chat: posts to a channel through the REST API.
 
 use ::http::Method;
 use serde::{Deserialize, Serialize};
@@ -14,7 +14,6 @@ use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier}
 use crate::notify::service::{self, Service};
 use crate::notify::truncate;
 
-/// How many characters a title may have.
 const MAX_TITLE_CHARS: usize = 1024;
 
 #[derive(Debug)]
@@ -32,9 +31,9 @@ pub(super) struct Rocketchat {
     image_url: Field,
     thumb_url: Field,
     color: Field,
-    /// Whether it is short, its title and its value.
+    /// `short`, `title` and `value`.
     fields: Vec<(bool, Field, Field)>,
-    /// What it says, where it leads and what it sends.
+    /// `text`, `url` and `msg`.
     actions: Vec<[Field; 3]>,
 }
 
@@ -131,7 +130,7 @@ impl Notifier for Rocketchat {
     }
 }
 
-/// Rocket.Chat refuses with status 200 too.
+/// Checks the body, because Rocket.Chat also reports errors with status 200.
 fn accepted(response: &Response) -> Result<(), Failure> {
     #[derive(Deserialize)]
     struct Accepted {

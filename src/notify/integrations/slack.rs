@@ -1,5 +1,5 @@
-//! `slack`: a message with one attachment, by a webhook, or by a token and Slack's API; with `update_message` a later
-//! notification of an incident replaces the message.
+//! Slack: posts a message with one attachment through a webhook or the Web API. With
+//! `update_message`, later notifications of the group edit that message.
 
 use ::http::header;
 use serde::{Deserialize, Serialize};
@@ -14,11 +14,9 @@ use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier}
 use crate::notify::service::Service;
 use crate::notify::truncate;
 
-/// Where a message is changed.
 const UPDATE_URL: &str = "https://slack.com/api/chat.update";
-/// The most characters of a title.
 const MAX_TITLE_CHARS: usize = 1024;
-/// Under these names the log keeps which message is to be changed.
+/// Keys in the notification log's receiver data that identify the message to edit.
 const THREAD: &str = "threadTs";
 const CHANNEL: &str = "channelId";
 
@@ -139,7 +137,7 @@ impl Slack {
         Ok((response, reply))
     }
 
-    /// The message of the incident that this one replaces: its time and its channel.
+    /// The timestamp and channel of the message to edit, if there is one.
     fn sent_before(&self, attempt: &Attempt) -> Option<(String, String)> {
         let data = attempt.notification().receiver_data.as_ref().filter(|_| self.update_message)?;
         let text = |name| match data.get(name) {
@@ -159,7 +157,7 @@ impl Notifier for Slack {
         Box::pin(async move {
             let url = attempt.secret_url(&self.api_url).await?;
             if let Some(token) = &self.token {
-                // The HTTP client sends it; here it is only kept out of what is said.
+                // The HTTP client sends the token. This only registers it for redaction.
                 attempt.secret(token).await?;
             }
             let mut message = Message {
@@ -195,7 +193,7 @@ impl Notifier for Slack {
     }
 }
 
-/// What Slack says of a message.
+/// Slack's response body.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 struct Reply {
@@ -206,7 +204,7 @@ struct Reply {
 }
 
 impl Reply {
-    /// Reads a 2xx answer, which may be a refusal all the same.
+    /// Parses a 2xx response, which can still report an error.
     fn read(response: &Response) -> Result<Self, Failure> {
         let kind = response.headers.get(header::CONTENT_TYPE).and_then(|kind| kind.to_str().ok());
         if !kind.is_some_and(|kind| kind.starts_with("application/json")) {
@@ -218,7 +216,7 @@ impl Reply {
         })
     }
 
-    /// Whether the message cannot be changed any more: it was deleted, or is too old. The group then gets a new one.
+    /// Returns true if the message was deleted or is too old to edit. A new one is then posted.
     fn is_past_editing(&self) -> bool {
         !self.ok
             && ["message_not_found", "edit_window_closed", "cant_update_message"]

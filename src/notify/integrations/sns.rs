@@ -1,4 +1,4 @@
-//! `sns`: Amazon's Simple Notification Service, to a topic, a phone or another target.
+//! Amazon SNS: publishes to a topic, a phone number or a target ARN.
 
 use std::path::PathBuf;
 
@@ -13,9 +13,7 @@ use crate::notify::field::Field;
 use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier};
 use crate::notify::service::{self, Service, USER_AGENT};
 
-/// How many bytes a message may have.
 const MAX_MESSAGE_BYTES: usize = 256 * 1024;
-/// How many bytes a text message to a phone may have.
 const MAX_SMS_BYTES: usize = 1600;
 
 #[derive(Debug)]
@@ -78,7 +76,7 @@ impl Sns {
         Ok(endpoint.map(ToString::to_string).unwrap_or_default())
     }
 
-    /// The call `Publish` (AWS query protocol), parameters sorted by name.
+    /// Builds the body of a `Publish` call (AWS query protocol), sorted by parameter name.
     fn call(&self, attempt: &mut Attempt) -> Result<String, Failure> {
         let mut parameters = vec![
             ("Action".to_owned(), "Publish".to_owned()),
@@ -152,7 +150,8 @@ impl Notifier for Sns {
     }
 }
 
-/// With `use_aws_http_client` of an `http_config` only TLS and the proxy apply, and AWS's own bundle of certificates.
+/// With `use_aws_http_client`, only the TLS and proxy settings of `http_config` apply. `bundle` is
+/// `AWS_CA_BUNDLE`.
 fn aws_client_config(http: HttpClientConfig, bundle: Option<PathBuf>) -> HttpClientConfig {
     let HttpClientConfig { mut tls_config, proxy, position, .. } = http;
     if tls_config.ca.is_none() {
@@ -161,13 +160,13 @@ fn aws_client_config(http: HttpClientConfig, bundle: Option<PathBuf>) -> HttpCli
     HttpClientConfig { tls_config, proxy, position, ..HttpClientConfig::default() }
 }
 
-/// What AWS says is wrong.
+/// Extracts the message from an AWS error response.
 fn error_message(response: &Response) -> String {
     let body = String::from_utf8_lossy(&response.body);
     xml_element(&body, "Message").unwrap_or_default()
 }
 
-/// AWS says with status 400 too that there were too many requests; its SDK tries those again.
+/// AWS also reports throttling with status 400, and its SDK retries that.
 fn is_throttled(response: &Response) -> bool {
     let code = xml_element(&String::from_utf8_lossy(&response.body), "Code").unwrap_or_default();
     code.contains("Throttl") || code == "RequestLimitExceeded"

@@ -1,4 +1,4 @@
-//! `telegram`: a message by a bot.
+//! Telegram: sends a message through a bot.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -18,7 +18,6 @@ use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier}
 use crate::notify::service::{Service, append_path, json_request};
 use crate::notify::{plain, truncate};
 
-/// The most characters of a message.
 const MAX_MESSAGE_CHARS: usize = 4096;
 
 #[derive(Debug)]
@@ -52,7 +51,7 @@ impl Telegram {
         })
     }
 
-    /// The chat's number; a file is read for each attempt and may be mended before the next.
+    /// Resolves the chat ID. File errors are retryable, because the file is read for each attempt.
     async fn chat_id(&self) -> Result<i64, Failure> {
         match &self.chat_id {
             Source::Inline(id) => Ok(*id),
@@ -70,7 +69,8 @@ impl Telegram {
         }
     }
 
-    /// The text, short enough. HTML cannot be cut anywhere, so that too long a text gives way to a notice.
+    /// Renders the message within the length limit. HTML cannot be truncated safely, so oversized
+    /// HTML is replaced with a notice.
     fn text(&self, attempt: &mut Attempt) -> String {
         let text = attempt.render_message(&self.message);
         if !self.message.is_html {
@@ -106,7 +106,7 @@ impl Notifier for Telegram {
             if self.message_thread_id != 0 {
                 message.insert("message_thread_id", self.message_thread_id.to_string());
             }
-            // A base with a path may end with a slash or not.
+            // `api_url` may or may not end with a slash.
             let slash = if self.api_url.path().ends_with('/') { "" } else { "/" };
             let url =
                 append_path(&self.api_url, &format!("{slash}bot{}/sendMessage", token.expose()));
@@ -123,7 +123,7 @@ impl Notifier for Telegram {
     }
 }
 
-/// What Telegram says, which counts more than the status it says it with.
+/// Telegram's response body, which takes precedence over the HTTP status.
 #[derive(Debug, Deserialize)]
 struct Reply {
     ok: bool,
@@ -169,7 +169,7 @@ mod tests {
         (200, Vec::new(), r#"{"ok":true,"result":{}}"#.to_owned())
     }
 
-    /// As Alertmanager 0.33.1 sent it.
+    /// The expected request was captured from Alertmanager 0.33.1.
     #[tokio::test]
     async fn request_matches_alertmanager() {
         let yaml = "telegram_configs:\n- {api_url: '$URL', bot_token: '1:TOK', chat_id: -100123, message_thread_id: 7, \

@@ -1,4 +1,4 @@
-//! `victorops`: VictorOps's generic REST integration.
+//! VictorOps: posts to the generic REST endpoint.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +13,6 @@ use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier}
 use crate::notify::service::{Service, append_path};
 use crate::notify::truncate;
 
-/// The most characters of a state message.
 const MAX_MESSAGE_CHARS: usize = 20480;
 
 #[derive(Debug)]
@@ -66,7 +65,7 @@ impl Notifier for VictorOps {
             let key = attempt.secret(&self.api_key).await?;
             let routing_key = attempt.render_required(&self.routing_key)?;
             let url = append_path(&self.api_url, &format!("{}/{routing_key}", key.expose()));
-            // The path may show the key in another form.
+            // The path may contain the key in percent-encoded form.
             attempt.add_secret(&Secret::new(url.path()));
             let custom = self.custom_fields.iter();
             let mut message: BTreeMap<&str, String> =
@@ -90,7 +89,7 @@ mod tests {
     const MINIMAL_CONFIG: &str =
         "victorops_configs: [{api_key: k3y-hunter2, api_url: '$URL/vo', routing_key: rk}]";
 
-    /// As Alertmanager 0.33.1 sent it.
+    /// The expected request was captured from Alertmanager 0.33.1.
     #[tokio::test]
     async fn request_matches_alertmanager() {
         let yaml = "victorops_configs: [{api_key: KEY, api_url: '$URL/vo', routing_key: 'r {{ .Status }}', custom_fields: {x: y}}]";

@@ -1,4 +1,4 @@
-//! `webex`: messages to a room by a bot. The bot's token is the authorization of the HTTP client.
+//! Webex: posts to a room as a bot. The bot token is set in `http_config.authorization`.
 
 use serde::Serialize;
 
@@ -10,7 +10,6 @@ use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier}
 use crate::notify::service::Service;
 use crate::notify::truncate;
 
-/// How many bytes a message may have.
 const MAX_MESSAGE_BYTES: usize = 7439;
 
 #[derive(Debug)]
@@ -90,7 +89,7 @@ mod tests {
         let yaml = MINIMAL_CONFIG
             .replace("room_id: room", "room_id: room, message: '{{ .CommonAnnotations.text }}'");
         let text = |sent: &testing::Sent| sent.json()["markdown"].as_str().unwrap().to_owned();
-        // Fewer characters than the limit has bytes.
+        // The limit is in bytes, so it applies although the text has fewer characters.
         let cut = text(&testing::send(&yaml, with_long_text(2480)).await);
         assert_eq!((cut.len(), cut.chars().last()), (7437, Some('…')));
         assert_eq!(text(&testing::send(&yaml, with_long_text(2479)).await), "汉".repeat(2479));

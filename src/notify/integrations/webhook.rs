@@ -1,5 +1,5 @@
-//! `webhook`: POST of Alertmanager's JSON, or of a `payload` of one's own. Beyond Alertmanager any method, headers,
-//! query and kind of body, and presets for services that take no other than their own.
+//! Webhook: posts Alertmanager's JSON or a custom `payload`. tocsin adds a configurable method,
+//! headers, query and body, and presets for other services.
 
 mod error_codes;
 mod preset;
@@ -24,7 +24,7 @@ use crate::notify::service::{self, Service};
 use crate::notify::structured::Structured;
 use crate::notify::webhook_message::Message;
 
-/// The version of the JSON that receivers know.
+/// The webhook message version.
 const VERSION: &str = "4";
 
 const JSON: &str = "application/json";
@@ -46,7 +46,7 @@ pub(super) struct Webhook {
     secret: Option<SecretField>,
 }
 
-/// A URL that is the same each time, read once. It is a secret.
+/// A URL without template actions, parsed once. `Debug` hides it because it is secret.
 struct FixedUrl(Url);
 
 impl fmt::Debug for FixedUrl {
@@ -59,12 +59,11 @@ impl fmt::Debug for FixedUrl {
 enum Body {
     /// Alertmanager's JSON.
     Message,
-    /// JSON of the configuration or of a preset.
+    /// JSON from `payload` or a preset.
     Payload(Structured),
     Text(Field),
-    /// A form: what a preset has, and what the configuration says.
+    /// Form fields: the preset's defaults and the configured ones.
     Form(Vec<(String, Field)>, Vec<(String, SecretField)>),
-    /// Nothing.
     None,
 }
 
@@ -153,14 +152,14 @@ impl Webhook {
         }
         for (name, value) in &self.headers {
             let value = attempt.secret(value).await?;
-            // A header has one line.
+            // Header values cannot contain line breaks.
             let line = Secret::new(&value.expose().replace(char::is_control, " "));
             request.headers.insert(name, service::secret_header(&line, name.as_str())?);
         }
         Ok(request)
     }
 
-    /// The fields of a form; one whose template fails is the message in plain words.
+    /// Encodes the form. A field whose template fails gets the plain-text message.
     async fn form(
         &self,
         defaults: &[(String, Field)],
@@ -242,7 +241,7 @@ fn has_no_body(method: &Method) -> bool {
     matches!(*method, Method::GET | Method::HEAD | Method::DELETE)
 }
 
-/// Templates whose results may be secrets.
+/// Parses templates whose output may be secret.
 fn secrets(
     build: &mut Build<'_>,
     key: &str,

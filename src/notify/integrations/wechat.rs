@@ -1,4 +1,4 @@
-//! `wechat`: messages by an application of WeChat Work. Its token is fetched with a secret and kept for two hours.
+//! WeChat Work: sends an application message. The access token is cached for two hours.
 
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
@@ -18,9 +18,8 @@ use crate::notify::field::{Field, SecretField};
 use crate::notify::notifier::{BoxFuture, Build, BuildError, Delivered, Notifier};
 use crate::notify::service::{self, Service};
 
-/// How long a token is used.
 const TOKEN_LIFETIME: Duration = Duration::from_hours(2);
-/// What WeChat answers to a token that it does not know, or no more: another is fetched for the next attempt.
+/// Error codes for an invalid or expired token. The next attempt fetches a new one.
 const INVALID_TOKEN_CODES: [i64; 2] = [40014, 42001];
 
 #[derive(Debug)]
@@ -102,7 +101,7 @@ impl Wechat {
         Ok(token)
     }
 
-    /// Sends a request; any answer but 200 is worth another attempt.
+    /// Sends a request. Any status other than 200 is retryable.
     async fn exchange(&self, attempt: &Attempt, request: Request) -> Result<Response, Failure> {
         let response = self.service.exchange(attempt, request).await?;
         self.service
@@ -183,7 +182,7 @@ struct Content {
     content: String,
 }
 
-/// What the service says to a request for a token.
+/// The response to `gettoken`.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct TokenResponse {
@@ -253,7 +252,7 @@ mod tests {
         );
     }
 
-    /// The token is fetched once, again when WeChat does not know it any more, and again after two hours.
+    /// The token is fetched once, and again if WeChat reports it as invalid.
     #[tokio::test]
     async fn the_token_is_cached() {
         for (errcode, fetches) in [(0, 1), (42001, 2), (40014, 2), (40003, 1)] {
@@ -294,7 +293,7 @@ mod tests {
         }
     }
 
-    /// Every status but 200 is tried again.
+    /// Every status other than 200 is retried.
     #[tokio::test]
     async fn classifies_statuses_and_redacts_secrets() {
         testing::assert_status_handling(MINIMAL_CONFIG, &[300, 400, 401, 403, 404, 408]).await;

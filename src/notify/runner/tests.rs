@@ -1,4 +1,4 @@
-//! Attempts beside each other.
+//! Concurrency, cancellation and reloads.
 
 use std::collections::BTreeMap;
 use std::future::ready;
@@ -58,7 +58,7 @@ async fn attempts_end_when_cancelled_and_by_their_deadline() {
     let integration = Arc::new(testing::integration(&yaml));
     let mut runner = runner();
     runner.apply([Arc::clone(&integration)], |_| false);
-    // A reload without the integration does not touch what runs.
+    // A reload that removes the integration does not affect running attempts.
     for number in 0..2 {
         runner.deliver(notification(number, &integration), ready(()));
     }
@@ -78,13 +78,12 @@ async fn attempts_end_when_cancelled_and_by_their_deadline() {
         assert_eq!(reason, FailureReason::ContextDeadlineExceeded);
         ended.push(delivery.0);
     }
-    // Number 0 lasts its 20 seconds.
+    // Attempt 0 runs until its 20s deadline.
     assert_eq!(ended.last(), Some(&0));
     ended.sort_unstable();
     assert_eq!(ended, [0, 1, 2]);
 }
 
-/// Many attempts at a service that never answers.
 #[tokio::test]
 async fn an_unresponsive_service_does_not_block_others() {
     let unresponsive = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -142,7 +141,7 @@ async fn large_notifications_wait_for_each_other_but_not_for_long() {
     let all = reserve(usize::MAX).await;
     assert!(all.is_some());
     reserve(LARGE - 1).await;
-    assert_eq!(started.elapsed(), Duration::ZERO, "a small one waits for nobody");
+    assert_eq!(started.elapsed(), Duration::ZERO, "a small notification does not wait");
     assert!(reserve(LARGE).await.is_none());
     assert_eq!(started.elapsed(), TEXT_BUDGET_TIMEOUT);
     drop(all);

@@ -1,4 +1,4 @@
-//! A request that may not open a connection is not sent where none is open, over any kind of connection.
+//! Reuse-only requests fail unless a connection is open, on every transport.
 
 use super::{TIMEOUT, client};
 use crate::config::{HttpClientConfig, Source, TlsConfig};
@@ -21,7 +21,10 @@ async fn assert_reuses_connection(server: &Server, client: &HttpClient, url: &Ur
         assert!(matches!(post(client, url).await, Err(SendError::NoConnection)));
     }
     assert!(server.seen().is_empty());
-    client.send(Request::new(Method::GET, url.clone(), TIMEOUT)).await.expect("it answers");
+    client
+        .send(Request::new(Method::GET, url.clone(), TIMEOUT))
+        .await
+        .expect("the server responds");
     for _ in 0..50 {
         post(client, url).await.expect("the connection is open");
     }

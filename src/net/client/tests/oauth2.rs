@@ -49,7 +49,7 @@ fn form(seen: &Seen) -> String {
     String::from_utf8(seen.body.to_vec()).unwrap()
 }
 
-/// A token server that hands out `token-0`, `token-1`, … and refuses what `refuse` says.
+/// A token server that issues `token-0`, `token-1`, … unless `reject` returns true.
 async fn token_server(
     lifetime: u64,
     reject: impl Fn(&Seen) -> bool + Send + Sync + 'static,
@@ -99,7 +99,7 @@ async fn tokens_expire_early() {
     for _ in 0..2 {
         post(&client, &server.url("/")).await.unwrap();
     }
-    // Ten seconds are within the margin: such a token is used once.
+    // A 10s lifetime is within the expiry margin, so each token is used once.
     assert_eq!(tokens.seen().len(), 2);
 }
 

@@ -30,7 +30,7 @@ async fn http_requests_use_the_absolute_form() {
     let seen = &proxy.seen()[0];
     assert_eq!(seen.uri.to_string(), "http://am.invalid:9093/api/v2/alerts");
     assert_eq!(seen.header("proxy-authorization"), Some("Basic bWU6cGFzcw=="));
-    assert_eq!(seen.header("x-tunnel"), None, "a header of CONNECT only");
+    assert_eq!(seen.header("x-tunnel"), None, "sent only with CONNECT");
 }
 
 #[tokio::test]
@@ -43,7 +43,7 @@ async fn no_proxy_connects_directly() {
     assert_eq!(post(&client(&config), &server.url("/")).await.unwrap().body, "proxy");
 }
 
-/// A proxy that tunnels every CONNECT to `target` and keeps the head of the request.
+/// A proxy that tunnels every CONNECT to `target` and records the request headers.
 async fn tunnel(target: std::net::SocketAddr) -> (std::net::SocketAddr, Arc<Mutex<String>>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
@@ -84,7 +84,7 @@ async fn tls_goes_through_a_tunnel() {
         "{head}"
     );
     assert_eq!(server.seen()[0].header("proxy-authorization"), None);
-    // With another name to verify, the proxy is still asked for the real host.
+    // The tunnel also works when `server_name` differs from the URL's host.
     let mut renamed = config.clone();
     renamed.tls_config.server_name = Some("am.invalid".to_owned());
     let url = url::Url::parse("https://other.invalid:9093/").unwrap();

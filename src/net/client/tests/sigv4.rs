@@ -20,7 +20,7 @@ fn config(keys: Option<AwsKeys>) -> SigV4Config {
     }
 }
 
-/// Whether the signature is the one over what arrived.
+/// Returns true if the signature matches the received request.
 fn verifies(seen: &Seen) -> bool {
     let given = seen.header("authorization").unwrap().to_owned();
     let names = given.split("SignedHeaders=").nth(1).unwrap().split(',').next().unwrap();

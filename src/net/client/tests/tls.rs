@@ -122,10 +122,10 @@ async fn rotated_certificates_apply_without_a_reload() {
     let client = client(&config);
     let url = url(&server, "localhost");
     get(&client, &url).await.unwrap_err();
-    // The certificate of the authority that the server knows.
+    // Switch to a certificate from the CA that the server trusts.
     write(&path, &second.issue(&["client"]));
     assert_eq!(get(&client, &url).await.unwrap().body, "known");
-    // A file that is away fails the request, as in Prometheus; one that is back works again.
+    // A missing file fails the request, as in Prometheus. Restoring it recovers.
     std::fs::remove_file(&ca_file).unwrap();
     let error = get(&client, &url).await.unwrap_err();
     assert!(error.to_string().starts_with("unable to read CA cert "), "{error}");
@@ -134,7 +134,7 @@ async fn rotated_certificates_apply_without_a_reload() {
     assert!(matches!(error, SendError::Tls(_)), "{error:?}");
     std::fs::write(&ca_file, &ca.pem).unwrap();
     get(&client, &url).await.unwrap();
-    // A key that is not the certificate's, as between two writes of a rotation.
+    // A key that does not match the certificate, as happens in the middle of a rotation.
     std::fs::write(path.with_extension("key"), &first.issue(&["x"]).key).unwrap();
     let error = get(&client, &url).await.unwrap_err();
     assert!(error.to_string().contains("unable to use specified client cert"), "{error}");

@@ -1,10 +1,10 @@
-//! Addresses of mails as people write them (RFC 5322): `a@b`, `Name <a@b>`, lists and groups of them.
+//! Parses RFC 5322 address lists: `a@b`, `Name <a@b>` and groups.
 
-/// The bare addresses of a list, in its order.
+/// Returns the addresses in order, without display names.
 ///
 /// # Errors
 ///
-/// What is wrong, in the words of Go's `net/mail` where it has some.
+/// The list is malformed. The message matches Go's `net/mail` where that has one.
 pub(super) fn parse_list(text: &str) -> Result<Vec<String>, &'static str> {
     let mut parser = Parser { rest: text };
     let mut addresses = Vec::new();
@@ -36,7 +36,8 @@ impl<'a> Parser<'a> {
         after.is_some()
     }
 
-    /// Passes over blanks and comments, which may be nested. A comment that does not end is left for the error.
+    /// Skips whitespace and nested comments. An unclosed comment stays, so that parsing fails on
+    /// it.
     fn skip(&mut self) {
         loop {
             self.rest = self.rest.trim_start_matches([' ', '\t', '\r', '\n']);
@@ -76,7 +77,7 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// Passes over the words of a name; how many there were.
+    /// Skips a display name and returns its word count.
     fn phrase(&mut self) -> Result<usize, &'static str> {
         let mut words = 0;
         loop {
@@ -90,7 +91,7 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// `local@domain`, its local part quoted only where it has to be.
+    /// Parses `local@domain`. The result quotes the local part only if necessary.
     fn bare(&mut self) -> Result<String, &'static str> {
         self.skip();
         let local = if self.rest.starts_with('"') {
@@ -124,7 +125,7 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// The longest run of characters that need no quotes, and of those in `also`.
+    /// Consumes the longest run of atom characters and characters in `also`.
     fn atom(&mut self, also: &str) -> &'a str {
         let end = self.rest.find(|c| !is_atom(c) && !also.contains(c)).unwrap_or(self.rest.len());
         let (atom, rest) = self.rest.split_at(end);
@@ -152,7 +153,7 @@ fn visible(c: char) -> Result<char, &'static str> {
     if c.is_control() && c != '\t' { Err("bad character in quoted-string") } else { Ok(c) }
 }
 
-/// What follows a comment whose opening parenthesis was taken.
+/// Returns the text after a comment. `text` starts after the opening parenthesis.
 fn after_comment(text: &str) -> Option<&str> {
     let mut depth = 1_usize;
     let mut characters = text.chars();

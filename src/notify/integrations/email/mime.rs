@@ -1,11 +1,11 @@
-//! How a mail is written down: encoded words (RFC 2047) and quoted-printable (RFC 2045), as Go's `mime` does it.
+//! Encoded words (RFC 2047) and quoted-printable (RFC 2045), with the same output as Go's `mime`.
 
-/// The longest line of quoted-printable, without its end.
+/// The quoted-printable line limit, excluding CRLF.
 const MAX_LINE_BYTES: usize = 76;
-/// How many bytes of an encoded word are its content.
+/// The space for content in one encoded word.
 const MAX_WORD_BYTES: usize = 75 - "=?utf-8?q?".len() - "?=".len();
 
-/// A header's value: as it is if it is printable ASCII, else in encoded words. It never holds a line break.
+/// Encodes a header value unless it is printable ASCII. The result never contains a line break.
 pub(super) fn header_value(text: &str) -> String {
     if text.bytes().all(|byte| matches!(byte, b' '..=b'~' | b'\t')) {
         return text.to_owned();
@@ -32,7 +32,7 @@ pub(super) fn header_value(text: &str) -> String {
     value
 }
 
-/// A text in quoted-printable. Line breaks of any kind become CRLF.
+/// Encodes text as quoted-printable. All line endings become CRLF.
 pub(super) fn quoted_printable(text: &str) -> String {
     let mut out = String::with_capacity(text.len() + text.len() / 8);
     let text = text.replace("\r\n", "\n").replace('\r', "\n");
@@ -51,8 +51,8 @@ fn push_line(out: &mut String, line: &str) {
     for (index, byte) in line.bytes().enumerate() {
         let blank = matches!(byte, b' ' | b'\t');
         let literal = blank || (byte.is_ascii_graphic() && byte != b'=');
-        // A blank at the end of a line would be lost on the way. It is written like the others first, as Go does, and
-        // so breaks the line where they would.
+        // Trailing whitespace must be escaped to survive transport. It first counts as one byte, so
+        // that lines wrap where Go wraps them.
         let size = if literal { 1 } else { 3 };
         if length + size > MAX_LINE_BYTES - 1 {
             out.push_str("=\r\n");
@@ -80,7 +80,7 @@ fn push_hex(out: &mut String, byte: u8) {
 mod tests {
     use super::*;
 
-    /// Seen at Alertmanager 0.33.1.
+    /// The expected values were captured from Alertmanager 0.33.1.
     #[test]
     fn header_values() {
         assert_eq!(header_value("[FIRING:1] HighCPU (<eu>)\tx"), "[FIRING:1] HighCPU (<eu>)\tx");
@@ -88,10 +88,10 @@ mod tests {
         assert_eq!(header_value("a\r\nBcc: b"), "=?utf-8?q?a=0D=0ABcc:_b?=");
         let long = header_value(&"ü_".repeat(20));
         assert!(long.split(' ').all(|word| word.len() <= 75 && word.ends_with("?=")), "{long}");
-        assert!(!long.contains("=C3?="), "a character is in two words: {long}");
+        assert!(!long.contains("=C3?="), "a character is split across words: {long}");
     }
 
-    /// Seen at Alertmanager 0.33.1: the first line is as long as lines may be.
+    /// Captured from Alertmanager 0.33.1. The first line has the maximum length.
     #[test]
     fn long_lines_are_broken() {
         let text = "[FIRING:1] HighCPU (<eu> critical) ümlaut http://am.example and a very long line so that the \

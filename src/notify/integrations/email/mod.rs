@@ -1,4 +1,4 @@
-//! `email`: a mail with a text and an HTML part.
+//! Email: sends a multipart message with text and HTML parts.
 
 mod address;
 mod mime;
@@ -27,16 +27,16 @@ pub(super) struct Email {
     identity: String,
     from: Field,
     to: Field,
-    /// By canonical name.
+    /// Names are in canonical form.
     headers: Vec<(String, Field)>,
     text: Field,
     html: Field,
     threading: Option<ThreadByDate>,
-    /// The machine's name, for Message-Id.
+    /// The host name, for Message-Id.
     hostname: String,
 }
 
-/// What stands in Message-Id where the machine has no name.
+/// Used in Message-Id if the host has no name.
 const NO_HOSTNAME: &str = "localhost.localdomain";
 
 impl Email {
@@ -78,7 +78,7 @@ impl Email {
         })
     }
 
-    /// Who we are, if the configuration says so.
+    /// Resolves the SMTP credentials. `None` if `auth_username` is unset.
     async fn credentials(&self, attempt: &mut Attempt) -> Result<Option<Credentials>, Failure> {
         if self.username.is_empty() {
             return Ok(None);
@@ -90,7 +90,7 @@ impl Email {
         };
         if let Some(password) = &self.password {
             let password = attempt.secret(password).await?;
-            // As PLAIN and LOGIN send it.
+            // Also redact the base64 forms that PLAIN and LOGIN send.
             let plain = format!("{}\0{}\0{}", self.identity, self.username, password.expose());
             for sent in [plain.as_str(), password.expose()] {
                 attempt.add_secret(&Secret::new(&STANDARD.encode(sent)));
@@ -143,11 +143,11 @@ impl Email {
         message
     }
 
-    /// The headers and the empty line after them.
+    /// Builds the headers, including the blank line that ends them.
     fn head(&self, attempt: &mut Attempt, boundary: &str) -> String {
         let mut head = String::new();
         let mut push = |name: &str, value: &str| {
-            // Neither a name nor a value can begin another line.
+            // Strip control characters, so that a name cannot inject another header.
             head.extend(name.chars().filter(|c| !c.is_control()));
             head.push_str(": ");
             head.push_str(value);
@@ -185,7 +185,7 @@ impl Email {
     }
 }
 
-/// The addresses in a rendered field.
+/// Parses the addresses in a rendered field.
 fn addresses(name: &str, text: &str) -> Result<Vec<String>, Failure> {
     address::parse_list(text).map_err(|problem| {
         Failure::permanent(format!("parse '{name}' addresses {text:?}: {problem}"))

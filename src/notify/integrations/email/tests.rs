@@ -1,4 +1,4 @@
-//! Mails to a server of ours, and to a real one where there is one.
+//! Email delivery to the mock server and to aiosmtpd.
 
 use std::collections::BTreeMap;
 use std::process::Stdio;
@@ -28,7 +28,7 @@ headers: {x-foo: 'bär {{ .Status }}', message-id: '<fixed@example.org>'}
 threading: {enabled: true, thread_by_date: daily}
 "#;
 
-/// As Alertmanager 0.33.1 wrote it.
+/// The expected email was captured from Alertmanager 0.33.1.
 #[tokio::test]
 async fn full_email_matches_alertmanager() {
     let mail = MailServer::start(Behaviour::default()).await;
@@ -124,7 +124,7 @@ async fn invalid_addresses_fail_permanently() {
     }
 }
 
-/// 4xx and 5xx alike are tried again, at whatever step; the one at the end is none: the mail was taken.
+/// Both 4xx and 5xx are retried at every step except QUIT, when the email is already accepted.
 #[tokio::test]
 async fn smtp_rejections_are_retried() {
     let login = "to: a@example.org\nauth_username: tim\nauth_password: hunter2";
@@ -132,7 +132,7 @@ async fn smtp_rejections_are_retried() {
         for response in ["451 come again", "550 go away"] {
             let mut answers = BTreeMap::from([(step, response)]);
             if step == "EHLO" {
-                // Who knows no EHLO is greeted by HELO.
+                // The client falls back to HELO, so reject that too.
                 answers.insert("HELO", response);
             }
             let extensions = vec!["AUTH PLAIN", "STARTTLS"];
@@ -171,7 +171,7 @@ async fn an_unresponsive_server_times_out() {
     assert_eq!((failure.retry, failure.reason), (true, FailureReason::ContextDeadlineExceeded));
 }
 
-/// The port decides where the key is left out; port 465 here would need privileges, so the key says it.
+/// Binding port 465 needs privileges, so this inspects the settings instead of connecting.
 #[tokio::test]
 async fn port_465_uses_implicit_tls() {
     let server =
@@ -187,7 +187,7 @@ async fn port_465_uses_implicit_tls() {
     );
 }
 
-/// A server that repeats what it heard brings no secret into an error, in base64 neither.
+/// Secrets that the server echoes are redacted, including their base64 forms.
 #[tokio::test]
 async fn echoed_secrets_are_redacted() {
     for (mechanism, reply) in [
@@ -211,8 +211,8 @@ async fn echoed_secrets_are_redacted() {
     }
 }
 
-/// aiosmtpd, a mail server of others, if a Python has it (`PYTHONPATH` may say where): the first on the path, or
-/// Debian's.
+/// An aiosmtpd server, run by the `python3` on `PATH` or by Debian's. `PYTHONPATH` may locate the
+/// package.
 struct RealServer {
     _process: Child,
     lines: tokio::io::Lines<BufReader<tokio::process::ChildStdout>>,
@@ -257,7 +257,7 @@ impl RealServer {
         Some(Self { _process: process, lines, port, _directory: directory, ca })
     }
 
-    /// The next mail: who logged in, from whom, to whom, over TLS or not, and what.
+    /// The next received email as JSON: user, sender, recipients, TLS state and content.
     async fn mail(&mut self) -> serde_json::Value {
         let line = tokio::time::timeout(Duration::from_secs(60), self.lines.next_line()).await;
         serde_json::from_str(&line.expect("in time").unwrap().expect("a mail")).unwrap()
@@ -303,7 +303,7 @@ async fn delivers_to_aiosmtpd() {
         assert_eq!(mail["parts"][1][0], "text/html");
         assert!(mail["parts"][1][1].as_str().unwrap().contains("View in Alertmanager"), "{mode}");
     }
-    // TLS required and not offered; a password that is wrong.
+    // TLS required but not offered, and a wrong password.
     for (mode, keys, error) in [
         ("plain", "require_tls: true", "does not advertise the STARTTLS extension"),
         ("auth-login", "auth_username: tim\nauth_password: wrong", "authentication failed: 535"),

@@ -1,14 +1,14 @@
-//! The requests for each way that an issue can go.
+//! The requests for each stage of an issue's life cycle.
 
 use crate::model::{FailureReason, Notification};
 use crate::net::testing::{Answer, Seen, ok};
 use crate::notify::testing::{self, Sent, firing, resolved, with_long_text};
 
 const MINIMAL_CONFIG: &str = "jira_configs: [{api_url: '$URL/rest/api/2', project: OPS, issue_type: Bug, description: 'on fire'}]";
-/// Stands for the hash of the group's key.
+/// A placeholder for the group key's hash.
 const HASH: &str = "HASH";
 
-/// Jira with one issue in this category, or none.
+/// A mock Jira with one issue in this status category, or with no issue.
 fn jira(category: Option<&'static str>) -> impl Fn(&Seen) -> Answer + Send + Sync {
     move |seen| match (seen.method.as_str(), seen.uri.path().rsplit('/').next()) {
         ("POST", Some("search" | "jql")) => {
@@ -227,7 +227,7 @@ async fn classifies_statuses_and_redacts_secrets() {
         "http_config: {basic_auth: {username: u, password: hunter2}}, project:",
     );
     testing::assert_redacts(&yaml, &["hunter2", "dTpodW50ZXIy"]).await;
-    // The search may work and the rest fail.
+    // The search succeeds and the next request fails.
     let response = |seen: &Seen| match seen.uri.path() {
         "/rest/api/2/search" => ok(r#"{"issues":[]}"#),
         _ => (429, Vec::new(), "slow down".to_owned()),

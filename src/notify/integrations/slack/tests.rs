@@ -1,4 +1,4 @@
-//! Messages, replies and changes.
+//! Slack requests, responses and message updates.
 
 use std::sync::Arc;
 
@@ -14,7 +14,7 @@ use crate::notify::testing::{
 const MINIMAL_CONFIG: &str =
     "slack_configs: [{api_url: '$URL/services/T0/hunter2', channel: '#ops'}]";
 
-/// As Alertmanager 0.33.1 sent it.
+/// The expected request was captured from Alertmanager 0.33.1.
 #[tokio::test]
 async fn default_request_matches_alertmanager() {
     let yaml = "slack_configs:\n- {api_url: '$URL/slack', fields: [{title: t, value: v}], \
@@ -74,7 +74,7 @@ async fn every_config_key_is_applied() {
     );
 }
 
-/// Alertmanager posts such a message with empty texts.
+/// Alertmanager would post this message with empty fields.
 #[tokio::test]
 async fn a_template_that_fails_still_notifies() {
     let yaml = "slack_configs: [{api_url: '$URL/', title: '{{ .Nope }}', color: '{{ template \"none\" }}'}]";
@@ -144,7 +144,7 @@ async fn the_configured_timeout_applies() {
     );
 }
 
-/// What replaces its message at a mock of Slack's API, by the paths `/post` and `/update`.
+/// An integration with `update_message` that uses `/post` and `/update` on a mock server.
 fn replacing(url: &str) -> Integration {
     let yaml = "slack_configs: [{api_url: 'https://slack.com/api/chat.postMessage', channel: '#ops', update_message: true, \
                 http_config: {authorization: {credentials: xoxb}}}]";
@@ -198,7 +198,7 @@ async fn a_later_notification_replaces_the_message() {
         (&"#ops".into(), &serde_json::Value::Null)
     );
     assert_eq!((&bodies[1]["channel"], &bodies[1]["ts"]), (&"C024".into(), &"17.5".into()));
-    // Half of what was kept is no use.
+    // Incomplete receiver data leads to a new message.
     let half = [("threadTs".to_owned(), text("17.5"))].into();
     let new = Notification { receiver_data: Some(Arc::new(half)), ..firing() };
     testing::attempt(&integration, new).await.unwrap();

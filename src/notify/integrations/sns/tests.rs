@@ -1,4 +1,4 @@
-//! The calls to each kind of target, and what comes back.
+//! SNS requests for each kind of target, and error handling.
 
 use crate::config::{HttpClientConfig, Source, TlsConfig};
 use crate::model::FailureReason;
@@ -8,7 +8,7 @@ const MINIMAL_CONFIG: &str = "sns_configs: [{api_url: '$URL/', topic_arn: 'arn:a
     sigv4: {region: us-east-1, access_key: AKID, secret_key: hunter2}}]";
 const FORM: &str = "application/x-www-form-urlencoded";
 
-/// The parameters of the call, decoded, one line each in their order.
+/// The decoded `name=value` parameters of the request, in order.
 fn parameters(sent: &testing::Sent) -> Vec<String> {
     let body = sent.body();
     let pairs = url::form_urlencoded::parse(body.as_bytes());
@@ -161,7 +161,7 @@ fn aws_client_keeps_only_tls_and_proxy_settings() {
     assert_eq!(notifier.tls_config.ca, Some(Source::File("/ca.pem".into())));
 }
 
-/// Without `api_url` the service's own address in the region is called.
+/// Without `api_url`, the regional endpoint is used.
 #[test]
 fn the_default_endpoint_is_regional() {
     let config =

@@ -1,4 +1,4 @@
-//! Answers of robots, which refuse with status 200.
+//! Error codes and signatures of chat bots, which report errors in a 200 response.
 
 use aws_lc_rs::hmac;
 use base64::Engine as _;
@@ -9,24 +9,24 @@ use crate::model::FailureReason;
 use crate::net::Response;
 use crate::notify::failure::Failure;
 
-/// How a robot answers.
+/// How a bot API reports errors.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct ErrorCodes {
-    /// The members that may hold the code; 0 is success.
+    /// The JSON fields that may hold the code. 0 is success.
     pub(super) code: &'static [&'static str],
-    /// The members that may hold the text.
+    /// The JSON fields that may hold the message.
     pub(super) text: &'static [&'static str],
-    /// Codes that are tried again: the robot was asked too often, or is busy.
+    /// Codes to retry: the service is rate limiting or busy.
     pub(super) retried: &'static [i64],
 }
 
 impl ErrorCodes {
-    /// Whether an answer, whatever its status, asks to try again.
+    /// Returns true if the body has a retryable code, regardless of the HTTP status.
     pub(super) fn is_retried(&self, response: &Response) -> bool {
         self.parse(response).0.is_some_and(|code| self.retried.contains(&code))
     }
 
-    /// Judges an answer with status 2xx.
+    /// Checks the code in a 2xx response.
     pub(super) fn check(&self, response: &Response) -> Result<(), Failure> {
         let (code, text) = self.parse(response);
         let Some(code) = code else {
@@ -43,7 +43,7 @@ impl ErrorCodes {
         Err(Failure::permanent(error).with_reason(FailureReason::ClientError))
     }
 
-    /// The code and the text of an answer.
+    /// Extracts the code and message from a response.
     fn parse(&self, response: &Response) -> (Option<i64>, String) {
         let body: Value = serde_json::from_slice(&response.body).unwrap_or_default();
         let field = |names: &[&str]| names.iter().find_map(|name| body.get(name));

@@ -1,8 +1,7 @@
-//! Presets of the webhook: services that Alertmanager has no integration for, and that take no other request than
-//! their own. One file each; `docs/presets/` has a page for each.
+//! Webhook presets: request formats for services that have no Alertmanager integration.
 //!
-//! A preset has a body. Members of the configuration's `payload` (fields of its `form`) are laid over it, mappings into
-//! mappings; all texts are templates. Unlike those of a plain `payload` they stay texts, whatever they render to.
+//! A preset supplies a default body, and the configured `payload` or `form` is merged into it. All
+//! strings are templates. Unlike in a plain `payload`, their output is not parsed as YAML.
 
 use std::fmt;
 
@@ -18,22 +17,22 @@ use crate::notify::truncate;
 
 use crate::net::Response;
 
-/// The subject of all of Alertmanager's defaults.
+/// The subject line of Alertmanager's default templates.
 pub(super) const TITLE: &str = "{{ template \"__subject\" . }}";
-/// A line for each alert, one for each of its annotations.
+/// One line per alert and one per annotation.
 pub(super) const TEXT: &str = "{{ range .Alerts }}{{ .Status | toUpper }} {{ .Labels.SortedPairs.Values | join \" \" }}\n\
     {{ range .Annotations.SortedPairs }}{{ .Name }}: {{ .Value }}\n{{ end }}{{ end }}";
-/// The same in Markdown, with a link to the source.
+/// Like [`TEXT`] in Markdown, with a source link.
 pub(super) const MARKDOWN: &str = "{{ range .Alerts }}**{{ .Status | toUpper }}** {{ .Labels.SortedPairs.Values | join \" \" }}\n\n\
     {{ range .Annotations.SortedPairs }}> {{ .Name }}: {{ .Value }}\n\n{{ end }}\
     {{ with .GeneratorURL }}[Source]({{ . }})\n\n{{ end }}{{ end }}";
 
-/// One of two texts, by whether any alert fires.
+/// A template that picks a string by the notification's status.
 pub(super) fn by_status(firing: &str, resolved: &str) -> String {
     format!("{{{{ if eq .Status \"firing\" }}}}{firing}{{{{ else }}}}{resolved}{{{{ end }}}}")
 }
 
-/// How long a text may be.
+/// A length limit.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Limit {
     Bytes(usize),
@@ -49,17 +48,17 @@ impl Limit {
     }
 }
 
-/// A request that is being made.
+/// A request under construction.
 #[derive(Debug)]
 pub(super) struct Draft {
     pub(super) url: Url,
-    /// The JSON; null if something else is sent.
+    /// The JSON body, or null if the body is not JSON.
     pub(super) body: Value,
 }
 
-/// What the requests to a service are like.
+/// The request format of one service.
 pub(super) trait Preset: fmt::Debug + Send + Sync {
-    /// The body: JSON, or the fields of a form.
+    /// The default JSON body or form fields.
     fn body(&self) -> Value;
 
     fn method(&self) -> Method {
@@ -70,35 +69,35 @@ pub(super) trait Preset: fmt::Debug + Send + Sync {
         false
     }
 
-    /// The members that the configuration has to give.
+    /// The fields that the config must set.
     fn required(&self) -> &'static [&'static str] {
         &[]
     }
 
-    /// The members that are HTML.
+    /// The fields rendered with HTML escaping.
     fn html(&self) -> &'static [&'static str] {
         &[]
     }
 
-    /// The members that are numbers. One that renders to none is left out.
+    /// The fields sent as integers. One that does not render to an integer is omitted.
     fn numbers(&self) -> &'static [&'static str] {
         &[]
     }
 
-    /// Where texts stand (as JSON pointers), and how long they may be.
+    /// Length limits by JSON pointer.
     fn limits(&self) -> &'static [(&'static str, Limit)] {
         &[]
     }
 
-    /// What each attempt has of its own, such as a signature.
+    /// Adds per-attempt parts, such as a signature.
     fn finish(&self, _attempt: &mut Attempt, _secret: Option<&Secret>, _draft: &mut Draft) {}
 
-    /// How the service refuses with status 200, if it does.
+    /// How the service reports errors in a 200 response, if it does.
     fn codes(&self) -> Option<ErrorCodes> {
         None
     }
 
-    /// The part of a refusal that people are shown.
+    /// Extracts the error details from a response.
     fn details(&self) -> fn(&Response) -> String {
         body_text
     }
@@ -108,7 +107,7 @@ pub(super) trait Preset: fmt::Debug + Send + Sync {
     }
 }
 
-/// Checks that the configuration gives what it has to.
+/// Checks that the config sets every required field.
 pub(super) fn check_required(
     preset: &dyn Preset,
     is_given: impl Fn(&str) -> bool,
@@ -122,7 +121,7 @@ pub(super) fn check_required(
     }
 }
 
-/// The fields of a form.
+/// The preset's default form fields.
 pub(super) fn form_fields(preset: &dyn Preset) -> impl Iterator<Item = (String, String)> + use<> {
     let fields = match preset.body() {
         Value::Object(fields) => fields,
@@ -134,7 +133,8 @@ pub(super) fn form_fields(preset: &dyn Preset) -> impl Iterator<Item = (String, 
     })
 }
 
-/// `over` laid over `base`: mappings into mappings, all else in place of what was there. Null is nothing.
+/// Merges `over` into `base`. Objects merge recursively, null keeps the base value, and anything
+/// else replaces it.
 pub(super) fn merged(base: Value, over: Value) -> Value {
     match (base, over) {
         (base, Value::Null) => base,
@@ -149,12 +149,12 @@ pub(super) fn merged(base: Value, over: Value) -> Value {
     }
 }
 
-/// How long the text at `pointer` may be.
+/// The length limit of the string at `pointer`.
 pub(super) fn limit(preset: &dyn Preset, pointer: &str) -> Option<Limit> {
     preset.limits().iter().find(|(path, _)| *path == pointer).map(|(_, limit)| *limit)
 }
 
-/// Makes of a rendered body what the service takes.
+/// Truncates strings, converts numbers and adds the preset's per-attempt parts.
 pub(super) fn complete(
     preset: &dyn Preset,
     attempt: &mut Attempt,
@@ -178,7 +178,7 @@ pub(super) fn complete(
     preset.finish(attempt, secret, draft);
 }
 
-/// `value` as a member of the body, if that is JSON of this preset.
+/// Sets a top-level field if the body is a JSON object.
 pub(super) fn set(draft: &mut Draft, name: &str, value: impl Into<Value>) {
     if let Value::Object(fields) = &mut draft.body {
         fields.insert(name.to_owned(), value.into());
@@ -201,7 +201,6 @@ mod tests {
         assert_eq!(super::merged(base, json!([1])), json!([1]));
     }
 
-    /// What the keys beside the preset say counts.
     #[tokio::test]
     async fn request_keys_override_the_preset() {
         let yaml = "webhook_configs: [{url: '$URL/x', preset: gotify, method: put, query: {token: t}, \
@@ -218,7 +217,7 @@ mod tests {
         assert_eq!(testing::send(yaml, firing()).await.body(), "a=b");
     }
 
-    /// A text that looks like YAML stays a text, unlike in a plain payload.
+    /// Unlike in a plain payload, a string that looks like YAML stays a string.
     #[tokio::test]
     async fn preset_strings_are_not_parsed_as_yaml() {
         let yaml = "webhook_configs: [{url: '$URL/x', preset: gotify, payload: {message: 'a: b'}}]";

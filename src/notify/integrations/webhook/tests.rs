@@ -1,4 +1,4 @@
-//! The requests: Alertmanager's own, and what can be asked for beyond it.
+//! Alertmanager-compatible requests and tocsin's extensions.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use crate::notify::testing::{self, MockService, alert, firing, mixed, notificati
 
 const MINIMAL_CONFIG: &str = "webhook_configs: [{url: '$URL/hook'}]";
 
-/// As Alertmanager 0.33.1 sent it, with the member that 0.34 added.
+/// Captured from Alertmanager 0.33.1, plus the field that 0.34 added.
 #[tokio::test]
 async fn posts_alertmanagers_json() {
     let sent = testing::send(MINIMAL_CONFIG, firing()).await;
@@ -40,7 +40,7 @@ async fn the_body_starts_with_the_template_data_json() {
     );
 }
 
-/// The alerts beyond are counted, and part of nothing else.
+/// Omitted alerts are counted, but do not affect the common labels.
 #[tokio::test]
 async fn max_alerts_truncates_the_alert_list() {
     let sent = testing::send("webhook_configs: [{url: '$URL/hook', max_alerts: 1}]", mixed()).await;
@@ -129,8 +129,7 @@ async fn classifies_statuses_and_redacts_secrets() {
     .await;
 }
 
-/// A service that repeats the headers it got: basic authentication, a token, headers of one's own, and a login in the
-/// URL.
+/// The service echoes the request headers: basic auth, tokens, custom headers and URL credentials.
 #[tokio::test]
 async fn http_config_secrets_are_redacted() {
     let directory = tempfile::tempdir().unwrap();
@@ -160,7 +159,7 @@ async fn http_config_secrets_are_redacted() {
     assert!(failure.error.contains("Basic <redacted>"), "{failure:?}");
 }
 
-/// The cut of a long answer goes through no secret, and of two secrets the longer one goes first.
+/// Truncation never splits a secret, and a secret that starts with another is fully redacted.
 #[tokio::test]
 async fn truncation_leaves_no_partial_secret() {
     for before in 970..1000 {

@@ -1,4 +1,4 @@
-//! `dingtalk`: Markdown by a robot of a DingTalk group, signed if it has a secret.
+//! DingTalk: posts Markdown to a group bot, signed if `secret` is set.
 
 use serde_json::{Value, json};
 
@@ -18,12 +18,12 @@ impl Preset for DingTalk {
         })
     }
 
-    /// With all around it a message may have 20,000 bytes.
+    /// Leaves a margin under the 20,000-byte limit for the whole message.
     fn limits(&self) -> &'static [(&'static str, Limit)] {
         &[("/markdown/text", Limit::Bytes(18_000)), ("/text/content", Limit::Bytes(18_000))]
     }
 
-    /// The time in milliseconds, and the signature over it and the secret, with the secret as the key.
+    /// Adds the time in milliseconds and an HMAC of the time and the secret, keyed by the secret.
     fn finish(&self, attempt: &mut Attempt, secret: Option<&Secret>, draft: &mut Draft) {
         let Some(secret) = secret else { return };
         let timestamp = attempt.now().unix_seconds().saturating_mul(1000).to_string();
@@ -31,7 +31,7 @@ impl Preset for DingTalk {
         draft.url.query_pairs_mut().append_pair("timestamp", &timestamp).append_pair("sign", &sign);
     }
 
-    /// Busy, and twice asked too often.
+    /// -1 means busy; the other codes mean rate limited.
     fn codes(&self) -> Option<ErrorCodes> {
         Some(ErrorCodes { code: &["errcode"], text: &["errmsg"], retried: &[-1, 130_101, 410_100] })
     }
@@ -60,7 +60,7 @@ mod tests {
         assert!(sent.result.is_ok());
     }
 
-    /// The signature is what `openssl dgst -sha256 -hmac` gives for the same key and text.
+    /// The expected signature comes from `openssl dgst -sha256 -hmac`.
     #[tokio::test]
     async fn requests_are_signed_and_fields_overridden() {
         let yaml = "webhook_configs: [{preset: dingtalk, url: '$URL/robot/send?access_token=t', secret: SECabc, \

@@ -1,4 +1,4 @@
-//! `feishu`: cards by a robot of a group in Feishu or Lark, signed if it has a secret.
+//! Feishu and Lark: posts a card to a group bot, signed if `secret` is set.
 
 use serde_json::{Value, json};
 
@@ -26,7 +26,7 @@ impl Preset for Feishu {
         })
     }
 
-    /// With all around it a request may have 20 KiB.
+    /// Leaves a margin under the 20 KiB limit for the whole request.
     fn limits(&self) -> &'static [(&'static str, Limit)] {
         &[
             ("/card/elements/0/content", Limit::Bytes(18_000)),
@@ -34,7 +34,7 @@ impl Preset for Feishu {
         ]
     }
 
-    /// The time in seconds, and the signature: time and secret are the key, and nothing is the text.
+    /// Adds the time in seconds and an HMAC of the empty string, keyed by the time and the secret.
     fn finish(&self, attempt: &mut Attempt, secret: Option<&Secret>, draft: &mut Draft) {
         let Some(secret) = secret else { return };
         let timestamp = attempt.now().unix_seconds().to_string();
@@ -43,7 +43,8 @@ impl Preset for Feishu {
         set(draft, "sign", sign);
     }
 
-    /// In its newer and its older form: a fault of its own, and three times asked too often.
+    /// Covers the current and the legacy response format. 2200 is an internal error; the other
+    /// codes mean rate limited.
     fn codes(&self) -> Option<ErrorCodes> {
         Some(ErrorCodes {
             code: &["code", "StatusCode"],
@@ -78,7 +79,7 @@ mod tests {
         assert!(sent.result.is_ok());
     }
 
-    /// The signature is what Python's `hmac` gives for the same key and no text.
+    /// The expected signature comes from Python's `hmac`.
     #[tokio::test]
     async fn requests_are_signed_and_the_body_overridden() {
         let keys = "secret: abcd, payload: {msg_type: text, card: [], content: {text: '{{ .Status }}'}}, url:";
@@ -120,7 +121,7 @@ mod tests {
         }
     }
 
-    /// It says with status 400 too that it was asked too often.
+    /// Feishu also reports rate limiting with status 400.
     #[tokio::test]
     async fn rate_limit_codes_in_a_400_are_retried() {
         for (code, retry) in [(11232, true), (19001, false)] {

@@ -1,4 +1,4 @@
-//! `google_chat`: messages to a space of Google Chat by an incoming webhook, those of a group in one thread.
+//! Google Chat: posts to a space through an incoming webhook, with one thread per group.
 
 use serde_json::{Value, json};
 
@@ -6,7 +6,7 @@ use crate::config::Secret;
 use crate::notify::attempt::Attempt;
 use crate::notify::integrations::webhook::preset::{Draft, Limit, Preset, TITLE, set};
 
-/// A line for each alert, one for each of its annotations and a link, with Google Chat's marks.
+/// Each alert with its annotations and source link, in Google Chat's markup.
 const CHAT: &str = "{{ range .Alerts }}*{{ .Status | toUpper }}* {{ .Labels.SortedPairs.Values | join \" \" }}\n\
     {{ range .Annotations.SortedPairs }}{{ .Name }}: {{ .Value }}\n{{ end }}\
     {{ with .GeneratorURL }}<{{ . }}|Source>\n{{ end }}{{ end }}";
@@ -19,12 +19,12 @@ impl Preset for GoogleChat {
         json!({"text": format!("*{TITLE}*\n{CHAT}")})
     }
 
-    /// With all around it a message may have 32,000 bytes.
+    /// Leaves a margin under the 32,000-byte limit for the whole message.
     fn limits(&self) -> &'static [(&'static str, Limit)] {
         &[("/text", Limit::Bytes(30_000))]
     }
 
-    /// The group's thread, unless the configuration has one; a thread that is gone begins anew.
+    /// Replies in the group's thread unless the config sets one. A deleted thread is started again.
     fn finish(&self, attempt: &mut Attempt, _secret: Option<&Secret>, draft: &mut Draft) {
         if draft.body.get("thread").is_none() {
             set(draft, "thread", json!({"threadKey": attempt.key_hash()}));

@@ -1,4 +1,4 @@
-//! `gotify`: messages of an application to a Gotify server.
+//! Gotify: posts an application message.
 
 use serde_json::{Value, json};
 
@@ -21,7 +21,7 @@ impl Preset for Gotify {
         &["priority"]
     }
 
-    /// Gotify has no limit; the telephones that show the message have.
+    /// Gotify has no limit, but the phones that show the message do.
     fn limits(&self) -> &'static [(&'static str, Limit)] {
         &[("/message", Limit::Bytes(65_536))]
     }

@@ -1,5 +1,5 @@
-//! `matrix`: messages to a room that is not encrypted, by the API of a homeserver. The URL is the server and the room's
-//! id: `https://matrix.example.org/!room:example.org`.
+//! Matrix: sends to an unencrypted room through a homeserver. The URL holds the server and the room
+//! ID: `https://matrix.example.org/!room:example.org`.
 
 use ::http::Method;
 use serde::Deserialize;
@@ -11,7 +11,7 @@ use crate::notify::attempt::Attempt;
 use crate::notify::data::key_hash;
 use crate::notify::integrations::webhook::preset::{Draft, Limit, Preset, TEXT, TITLE};
 
-/// How many bytes of text are sent, and of HTML: an event with all in it may have 65,536.
+/// The limit for each of the text and the HTML. A whole event may have 65,536 bytes.
 const MAX_TEXT_BYTES: usize = 20_000;
 
 const HTML: &str = "<b>{{ template \"__subject\" . }}</b><ul>{{ range .Alerts }}<li><b>{{ .Status | toUpper }}</b> \
@@ -45,7 +45,8 @@ impl Preset for Matrix {
 
     fn finish(&self, attempt: &mut Attempt, _secret: Option<&Secret>, draft: &mut Draft) {
         if let Value::Object(fields) = &mut draft.body {
-            // HTML cannot be cut, and where a template failed the text alone says so.
+            // Send only the text if the HTML is too long to send, since it cannot be truncated, or
+            // if a template failed, since only the text reports that.
             let html = fields.get("formatted_body").and_then(Value::as_str).unwrap_or_default();
             if html.is_empty()
                 || html.len() > MAX_TEXT_BYTES
@@ -67,7 +68,7 @@ impl Preset for Matrix {
     }
 }
 
-/// The name of the message, the same for all attempts at one delivery: the server takes it once.
+/// The transaction ID. Retries of one delivery share it, so the server deduplicates them.
 fn transaction(attempt: &Attempt) -> String {
     let notification = attempt.notification();
     let at = notification.at.unix_seconds();
@@ -77,7 +78,7 @@ fn transaction(attempt: &Attempt) -> String {
     ))
 }
 
-/// What the homeserver says is wrong.
+/// Extracts the message from a Matrix error response.
 fn details(response: &Response) -> String {
     #[derive(Default, Deserialize)]
     #[serde(default)]

@@ -13,7 +13,7 @@ mod wecom;
 use super::preset::Preset;
 use crate::config::alertmanager::WebhookPreset;
 
-/// The preset of this name.
+/// Returns the implementation of a preset.
 pub(super) fn get(preset: WebhookPreset) -> &'static dyn Preset {
     match preset {
         WebhookPreset::DingTalk => &dingtalk::DingTalk,

@@ -1,4 +1,4 @@
-//! `ntfy`: messages to a topic of ntfy.sh or of a server of one's own. The URL is the server and the topic.
+//! ntfy: publishes to a topic on ntfy.sh or a self-hosted server. The URL ends with the topic.
 
 use serde_json::{Value, json};
 
@@ -31,7 +31,7 @@ impl Preset for Ntfy {
         &[("/message", Limit::Bytes(4096)), ("/title", Limit::Bytes(250))]
     }
 
-    /// JSON goes to the server itself, with the topic in it.
+    /// Moves the topic from the URL into the body, because ntfy accepts JSON only at its root.
     fn finish(&self, attempt: &mut Attempt, _secret: Option<&Secret>, draft: &mut Draft) {
         if !draft.body.is_object() {
             return;
@@ -39,7 +39,7 @@ impl Preset for Ntfy {
         let path = draft.url.path().trim_end_matches('/').to_owned();
         let (server, topic) = path.rsplit_once('/').unwrap_or(("", &path));
         if draft.body.get("topic").is_none() {
-            // The answer repeats it, and whoever knows it can read along.
+            // The response echoes the topic, and knowing a topic is enough to subscribe to it.
             attempt.add_secret(&Secret::new(topic));
             set(draft, "topic", topic);
             draft.url.set_path(&format!("{server}/"));

@@ -1,4 +1,4 @@
-//! `signal`: Signal, by the REST API of signal-cli.
+//! Signal: sends through the signal-cli REST API.
 
 use serde_json::{Value, json};
 
@@ -12,12 +12,11 @@ impl Preset for Signal {
         json!({"message": format!("{TITLE}\n{TEXT}")})
     }
 
-    /// Who sends, and to whom.
     fn required(&self) -> &'static [&'static str] {
         &["number", "recipients"]
     }
 
-    /// Signal shows a long text as an attachment; a longer one serves nobody.
+    /// Signal shows long text as an attachment, so this limit only keeps the size reasonable.
     fn limits(&self) -> &'static [(&'static str, Limit)] {
         &[("/message", Limit::Bytes(65_536))]
     }

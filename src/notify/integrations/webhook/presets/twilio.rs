@@ -1,5 +1,5 @@
-//! `twilio`: text messages by Twilio. One integration notifies one number, so that another attempt repeats nothing to
-//! somebody who has the message.
+//! Twilio: sends an SMS. Each integration has one recipient, so a retry never reaches a number that
+//! already got the message.
 
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -32,7 +32,7 @@ impl Preset for Twilio {
     }
 }
 
-/// What Twilio says is wrong.
+/// Extracts the message from a Twilio error response.
 fn details(response: &Response) -> String {
     #[derive(Default, Deserialize)]
     #[serde(default)]

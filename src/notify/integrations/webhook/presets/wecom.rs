@@ -1,4 +1,4 @@
-//! `wecom`: Markdown by a robot of a group in WeCom.
+//! WeCom: posts Markdown to a group bot.
 
 use serde_json::{Value, json};
 
@@ -17,7 +17,7 @@ impl Preset for WeCom {
         &[("/markdown/content", Limit::Bytes(4096)), ("/text/content", Limit::Bytes(2048))]
     }
 
-    /// Busy, and asked too often.
+    /// -1 means busy and 45009 rate limited.
     fn codes(&self) -> Option<ErrorCodes> {
         Some(ErrorCodes { code: &["errcode"], text: &["errmsg"], retried: &[-1, 45_009] })
     }
