@@ -31,21 +31,26 @@ mod tests {
     use super::*;
 
     #[test]
-    fn cuts_as_alertmanager_does() {
-        for (text, limit, by_runes, by_bytes) in [
-            ("abcde", 2, "ab", ".."),
-            ("abcde", 3, "abc", "…"),
-            ("abcde", 4, "abc…", "a…"),
-            ("abcde", 5, "abcde", "abcde"),
-            ("a⌘cdef", 5, "a⌘cd…", "a…"),
-            ("a⌘cdef", 7, "a⌘cdef", "a⌘…"),
-            ("", 0, "", ""),
-            ("x", 0, "", ""),
-        ] {
-            assert_eq!(chars(text, limit), by_runes, "{text} {limit}");
-            assert_eq!(bytes(text, limit), by_bytes, "{text} {limit}");
-        }
-        // The limit is in bytes, so it applies although the text has fewer characters.
-        assert_eq!(bytes(&"汉".repeat(3000), 7439).len(), 7437);
+    fn text_within_the_limit_is_unchanged() {
+        assert_eq!(chars("größer", 6), "größer");
+        assert_eq!(bytes("größer", 8), "größer");
+    }
+
+    #[test]
+    fn the_ellipsis_counts_toward_the_limit() {
+        assert_eq!(chars("disk full", 8), "disk fu…");
+        assert_eq!(bytes("disk full", 8), "disk …");
+    }
+
+    #[test]
+    fn tiny_limits_have_no_ellipsis() {
+        assert_eq!([0, 3, 4].map(|limit| chars("größer", limit)), ["", "grö", "grö…"]);
+        assert_eq!([0, 1, 3].map(|limit| bytes("größer", limit)), ["", ".", "…"]);
+    }
+
+    #[test]
+    fn a_byte_limit_never_splits_a_character() {
+        let truncated = [6, 7, 10, 11].map(|limit| bytes("🔥🔥🔥", limit));
+        assert_eq!(truncated, ["…", "🔥…", "🔥…", "🔥🔥…"]);
     }
 }

@@ -13,13 +13,13 @@ use crate::model::Timestamp;
 use crate::net::clock;
 use crate::net::testing::{Server, ok};
 
-/// The moment and keys of AWS's published vectors (aws-sig-v4-test-suite).
-const NOW: Timestamp = Timestamp::from_unix(1_440_938_160, 0);
+/// 2026-11-21T14:00:10Z.
+const NOW: Timestamp = Timestamp::from_unix(1_795_269_610, 0);
 
-fn vector_keys() -> Credentials {
+fn test_keys() -> Credentials {
     Credentials {
-        access_key: "AKIDEXAMPLE".to_owned(),
-        secret_key: Secret::new("wJalrXUtnFEMI/K7MDENG+bPxRfiCYEXAMPLEKEY"),
+        access_key: "TOCSINKEY".to_owned(),
+        secret_key: Secret::new("not/a+real/secret"),
         session_token: None,
     }
 }
@@ -38,65 +38,59 @@ fn signature(
     for (name, value) in headers {
         all.append(HeaderName::from_static(name), HeaderValue::from_str(value).unwrap());
     }
-    authorization(&vector_keys(), "us-east-1", service, NOW, &method, &url, &all, body.as_bytes())
+    authorization(&test_keys(), "eu-west-1", service, NOW, &method, &url, &all, body.as_bytes())
 }
 
+/// The expected values were computed with botocore 1.45.8.
 #[test]
-fn published_vectors() {
-    let prefix = "AWS4-HMAC-SHA256 Credential=AKIDEXAMPLE/20150830/us-east-1/service/aws4_request, SignedHeaders=";
-    for (name, method, url, headers, body, rest) in [
+fn signatures_match_botocore() {
+    for (service, method, url, headers, body, signed, expected) in [
         (
-            "get-vanilla",
+            "aps",
             Method::GET,
-            "https://example.amazonaws.com/",
+            "https://aps.example.org/",
             &[][..],
             "",
-            "host;x-amz-date, Signature=5fa00fa31553b73ebf1942676e86291e8372ff2a2260956d9b8aae1d763fbf31",
+            "host;x-amz-date",
+            "c1da98f98511bcea805d964699b986338bf367bc86e44c9734bf0ef005010606",
         ),
         (
-            "get-vanilla-query-order-key-case",
+            "aps",
             Method::GET,
-            "https://example.amazonaws.com/?Param2=value2&Param1=value1",
-            &[],
+            "https://aps.example.org/api/v2/alerts?silenced=false&filter=job%3D%22db%20main%22&active=true&filter=a~b",
+            &[][..],
             "",
-            "host;x-amz-date, Signature=b97d918cfa904a5beff61c982a1b6f458b799221646efd99d3219ec94cdf2500",
+            "host;x-amz-date",
+            "76bf6b1f2efa1d5546e75e5e9c314b01ad40d1b26e687361e59aecd91f1f7cca",
         ),
         (
-            "post-vanilla",
+            "aps",
             Method::POST,
-            "https://example.amazonaws.com/",
-            &[],
-            "",
-            "host;x-amz-date, Signature=5da7c1a2acd57cee7505fc6676e4e544621c30862966e37dddb68e92efbe5d6b",
+            "https://aps.example.org/workspaces/ws%201/api/v2/alerts",
+            &[("content-type", "application/json"), ("x-team", "on   call")][..],
+            "[]",
+            "content-type;host;x-amz-date;x-team",
+            "9c8db1dedf33bf00443f1668042fb00cafd4a59e21ca8d43e6b5cd84dc70c935",
         ),
         (
-            "post-x-www-form-urlencoded",
+            "sns",
             Method::POST,
-            "https://example.amazonaws.com/",
-            &[("content-type", "application/x-www-form-urlencoded")],
-            "Param1=value1",
-            "content-type;host;x-amz-date, Signature=ff11897932ad3f4e8b18135d722051e5ac45fc38421b1da7b9d196a0fe09473a",
+            "https://sns.example.org/",
+            &[("content-type", "application/x-www-form-urlencoded")][..],
+            "Action=Publish&Message=disk+full",
+            "content-type;host;x-amz-date",
+            "5176ff6d3f18d883659da0caf6c84ae38e3ea64a3ac13292f1e70a10438e9a9b",
         ),
     ] {
+        let scope = format!("TOCSINKEY/20261121/eu-west-1/{service}/aws4_request");
         assert_eq!(
-            signature("service", method, url, headers, body),
-            format!("{prefix}{rest}"),
-            "{name}"
+            signature(service, method, url, headers, body),
+            format!(
+                "AWS4-HMAC-SHA256 Credential={scope}, SignedHeaders={signed}, Signature={expected}"
+            ),
+            "{url}"
         );
     }
-}
-
-#[test]
-fn the_example_of_the_documentation() {
-    let signed = signature(
-        "iam",
-        Method::GET,
-        "https://iam.amazonaws.com/?Action=ListUsers&Version=2010-05-08",
-        &[("content-type", "application/x-www-form-urlencoded; charset=utf-8")],
-        "",
-    );
-    let signature = "5d672d79c15b13162d9279b0855cfba6789a8edb4c82c400e06b5924a6f2b5d7";
-    assert!(signed.ends_with(signature), "{signed}");
 }
 
 #[test]

@@ -108,7 +108,7 @@ mod tests {
         Credentials {
             username: "tim".to_owned(),
             password: password.then(|| Secret::new("hunter2")),
-            secret: secret.then(|| Secret::new("tanstaaftanstaaf")),
+            secret: secret.then(|| Secret::new("shared secret")),
             identity: "id".to_owned(),
         }
     }
@@ -129,19 +129,18 @@ mod tests {
         assert!(chosen("", true, true).is_err());
     }
 
-    /// The example of RFC 2195, and a key longer than a block (RFC 2202, case 6).
+    /// The expected values come from Python's `hmac`. The second key is longer than an MD5 block.
     #[test]
     fn cram_md5() {
         let mut mechanism =
-            Mechanism::CramMd5 { username: "tim", secret: &Secret::new("tanstaaftanstaaf") };
-        let challenge = "PDE4OTYuNjk3MTcwOTUyQHBvc3RvZmZpY2UucmVzdG9uLm1jaS5uZXQ+";
+            Mechanism::CramMd5 { username: "tim", secret: &Secret::new("shared secret") };
+        let challenge = "PDQyLjE3OTUyNjk2MTBAbWFpbC5leGFtcGxlLm9yZz4=";
         assert_eq!(
             mechanism.respond(challenge).unwrap(),
-            "dGltIGI5MTNhNjAyYzdlZGE3YTQ5NWI0ZTZlNzMzNGQzODkw"
+            "dGltIGJhMDgyYTY0NGVkMzhjY2Y2MDk5Zjc0NDM3ZmJlMmZm"
         );
-        let digest =
-            hmac_md5(&[0xaa; 80], b"Test Using Larger Than Block-Size Key - Hash Key First");
-        assert_eq!(format!("{digest:x}"), "6b1ab7fe4bd7bf8f0b62e6ce61b9d0cd");
+        let digest = hmac_md5(&[b'k'; 65], b"challenge");
+        assert_eq!(format!("{digest:x}"), "10962f76421d8955c3d8a990f9111d5e");
     }
 
     #[test]

@@ -22,7 +22,7 @@ fn config(tokens: &Server, grant: Grant) -> HttpClientConfig {
         grant,
         scopes: vec!["a".to_owned(), "b".to_owned()],
         token_url: Url::parse(tokens.url("/token").as_str()).unwrap(),
-        endpoint_params: BTreeMap::from([("hi".to_owned(), "hello".to_owned())]),
+        endpoint_params: BTreeMap::from([("resource".to_owned(), "alerts".to_owned())]),
         tls_config: TlsConfig::default(),
         proxy: None,
         position: Position::default(),
@@ -84,7 +84,7 @@ async fn a_token_is_fetched_once_and_again_for_a_new_secret() {
     let request = &tokens.seen()[0];
     // Both parts are escaped before they are joined (RFC 6749 2.3.1).
     assert_eq!(request.header("authorization"), Some("Basic aWQlMkYxOnMlMkJ0"));
-    assert_eq!(form(request), "grant_type=client_credentials&hi=hello&scope=a+b");
+    assert_eq!(form(request), "grant_type=client_credentials&resource=alerts&scope=a+b");
     assert_eq!(server.seen()[0].header("authorization"), Some("Bearer token-0"));
     std::fs::write(&path, "changed").unwrap();
     post(&client, &server.url("/")).await.unwrap();
@@ -129,7 +129,7 @@ async fn falls_back_to_credentials_in_the_form() {
     assert_eq!(tokens.seen().len(), 2);
     assert_eq!(
         form(&tokens.seen()[1]),
-        "client_id=id%2F1&client_secret=s%2Bt&grant_type=client_credentials&hi=hello&scope=a+b"
+        "client_id=id%2F1&client_secret=s%2Bt&grant_type=client_credentials&resource=alerts&scope=a+b"
     );
 }
 
