@@ -19,27 +19,27 @@ impl Metrics {
         Ok(Self {
             recorded: instruments.counters(
                 "alertmanager_events_recorded_total",
-                "The total number of events recorded by the event recorder.",
+                "Events passed to each output, by type and result.",
                 &["event_type", "output", "result"],
             )?,
             bytes: instruments.counters(
                 "alertmanager_event_recorder_bytes_written_total",
-                "The total number of bytes written to the event recorder.",
+                "Size of the events that each output accepted, in bytes.",
                 &["event_type", "output"],
             )?,
             dropped: instruments.counters(
                 "alertmanager_events_dropped_total",
-                "The total number of events dropped due to a full queue.",
+                "Events lost because the recorder's queue overflowed.",
                 &["event_type"],
             )?,
             output_drops: instruments.counters(
                 "alertmanager_event_output_drops_total",
-                "The total number of events dropped by an output due to a full local buffer.",
+                "Events lost because a webhook output's queue overflowed.",
                 &["output"],
             )?,
             queue_length: instruments.gauge(
                 "alertmanager_event_recorder_queue_length",
-                "Current number of events waiting in the event recorder write queue.",
+                "Events queued for the recorder's writer thread.",
             )?,
         })
     }

@@ -37,7 +37,7 @@ impl Output {
             match Webhook::new(config, metrics.output_drops(&name)) {
                 Ok(webhook) => Some(Self::new(name, Target::Webhook(webhook))),
                 Err(err) => {
-                    tracing::error!(component = "eventrecorder", output = name, %err, "No events are sent there");
+                    tracing::error!(component = "eventrecorder", output = name, %err, "Invalid event output; skipping it");
                     None
                 }
             }
@@ -78,7 +78,7 @@ impl Output {
                 tracing::info!(
                     component = "eventrecorder",
                     output = self.name,
-                    "Events are written again"
+                    "Event output recovered"
                 );
             }
             _ => {}

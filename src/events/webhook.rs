@@ -123,7 +123,7 @@ impl Server {
                 component = "eventrecorder",
                 attempt,
                 err,
-                "Events were not taken by the server"
+                "Failed to send events to the webhook"
             );
             if attempt < attempts {
                 tokio::time::sleep(backoff.min(MAX_BACKOFF)).await;
@@ -133,7 +133,7 @@ impl Server {
         tracing::error!(
             component = "eventrecorder",
             attempts,
-            "Events are lost: the server does not take them"
+            "Dropping events: all webhook attempts failed"
         );
     }
 }

@@ -138,7 +138,7 @@ fn route_labels(
                     route,
                     label,
                     err,
-                    "route label left out: its template failed"
+                    "Route label template failed; omitting the label"
                 );
                 None
             }

@@ -169,7 +169,7 @@ impl Integration {
             Ok(Err(failure)) => {
                 Err(Failure { error: attempt.error_text(failure.error), ..failure })
             }
-            Err(_elapsed) => Err(Failure::retryable("no answer in time")
+            Err(_elapsed) => Err(Failure::retryable("no response in time")
                 .with_reason(FailureReason::ContextDeadlineExceeded)
                 .unconfirmed()),
         }
@@ -202,7 +202,7 @@ impl Integration {
                 aggr_group = %attempt.notification().group_key,
                 field = %field,
                 err,
-                "a template failed: notified in plain words"
+                "Template failed; falling back to a plain-text message"
             );
         }
     }

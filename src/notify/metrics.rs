@@ -46,7 +46,7 @@ impl Metrics {
     pub fn new(labels: SeriesLabels) -> Result<Self, prometheus::Error> {
         let latency = HistogramOpts::new(
             "alertmanager_notification_latency_seconds",
-            "The latency of notifications in seconds.",
+            "Duration of each notification attempt, successful or not.",
         );
         let latency = HistogramVec::new(
             latency.buckets(vec![1.0, 5.0, 10.0, 15.0, 20.0]),
@@ -55,7 +55,7 @@ impl Metrics {
         let template_failures = IntCounterVec::new(
             Opts::new(
                 "tocsin_notification_template_failures_total",
-                "Templates that failed while a notification was written, which was then sent in plain words.",
+                "Template errors while rendering notifications. A plain-text message is sent instead.",
             ),
             &["integration"],
         )?;

@@ -79,7 +79,7 @@ pub enum BuildError {
     #[error("{0}")]
     Unusable(String),
     /// The registry has no integration of this kind.
-    #[error("{position}: notifications by {kind} are not supported")]
+    #[error("{position}: the {kind} integration is not supported")]
     Unsupported {
         /// The location in the config file.
         position: Position,

@@ -93,7 +93,7 @@ impl Runner {
         let delivery = notification.delivery;
         let Some(integration) = self.integrations.get(&notification.integration).map(Arc::clone)
         else {
-            let error = format!("there is no integration {}", notification.integration);
+            let error = format!("unknown integration {}", notification.integration);
             let outcome =
                 DeliveryOutcome::Failed { error, reason: FailureReason::Other, unconfirmed: false };
             self.unstarted.push((delivery, outcome, Receipt::default()));
@@ -153,7 +153,8 @@ impl Runner {
             Ok((delivery, mut outcome, receipt)) => {
                 // The old endpoint's response does not show that the new one was notified.
                 if self.handles.remove(&delivery).is_some_and(|(_, old)| self.is_replaced(&old)) {
-                    let error = "a reload has changed the integration meanwhile".to_owned();
+                    let error =
+                        "a config reload changed the integration during the attempt".to_owned();
                     outcome = DeliveryOutcome::Retry {
                         error,
                         reason: FailureReason::ContextCanceled,
@@ -168,9 +169,9 @@ impl Runner {
                 let delivery = found.map(|(delivery, _)| *delivery)?;
                 self.handles.remove(&delivery);
                 let (error, reason) = if error.is_cancelled() {
-                    ("no answer in time".to_owned(), FailureReason::ContextDeadlineExceeded)
+                    ("no response in time".to_owned(), FailureReason::ContextDeadlineExceeded)
                 } else {
-                    (format!("a fault of ours: {error}"), FailureReason::Other)
+                    (format!("internal error: {error}"), FailureReason::Other)
                 };
                 let outcome =
                     DeliveryOutcome::Retry { error, reason, unconfirmed: true, after: None };

@@ -10,8 +10,7 @@ use crate::model::{
 
 const NAME: &str = "TocsinTestNotification";
 /// Tells the recipient that this is not a real alert.
-const SUMMARY: &str =
-    "This is a test. Somebody tries out whether notifications arrive; nothing is wrong.";
+const SUMMARY: &str = "This is a test notification from tocsin. No action is needed.";
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The state of a sample's alerts.

@@ -142,7 +142,7 @@ pub(super) fn parse(method: &Method, url: &str) -> Result<Url, Failure> {
 /// Builds a sensitive header value from the secret at `key`.
 pub(super) fn secret_header(secret: &Secret, key: &str) -> Result<HeaderValue, Failure> {
     let mut value = HeaderValue::from_str(secret.expose()).map_err(|_error| {
-        Failure::permanent(format!("{key}: holds a character that no header may"))
+        Failure::permanent(format!("{key}: contains a character that is invalid in an HTTP header"))
     })?;
     value.set_sensitive(true);
     Ok(value)

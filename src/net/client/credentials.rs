@@ -64,7 +64,9 @@ pub(super) async fn authorization(config: &Authorization) -> Result<HeaderValue,
 /// Builds a header value marked as sensitive, so that `Debug` does not print it.
 pub(super) fn header_value(text: &str) -> Result<HeaderValue, SendError> {
     let mut value = HeaderValue::from_bytes(text.as_bytes()).map_err(|_error| {
-        SendError::Request("the credentials hold a character that no header may".to_owned())
+        SendError::Request(
+            "the credentials contain a character that is invalid in an HTTP header".to_owned(),
+        )
     })?;
     value.set_sensitive(true);
     Ok(value)
@@ -75,7 +77,7 @@ pub(super) async fn header_values(
     header: &HttpHeader,
 ) -> Result<Vec<(HeaderName, HeaderValue)>, SendError> {
     let name = HeaderName::from_bytes(header.name.as_bytes()).map_err(|_error| {
-        SendError::Request(format!("http_headers: {:?} is no header name", header.name))
+        SendError::Request(format!("http_headers: {:?} is not a valid header name", header.name))
     })?;
     let mut values = Vec::with_capacity(header.values.len());
     for value in &header.values {
@@ -89,7 +91,7 @@ pub(super) async fn header_values(
         let is_secret = !matches!(value, config::HeaderValue::Plain(_));
         let mut value = HeaderValue::from_bytes(text.expose().as_bytes()).map_err(|_error| {
             SendError::Request(format!(
-                "http_headers: a value of {} holds a character that no header may",
+                "http_headers: a value of {} contains a character that is invalid in an HTTP header",
                 header.name
             ))
         })?;

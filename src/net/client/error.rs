@@ -6,12 +6,15 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use super::connect_guard::NoOpenConnection;
+use super::verify::is_ca_certificate_error;
+
+const SELF_SIGNED: &str = "the server's certificate is self-signed: add it to tls_config.ca_file";
 
 /// Why a request got no response. Messages omit the URL; the caller adds it if it is safe to log.
 #[derive(Debug, thiserror::Error)]
 pub enum SendError {
     /// The request exceeded its timeout.
-    #[error("no answer within {}", crate::model::format_duration(round_timeout(*.0)))]
+    #[error("no response within {}", crate::model::format_duration(round_timeout(*.0)))]
     Timeout(Duration),
     /// Nothing is listening at the address.
     #[error("connection refused")]
@@ -72,6 +75,9 @@ impl SendError {
             resolving = resolving || cause.to_string().contains("dns error");
             if cause.is::<NoOpenConnection>() {
                 return Self::NoConnection;
+            }
+            if cause.downcast_ref().is_some_and(is_ca_certificate_error) {
+                return Self::Tls(SELF_SIGNED.to_owned());
             }
             if cause.is::<rustls::Error>() {
                 return Self::Tls(cause.to_string());

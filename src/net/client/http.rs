@@ -68,7 +68,7 @@ impl HttpClient {
         let ClientOptions { user_agent, sigv4, unix_socket } = options;
         let user_agent = HeaderValue::from_str(&user_agent).map_err(|_error| NetError::Setup {
             position: config.position.clone(),
-            message: format!("{user_agent:?} cannot be a User-Agent"),
+            message: format!("{user_agent:?} is not a valid User-Agent"),
         })?;
         let transport = Transport::new(
             &config.tls_config,

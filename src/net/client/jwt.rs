@@ -45,7 +45,7 @@ pub(super) fn assertion(
     let key = rsa_key(key)?;
     let mut signature = vec![0; key.public_modulus_len()];
     key.sign(encoding, &SystemRandom::new(), signed.as_bytes(), &mut signature)
-        .map_err(|_unspecified| "client certificate key: cannot sign with it".to_owned())?;
+        .map_err(|_unspecified| "client certificate key: signing failed".to_owned())?;
     Ok(format!("{signed}.{}", URL_SAFE_NO_PAD.encode(signature)))
 }
 
@@ -75,5 +75,5 @@ fn rsa_key(key: &Secret) -> Result<RsaKeyPair, String> {
         PrivateKeyDer::Pkcs1(der) => RsaKeyPair::from_der(der.secret_pkcs1_der()),
         _ => return Err(bad("not an RSA key".to_owned())),
     };
-    pair.map_err(|error| bad(format!("not an RSA key that can sign: {error}")))
+    pair.map_err(|error| bad(format!("invalid RSA key: {error}")))
 }

@@ -208,7 +208,7 @@ fn parse_response(response: Response) -> Result<TokenResponse, SendError> {
         }
     } else {
         serde_json::from_slice(&response.body)
-            .map_err(|error| SendError::Token(format!("cannot parse the answer: {error}")))?
+            .map_err(|error| SendError::Token(format!("cannot parse the response: {error}")))?
     };
     if !granted.error.is_empty() {
         return Err(SendError::Token(

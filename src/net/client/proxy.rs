@@ -104,9 +104,9 @@ fn parse_env_proxy(text: &str) -> Result<Url, String> {
 fn check_scheme(url: Url) -> Result<Url, String> {
     match url.scheme() {
         "http" | "https" | "socks5" | "socks5h" => Ok(url),
-        other => Err(format!(
-            "a proxy of the kind {other:?} is not known: write http, https, socks5 or socks5h"
-        )),
+        other => {
+            Err(format!("unsupported proxy scheme {other:?}: use http, https, socks5 or socks5h"))
+        }
     }
 }
 
@@ -292,6 +292,6 @@ mod tests {
             connect_header: BTreeMap::new(),
         };
         let error = ProxyRule::new(&config, &|_| None).unwrap_err();
-        assert!(error.starts_with("proxy_url: a proxy of the kind \"ftp\""), "{error}");
+        assert!(error.starts_with("proxy_url: unsupported proxy scheme \"ftp\""), "{error}");
     }
 }

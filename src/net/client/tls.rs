@@ -96,7 +96,7 @@ pub(in crate::net) fn client_config(
     let provider = Arc::new(default_provider());
     let versions = tls_versions::range(config.min_version, config.max_version).map_err(|error| match error {
         VersionError::TooOld(key, version) => {
-            format!("tls_config: {key} {version} is not supported: TLS 1.2 and 1.3 are; write TLS12 or TLS13")
+            format!("tls_config: {key} {version} is not supported: use TLS12 or TLS13")
         }
         VersionError::MaxBelowMin => "tls_config.max_version must be greater than or equal to tls_config.min_version if both are specified".to_owned(),
     })?;

@@ -65,7 +65,7 @@ impl TlsClient {
                 Ok(client) => {
                     tracing::info!(
                         component = "tls",
-                        "TLS files changed: new connections use them"
+                        "TLS files changed; reloaded them for new connections"
                     );
                     *current = Current { material, client, last_error: None };
                     None
@@ -77,7 +77,7 @@ impl TlsClient {
         };
         if current.last_error != last_error {
             if let Some(error) = &last_error {
-                tracing::error!(component = "tls", err = %error, "TLS files cannot be used, going on with the last good ones");
+                tracing::error!(component = "tls", err = %error, "Failed to reload TLS files; keeping the previous ones");
             }
             current.last_error = last_error;
         }

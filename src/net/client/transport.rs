@@ -97,8 +97,9 @@ impl Transport {
         match self.sni_override(url) {
             None => Ok(Route { client: current.client.clone(), url: url.clone(), host: None }),
             Some((host, name)) => {
-                let renamed = with_host(url, &name)
-                    .ok_or_else(|| SendError::Request("server_name fits no URL".to_owned()))?;
+                let renamed = with_host(url, &name).ok_or_else(|| {
+                    SendError::Request("server_name is not a valid host name".to_owned())
+                })?;
                 let client = current.for_host(&host, self.http2)?;
                 let host = HeaderValue::from_str(&authority(url))
                     .map_err(|error| SendError::Request(error.to_string()))?;
@@ -143,7 +144,10 @@ impl Transport {
         )
         .map_err(SendError::Tls)?;
         drop(current);
-        tracing::info!(component = "http_client", "TLS files changed: new connections use them");
+        tracing::info!(
+            component = "http_client",
+            "TLS files changed; reloaded them for new connections"
+        );
         Ok(())
     }
 }

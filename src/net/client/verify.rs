@@ -62,9 +62,9 @@ impl Verifier {
             rustls_platform_verifier::Verifier::new(Arc::clone(&self.provider))
                 .map_err(|error| error.to_string())
         });
-        loaded
-            .as_ref()
-            .map_err(|error| Error::General(format!("no CA certificates of this system: {error}")))
+        loaded.as_ref().map_err(|error| {
+            Error::General(format!("cannot load the system's CA certificates: {error}"))
+        })
     }
 }
 
@@ -131,7 +131,12 @@ pub(in crate::net) fn is_known_ca(
     certificate: &CertificateDer<'_>,
     configured: &[CertificateDer<'_>],
 ) -> bool {
+    is_ca_certificate_error(error)
+        && configured.iter().any(|known| known.as_ref() == certificate.as_ref())
+}
+
+/// Returns true if a peer presented a CA certificate as its own. rustls has no variant for this.
+pub(super) fn is_ca_certificate_error(error: &Error) -> bool {
     let Error::InvalidCertificate(CertificateError::Other(other)) = error else { return false };
     format!("{other:?}").contains("CaUsedAsEndEntity")
-        && configured.iter().any(|known| known.as_ref() == certificate.as_ref())
 }

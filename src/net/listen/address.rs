@@ -28,27 +28,25 @@ impl FromStr for ListenAddress {
             // `unix:///run/x.sock` is the same path written as a URL.
             let path = path.strip_prefix("//").unwrap_or(path);
             if path.is_empty() {
-                return Err(bad(
-                    "the path of the socket is missing: write unix:/run/tocsin/tocsin.sock",
-                ));
+                return Err(bad("the socket path is missing: use unix:/run/tocsin/tocsin.sock"));
             }
             return Ok(Self::Unix(PathBuf::from(path)));
         }
         let (host, port) =
-            text.rsplit_once(':').ok_or_else(|| bad("the port is missing: write host:port"))?;
+            text.rsplit_once(':').ok_or_else(|| bad("the port is missing: use host:port"))?;
         let port =
             port.parse().map_err(|_error| bad("the port is not a number from 0 to 65535"))?;
         let host = match host.strip_prefix('[') {
             Some(rest) => rest.strip_suffix(']').ok_or_else(|| bad("the bracket is not closed"))?,
             None if host.contains(':') => {
-                return Err(bad("an IPv6 address needs brackets: write [::1]:9095"));
+                return Err(bad("an IPv6 address needs brackets: use [::1]:9095"));
             }
             None => host,
         };
         if host.contains(|character: char| {
             matches!(character, '[' | ']') || character.is_whitespace() || character.is_control()
         }) {
-            return Err(bad("the host is neither a name nor an address"));
+            return Err(bad("the host is not a valid host name or IP address"));
         }
         Ok(Self::Tcp { host: host.to_owned(), port })
     }

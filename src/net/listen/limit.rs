@@ -193,7 +193,7 @@ impl ListenerShare {
                     component = "web",
                     address,
                     limit = max,
-                    "As many connections as may be open: those that keep us waiting the longest are closed for new ones"
+                    "Reached --web.max-connections; closing the longest-stalled connections"
                 );
             }
             return None;

@@ -136,7 +136,8 @@ impl Listener {
 
 /// Binds the first address of `host` that can be bound.
 async fn bind_tcp(host: &str, port: u16) -> io::Result<TcpListener> {
-    let mut failure = io::Error::new(io::ErrorKind::InvalidInput, "the name has no address");
+    let mut failure =
+        io::Error::new(io::ErrorKind::InvalidInput, "the host name did not resolve to any address");
     for address in tokio::net::lookup_host((host, port)).await? {
         match listen(address) {
             Ok(listener) => return Ok(listener),

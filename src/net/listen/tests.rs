@@ -30,13 +30,13 @@ fn addresses() {
         assert_eq!(parse(text).unwrap().to_string(), shown);
     }
     for (text, reason) in [
-        ("localhost", "the port is missing: write host:port"),
+        ("localhost", "the port is missing: use host:port"),
         ("localhost:http", "the port is not a number from 0 to 65535"),
-        ("::1:80", "an IPv6 address needs brackets: write [::1]:9095"),
+        ("::1:80", "an IPv6 address needs brackets: use [::1]:9095"),
         ("[::1:80", "the bracket is not closed"),
-        ("[[::1]:80", "the host is neither a name nor an address"),
-        ("a b:80", "the host is neither a name nor an address"),
-        ("unix:", "the path of the socket is missing: write unix:/run/tocsin/tocsin.sock"),
+        ("[[::1]:80", "the host is not a valid host name or IP address"),
+        ("a b:80", "the host is not a valid host name or IP address"),
+        ("unix:", "the socket path is missing: use unix:/run/tocsin/tocsin.sock"),
     ] {
         assert_eq!(
             parse(text).unwrap_err().to_string(),

@@ -42,7 +42,7 @@ impl Drop for SocketFile {
         let ours = fs::symlink_metadata(&self.path)
             .is_ok_and(|file| file.dev() == self.device && file.ino() == self.inode);
         if ours && let Err(error) = fs::remove_file(&self.path) {
-            tracing::warn!(file = %self.path.display(), err = %error, "Socket file not removed");
+            tracing::warn!(file = %self.path.display(), err = %error, "Failed to remove the socket file");
         }
     }
 }
@@ -79,7 +79,7 @@ async fn remove_stale(path: &Path) -> Result<(), NetError> {
     }
     match timeout(PROBE_TIMEOUT, UnixStream::connect(path)).await {
         Ok(Err(error)) if error.kind() == io::ErrorKind::ConnectionRefused => {
-            tracing::info!(file = %path.display(), "Replacing the socket file of a process that is gone");
+            tracing::info!(file = %path.display(), "Replacing a stale socket file");
             fs::remove_file(path).map_err(failed)
         }
         // The file was removed after the metadata check.

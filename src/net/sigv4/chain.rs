@@ -150,7 +150,7 @@ impl SharedFiles {
         ];
         match unsupported.iter().find(|key| profile.contains_key(**key)) {
             Some(key) => Err(format!(
-                "{location} uses {key}, which is not supported: write role_arn into sigv4, or keys into the profile"
+                "{location} uses {key}, which is not supported: set role_arn in sigv4, or put keys in the profile"
             )),
             None => Err(format!("{location} has no aws_access_key_id and aws_secret_access_key")),
         }

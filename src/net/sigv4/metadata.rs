@@ -94,9 +94,9 @@ impl Metadata {
             }
         };
         let response = tokio::time::timeout(TIMEOUT, request).await;
-        let response = response.unwrap_or_else(|_elapsed| Err("no answer".to_owned()));
+        let response = response.unwrap_or_else(|_elapsed| Err("request timed out".to_owned()));
         let response = response.map_err(|error| {
-            format!("could not get SigV4 credentials: none are configured, and the metadata service at {}: {error}", self.url())
+            format!("could not get SigV4 credentials: none are configured, and the metadata service at {} failed: {error}", self.url())
         })?;
         let keys: CredentialsResponse = serde_json::from_slice(&response).map_err(|_error| {
             format!("the metadata service at {} sent no credentials", self.url())
@@ -144,13 +144,14 @@ async fn get(
     if response.status.is_success() {
         Ok(response.body)
     } else {
-        Err(format!("answered {}", response.status_text()))
+        Err(format!("unexpected status {}", response.status_text()))
     }
 }
 
 fn secret_value(secret: &[u8]) -> Result<HeaderValue, String> {
-    let mut value = HeaderValue::from_bytes(secret)
-        .map_err(|_error| "a token that no header may hold".to_owned())?;
+    let mut value = HeaderValue::from_bytes(secret).map_err(|_error| {
+        "the token contains a character that is invalid in an HTTP header".to_owned()
+    })?;
     value.set_sensitive(true);
     Ok(value)
 }

@@ -46,8 +46,9 @@ pub(super) fn signed_headers(
     body: &[u8],
 ) -> Result<HeaderMap, String> {
     let value = |text: &str| {
-        HeaderValue::from_str(text)
-            .map_err(|_error| "credentials hold a character that no header may".to_owned())
+        HeaderValue::from_str(text).map_err(|_error| {
+            "the credentials contain a character that is invalid in an HTTP header".to_owned()
+        })
     };
     headers.insert(header::HOST, value(&crate::net::client::authority(url))?);
     headers.insert(HeaderName::from_static("x-amz-date"), value(&amz_date(now))?);

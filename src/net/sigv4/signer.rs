@@ -128,7 +128,7 @@ impl Signer {
                 sts.identity.get(|_| true, fetch).await?
             }
             (CredentialSource::WebIdentity { .. } | CredentialSource::Metadata(_), ..) => {
-                return Err("nobody to ask for keys".to_owned());
+                return Err("no credential provider is configured".to_owned());
             }
         };
         match (&self.role, &self.sts) {

@@ -57,7 +57,7 @@ pub(super) async fn fetch(
         let code = element(&text, "Code").unwrap_or_default();
         let message = element(&text, "Message").unwrap_or_default();
         return Err(format!(
-            "STS at {endpoint} answered {}: {code} {message}",
+            "STS at {endpoint} returned {}: {code} {message}",
             response.status_text()
         ));
     }

@@ -63,7 +63,7 @@ async fn run_session(
     match session.send_mail(server, credentials, envelope).await {
         Ok(reply) => {
             if let Ok(Err(err)) = tokio::time::timeout(QUIT_TIMEOUT, session.quit()).await {
-                tracing::warn!(component = "smtp", %err, "the mail was taken, but the connection did not end well");
+                tracing::warn!(component = "smtp", %err, "The server accepted the email, but QUIT failed");
             }
             Ok(reply)
         }

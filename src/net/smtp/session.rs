@@ -198,7 +198,10 @@ impl Session {
             let code =
                 line.get(..3).filter(|code| code.bytes().all(|digit| digit.is_ascii_digit()));
             let Some(code) = code.and_then(|code| code.parse().ok()) else {
-                return Err(SmtpError::Protocol { command, problem: "the answer has no code" });
+                return Err(SmtpError::Protocol {
+                    command,
+                    problem: "the reply has no status code",
+                });
             };
             let is_last = !line.get(3..).is_some_and(|rest| rest.starts_with('-'));
             lines.push(line.get(4..).unwrap_or_default().to_owned());
@@ -206,12 +209,12 @@ impl Session {
                 return Ok(Reply { code, lines });
             }
         }
-        Err(SmtpError::Protocol { command, problem: "the answer is too long" })
+        Err(SmtpError::Protocol { command, problem: "the reply is too long" })
     }
 }
 
 fn closed(command: &'static str) -> SmtpError {
-    SmtpError::Protocol { command, problem: "the connection is gone" }
+    SmtpError::Protocol { command, problem: "the connection is closed" }
 }
 
 /// Doubles leading dots and appends the line that ends DATA (RFC 5321 4.5.2).

@@ -49,13 +49,14 @@ impl Stream {
     /// have injected it.
     pub(super) async fn encrypt(self, server: &SmtpServer) -> Result<Self, SmtpError> {
         if !self.bytes.buffer().is_empty() {
-            let problem = "the server spoke on before TLS began";
+            let problem = "the server sent unexpected data before the TLS handshake";
             return Err(SmtpError::Protocol { command: "send STARTTLS command", problem });
         }
         let config = tls_config(server).await?;
         let name = server.tls.server_name.as_deref().unwrap_or(&server.host);
-        let name = ServerName::try_from(name.to_owned())
-            .map_err(|_error| SmtpError::TlsConfig(format!("{name:?} is no name of a server")))?;
+        let name = ServerName::try_from(name.to_owned()).map_err(|_error| {
+            SmtpError::TlsConfig(format!("{name:?} is not a valid server name"))
+        })?;
         let connector = TlsConnector::from(Arc::new(config));
         let tls = connector.connect(name, self.bytes.into_inner()).await;
         let tls = tls.map_err(|error| SmtpError::Handshake { host: server.host.clone(), error })?;

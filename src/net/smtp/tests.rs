@@ -216,7 +216,7 @@ async fn rejections_are_reported_at_each_step() {
     for (step, reply, wanted) in [
         ("EHLO", "421 later", ""),
         ("STARTTLS", "454 later", "send STARTTLS command: 454 later"),
-        ("MAIL", "nonsense", "send MAIL command: the answer has no code"),
+        ("MAIL", "nonsense", "send MAIL command: the reply has no status code"),
     ] {
         let mut answers = std::collections::BTreeMap::from([(step, reply)]);
         if step == "EHLO" {

@@ -151,7 +151,7 @@ fn invalid_tls_config_is_reported() {
         ),
         (
             ServerTls { min_version: TlsVersion::Tls11, ..server_tls(&pair) },
-            "tls_server_config: min_version TLS11 is not supported: TLS 1.2 and 1.3 are; write TLS12 or TLS13",
+            "tls_server_config: min_version TLS11 is not supported: use TLS12 or TLS13",
         ),
         (
             ServerTls {
@@ -159,19 +159,19 @@ fn invalid_tls_config_is_reported() {
                 cipher_suites: vec![RSA_WITH_AES_128_CBC],
                 ..server_tls(&pair)
             },
-            "none of the cipher_suites is supported: of TLS 1.2 only the ECDHE suites with AES-GCM and ChaCha20 are",
+            "none of the cipher_suites is supported: TLS 1.2 needs an ECDHE suite with AES-GCM or ChaCha20",
         ),
         (
             ServerTls { curve_preferences: vec![CURVE_P521], ..server_tls(&pair) },
-            "none of the curve_preferences is supported: write CurveP256, CurveP384 or X25519",
+            "none of the curve_preferences is supported: use CurveP256, CurveP384 or X25519",
         ),
         (
             ServerTls { cert: Source::Inline(String::new()), ..server_tls(&pair) },
-            "certificate: no certificate in it (expected PEM)",
+            "certificate: no PEM certificate found",
         ),
         (
             ServerTls { key: Source::Inline(Secret::new("x")), ..server_tls(&pair) },
-            "key: no unencrypted private key in it (expected PEM)",
+            "key: no unencrypted PEM private key found",
         ),
     ] {
         assert_eq!(error(config), format!("(built in):1:1: {text}"));

@@ -120,7 +120,7 @@ impl TlsServer {
         };
         if current.last_error != last_error {
             if let Some(error) = &last_error {
-                tracing::error!(component = self.0.component, err = %error, "TLS files cannot be used, serving with the last good ones");
+                tracing::error!(component = self.0.component, err = %error, "Failed to reload TLS files; keeping the previous ones");
             }
             current.last_error = last_error;
         }
@@ -171,12 +171,15 @@ fn server_config(
     protocols: &[&[u8]],
 ) -> Result<Arc<ServerConfig>, String> {
     let provider = Arc::new(provider(config)?);
-    let versions = tls_versions::range(Some(config.min_version), Some(config.max_version)).map_err(|error| match error {
-        VersionError::TooOld(key, version) => {
-            format!("tls_server_config: {key} {version} is not supported: TLS 1.2 and 1.3 are; write TLS12 or TLS13")
-        }
-        VersionError::MaxBelowMin => "tls_server_config: max_version is below min_version".to_owned(),
-    })?;
+    let versions = tls_versions::range(Some(config.min_version), Some(config.max_version))
+        .map_err(|error| match error {
+            VersionError::TooOld(key, version) => {
+                format!("tls_server_config: {key} {version} is not supported: use TLS12 or TLS13")
+            }
+            VersionError::MaxBelowMin => {
+                "tls_server_config: max_version is below min_version".to_owned()
+            }
+        })?;
     let needs_ca =
         matches!(config.client_auth, ClientAuth::VerifyIfGiven | ClientAuth::RequireAndVerify);
     let roots = match &material.client_ca {
@@ -185,9 +188,7 @@ fn server_config(
         }
         Some(pem) => pem::certificates(pem).map_err(|error| format!("client CA: {error}"))?,
         None if needs_ca => {
-            return Err(
-                "client_auth_type verifies certificates: it needs client_ca_file".to_owned()
-            );
+            return Err("this client_auth_type requires client_ca_file".to_owned());
         }
         None => Vec::new(),
     };
@@ -229,8 +230,7 @@ fn provider(config: &ServerTls) -> Result<CryptoProvider, String> {
             && provider.cipher_suites.iter().all(|suite| suite.tls13().is_some())
         {
             return Err(
-                "none of the cipher_suites is supported: of TLS 1.2 only the ECDHE suites with AES-GCM and \
-                        ChaCha20 are"
+                "none of the cipher_suites is supported: TLS 1.2 needs an ECDHE suite with AES-GCM or ChaCha20"
                     .to_owned(),
             );
         }
@@ -242,7 +242,7 @@ fn provider(config: &ServerTls) -> Result<CryptoProvider, String> {
         provider.kx_groups = config.curve_preferences.iter().filter_map(find).collect();
         if provider.kx_groups.is_empty() {
             return Err(
-                "none of the curve_preferences is supported: write CurveP256, CurveP384 or X25519"
+                "none of the curve_preferences is supported: use CurveP256, CurveP384 or X25519"
                     .to_owned(),
             );
         }

@@ -45,11 +45,11 @@ impl Exec {
         let unusable = |message: &str| BuildError::Unusable(message.to_owned());
         if !build.context.may_execute {
             return Err(unusable(
-                "programs may not be run: start with --notify.allow-exec to allow it",
+                "exec receivers are disabled: start tocsin with --notify.allow-exec",
             ));
         }
         let (program, arguments) =
-            config.command.split_first().ok_or_else(|| unusable("there is no command"))?;
+            config.command.split_first().ok_or_else(|| unusable("command is empty"))?;
         Ok(Self {
             program: program.clone(),
             arguments: arguments.to_vec(),
@@ -99,7 +99,7 @@ impl Notifier for Exec {
                 Err(_elapsed) => {
                     let limit = format_duration(self.timeout);
                     Err(Failure::retryable(format!(
-                        "{}: still running after {limit}: killed",
+                        "{}: timed out after {limit} and was killed",
                         self.program
                     ))
                     .with_reason(FailureReason::ContextDeadlineExceeded)
@@ -265,7 +265,7 @@ mod tests {
         let script = format!("echo $$ > {out}; exec sleep 600");
         let failure = run(&script, ", timeout: 1s", firing()).await.unwrap_err();
         assert!(failure.retry, "{failure:?}");
-        assert_eq!(failure.error, "/bin/sh: still running after 1s: killed");
+        assert_eq!(failure.error, "/bin/sh: timed out after 1s and was killed");
         let process = std::fs::read_to_string(out).unwrap();
         let process = format!("/proc/{}/stat", process.trim());
         let has_exited =

@@ -92,7 +92,7 @@ fn body(attempt: &Attempt) -> Vec<u8> {
         original_size = body.len(),
         final_size = shorter.len(),
         max_size = MAX_MESSAGE_BYTES,
-        "message is too long: only its first alert is sent"
+        "Message exceeds the size limit; sending only its first alert"
     );
     shorter
 }

@@ -255,7 +255,7 @@ fn label(attempt: &Attempt) -> String {
 
 fn decode<'a, T: Deserialize<'a>>(response: &'a [u8]) -> Result<T, Failure> {
     serde_json::from_slice(response)
-        .map_err(|error| Failure::permanent(format!("unexpected answer: {error}")))
+        .map_err(|error| Failure::permanent(format!("unexpected response: {error}")))
 }
 
 /// Jira Cloud has its own search endpoint, which exists only in API v3.

@@ -119,7 +119,9 @@ impl Notifier for OpsGenie {
             let key = attempt.secret(&self.api_key).await?;
             let authorization = HeaderValue::from_str(&format!("GenieKey {}", key.expose().trim()));
             let mut authorization = authorization.map_err(|_error| {
-                Failure::permanent("api_key: the key cannot stand in a header")
+                Failure::permanent(
+                    "api_key: contains a character that is invalid in an HTTP header",
+                )
             })?;
             authorization.set_sensitive(true);
             let alias = attempt.key_hash();

@@ -63,7 +63,9 @@ impl Telegram {
                 })?;
                 let id = content.trim().parse();
                 id.map_err(|error| {
-                    Failure::retryable(format!("chat_id_file: {shown} holds no chat id: {error}"))
+                    Failure::retryable(format!(
+                        "chat_id_file: {shown} does not contain a chat ID: {error}"
+                    ))
                 })
             }
         }
@@ -81,7 +83,7 @@ impl Telegram {
         }
         let headline = truncate::chars(&plain::headline(attempt.data()), MAX_MESSAGE_CHARS / 8);
         format!(
-            "{}\n\nThe message is longer than the {MAX_MESSAGE_CHARS} characters that Telegram takes. Please check the template.",
+            "{}\n\nThe message is longer than Telegram's limit of {MAX_MESSAGE_CHARS} characters. Shorten the template.",
             plain::escape_html(&headline)
         )
     }
@@ -143,7 +145,7 @@ struct Parameters {
 fn check(response: &Response) -> Result<(), Failure> {
     let Ok(reply) = serde_json::from_slice::<Reply>(&response.body) else {
         StatusPolicy::default().check(response)?;
-        return Err(Failure::retryable("the answer is not what Telegram's API gives"));
+        return Err(Failure::retryable("the response is not a valid Telegram API response"));
     };
     if reply.ok {
         return Ok(());
@@ -291,7 +293,7 @@ mod tests {
                 "<html>",
                 true,
                 FailureReason::Other,
-                "the answer is not what Telegram's API gives",
+                "the response is not a valid Telegram API response",
                 None,
             ),
         ] {

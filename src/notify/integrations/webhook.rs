@@ -86,7 +86,7 @@ impl Webhook {
             headers.filter_map(|(name, value)| Some((HeaderName::try_from(name).ok()?, value)));
         let content_type = request.content_type.as_deref().map(HeaderValue::from_str).transpose();
         let content_type = content_type.map_err(|_error| {
-            BuildError::Unusable("content_type is not one line of text".to_owned())
+            BuildError::Unusable("content_type is not a valid header value".to_owned())
         })?;
         let policy = preset.map_or_else(StatusPolicy::default, |preset| preset.policy());
         Ok(Self {

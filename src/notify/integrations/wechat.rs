@@ -84,7 +84,7 @@ impl Wechat {
         let request = service::request(Method::GET, url.as_str(), Bytes::new())?;
         let response = self.exchange(attempt, request).await?;
         let fetched: TokenResponse = serde_json::from_slice(&response.body).map_err(|error| {
-            Failure::permanent(format!("unexpected answer to gettoken: {error}"))
+            Failure::permanent(format!("unexpected response to gettoken: {error}"))
         })?;
         if fetched.access_token.is_empty() {
             let why = if fetched.errmsg.is_empty() {
@@ -148,7 +148,7 @@ impl Notifier for Wechat {
             let request = service::json_request(Method::POST, url.as_str(), &body)?;
             let response = self.exchange(attempt, request).await?;
             let reply: SendResponse = serde_json::from_slice(&response.body)
-                .map_err(|error| Failure::retryable(format!("unexpected answer: {error}")))?;
+                .map_err(|error| Failure::retryable(format!("unexpected response: {error}")))?;
             if INVALID_TOKEN_CODES.contains(&reply.errcode) {
                 self.cache_token(None);
                 return Err(Failure::retryable(reply.errmsg));
@@ -284,7 +284,7 @@ mod tests {
                 r#"{"errcode":40001,"errmsg":"invalid credential"}"#,
                 "invalid APISecret for CorpID: corp: invalid credential",
             ),
-            ("<html>", "unexpected answer to gettoken: expected value at line 1 column 1"),
+            ("<html>", "unexpected response to gettoken: expected value at line 1 column 1"),
         ] {
             let sent =
                 testing::send_with_handler(MINIMAL_CONFIG, firing(), move |_| ok(body)).await;

@@ -224,7 +224,7 @@ async fn send_errors_are_classified() {
     let url = Url::parse(&format!("http://{}/", silent.local_addr().unwrap())).unwrap();
     let request = Request::new(Method::GET, url, Duration::from_millis(100));
     let error = client.send(request).await.unwrap_err();
-    assert_eq!(error.to_string(), "no answer within 100ms");
+    assert_eq!(error.to_string(), "no response within 100ms");
     let closed_port = Nobody::new();
     let error = get(&client, &Url::parse(&closed_port.url()).unwrap()).await.unwrap_err();
     assert!(matches!(error, SendError::Refused), "{error:?}");

@@ -49,11 +49,10 @@ async fn only_the_configured_ca_is_trusted() {
 #[tokio::test]
 async fn a_configured_self_signed_certificate_is_trusted() {
     let names = &["localhost"];
-    for (pair, host, is_accepted) in [
-        (self_signed(names, false), "localhost", true),
-        (self_signed(names, false), "127.0.0.1", false),
-        (self_signed(names, true), "localhost", false),
-    ] {
+    for (is_expired, host, is_accepted) in
+        [(false, "localhost", true), (false, "127.0.0.1", false), (true, "localhost", false)]
+    {
+        let pair = self_signed(names, is_expired);
         let server = server(&pair).await;
         let trusting = |pair: &Pair| {
             let tls_config =
@@ -63,7 +62,8 @@ async fn a_configured_self_signed_certificate_is_trusted() {
         let response = post(&trusting(&pair), &url(&server, host)).await;
         assert_eq!(response.is_ok(), is_accepted, "{host}: {response:?}");
         let other = post(&trusting(&self_signed(names, false)), &url(&server, host)).await;
-        assert!(matches!(other, Err(SendError::Tls(_))), "{other:?}");
+        let Err(SendError::Tls(error)) = other else { panic!("{other:?}") };
+        assert_eq!(error.contains("add it to tls_config.ca_file"), !is_expired, "{error}");
     }
 }
 
@@ -153,7 +153,7 @@ fn invalid_tls_config_fails_the_build() {
     let text = "(built in):1:1: unable to read CA cert /no/such/ca.crt: No such file or directory (os error 2)";
     assert_eq!(error.to_string(), text);
     let empty = TlsConfig { ca: Some(Source::Inline("no pem".to_owned())), ..TlsConfig::default() };
-    let text = "(built in):1:1: unable to use specified CA cert inline: no certificate in it (expected PEM)";
+    let text = "(built in):1:1: unable to use specified CA cert inline: no PEM certificate found";
     assert_eq!(build(empty).to_string(), text);
     let old = TlsConfig { min_version: Some(TlsVersion::Tls10), ..TlsConfig::default() };
     assert!(build(old).to_string().contains("min_version TLS10 is not supported"));

@@ -240,5 +240,5 @@ async fn classifies_statuses_and_redacts_secrets() {
         .await
         .result
         .unwrap_err();
-    assert!(!failure.retry && failure.error.contains("unexpected answer"), "{failure:?}");
+    assert!(!failure.retry && failure.error.contains("unexpected response"), "{failure:?}");
 }

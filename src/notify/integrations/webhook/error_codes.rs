@@ -31,12 +31,12 @@ impl ErrorCodes {
         let (code, text) = self.parse(response);
         let Some(code) = code else {
             let body = String::from_utf8_lossy(&response.body);
-            return Err(Failure::retryable(format!("unexpected answer: {body}")));
+            return Err(Failure::retryable(format!("unexpected response: {body}")));
         };
         if code == 0 {
             return Ok(());
         }
-        let error = format!("refused with code {code}: {text}");
+        let error = format!("rejected with code {code}: {text}");
         if self.retried.contains(&code) {
             return Err(Failure::retryable(error).with_reason(FailureReason::RateLimited));
         }

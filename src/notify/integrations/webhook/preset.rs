@@ -117,7 +117,7 @@ pub(super) fn check_required(
         preset.required().iter().copied().filter(|name| !is_given(name)).collect();
     match missing[..] {
         [] => Ok(()),
-        _ => Err(format!("the preset needs {} in {key}", missing.join(" and "))),
+        _ => Err(format!("the preset requires {} in {key}", missing.join(" and "))),
     }
 }
 

@@ -223,7 +223,7 @@ async fn the_configured_timeout_applies() {
         (failure.retry, failure.reason, failure.unconfirmed),
         (true, FailureReason::Other, true)
     );
-    let end = ": no answer within 1s: configured webhook timeout reached (1s)";
+    let end = ": no response within 1s: configured webhook timeout reached (1s)";
     assert!(failure.error.starts_with("Post \"<redacted>\": 127.0.0.1:"), "{failure:?}");
     assert!(failure.error.ends_with(end), "{failure:?}");
     let failure = testing::send_to_unresponsive(MINIMAL_CONFIG, firing()).await.unwrap_err();

@@ -84,14 +84,14 @@ mod tests {
             (
                 r#"{"errcode":310000,"errmsg":"sign not match"}"#,
                 false,
-                "refused with code 310000: sign not match",
+                "rejected with code 310000: sign not match",
             ),
             (
                 r#"{"errcode":130101,"errmsg":"send too fast"}"#,
                 true,
-                "refused with code 130101: send too fast",
+                "rejected with code 130101: send too fast",
             ),
-            ("<html>", true, "unexpected answer: <html>"),
+            ("<html>", true, "unexpected response: <html>"),
         ] {
             let failure = testing::send_with_handler(MINIMAL_CONFIG, firing(), move |_| ok(body))
                 .await

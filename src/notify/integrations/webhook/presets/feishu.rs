@@ -103,15 +103,15 @@ mod tests {
             (
                 r#"{"code":19021,"msg":"sign match fail"}"#,
                 false,
-                "refused with code 19021: sign match fail",
+                "rejected with code 19021: sign match fail",
             ),
             (
                 r#"{"code":9499,"msg":"too many request"}"#,
                 true,
-                "refused with code 9499: too many request",
+                "rejected with code 9499: too many request",
             ),
-            (r#"{"StatusCode":1,"StatusMessage":"no"}"#, false, "refused with code 1: no"),
-            ("", true, "unexpected answer: "),
+            (r#"{"StatusCode":1,"StatusMessage":"no"}"#, false, "rejected with code 1: no"),
+            ("", true, "unexpected response: "),
         ] {
             let failure = testing::send_with_handler(MINIMAL_CONFIG, firing(), move |_| ok(body))
                 .await

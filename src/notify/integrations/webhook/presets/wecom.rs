@@ -55,7 +55,7 @@ mod tests {
             let failure = sent.result.unwrap_err();
             assert_eq!(
                 (failure.retry, failure.error),
-                (retry, format!("refused with code {code}: no"))
+                (retry, format!("rejected with code {code}: no"))
             );
         }
     }
