@@ -17,7 +17,7 @@ pub enum HistoryError {
     Timeout,
     #[error(
         "the server uses a different history format; run the export with the same tocsin \
-                version as the server"
+         version as the server"
     )]
     IncompatibleVersion,
     #[error("the connection closed before the whole history was received")]
@@ -35,7 +35,7 @@ pub enum FileError {
     SetAside { path: PathBuf, source: std::io::Error },
     #[error(
         "another program has kept the history file open for too long; close it and query \
-                a copy from `tocsin history export` instead"
+         a copy from `tocsin history export` instead"
     )]
     WalTooLarge,
 }

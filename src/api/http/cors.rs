@@ -77,14 +77,14 @@ impl Origins {
                 } else {
                     return Some(format!(
                         "{host:?} is not a known hostname of this tocsin. Set it in --web.external-url, \
-                or allow {origin:?} with --web.cors.origin."
+                         or allow {origin:?} with --web.cors.origin."
                     ));
                 }
             }
         }
         Some(format!(
             "Cross-origin request from {origin:?} rejected. Allow the origin with \
-                --web.cors.origin."
+             --web.cors.origin."
         ))
     }
 

@@ -128,6 +128,6 @@ pub(crate) fn no_alertmanager_config() -> Response {
     json_string(
         StatusCode::NOT_FOUND,
         "no alertmanager.yml is loaded: tocsin only forwards alerts, so send this request \
-                to an Alertmanager",
+         to an Alertmanager",
     )
 }

@@ -136,7 +136,7 @@ impl ListOptions {
                 error_response(
                     StatusCode::BAD_REQUEST,
                     &format!("unknown alert state {word:?}; use firing, acknowledged, silenced, inhibited or \
-                muted"),
+                        muted"),
                 )
             })
         };

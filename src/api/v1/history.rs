@@ -97,7 +97,7 @@ fn notes(gaps: &[Gap], search: &Search, has_peers: bool, has_local_silences: boo
         |gap: &&Gap| gap.touches(since, until) && (has_peers || !matches!(gap, Gap::Downtime(..)));
     let peers = "Notifications sent by cluster peers may be missing: each has its own history.";
     let silences = "The Alertmanagers send the notifications. An alert that is silenced in tocsin \
-                may not be silenced there, because its labels may differ.";
+        may not be silenced there, because its labels may differ.";
     let others =
         [has_peers.then_some(peers), has_local_silences.then_some(silences)].into_iter().flatten();
     gap_notes(gaps.iter().filter(is_relevant))

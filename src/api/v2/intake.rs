@@ -85,7 +85,7 @@ impl Intake {
         if looped {
             if metrics.looped.get() == 0 {
                 tracing::info!(component = "intake", path = %path, "Forwarding loop detected: ignoring alerts that already passed through this \
-                tocsin. Check the alertmanagers of each tocsin in the path");
+                    tocsin. Check the alertmanagers of each tocsin in the path");
             }
             metrics.looped.inc();
             let message = "forwarding loop: these alerts already passed through this tocsin";
@@ -197,7 +197,7 @@ pub fn answer_push(pushed: Pushed, invalid: &[String]) -> Response {
         Pushed::Stopping => retry_later("tocsin is shutting down: no alerts were accepted", "1"),
         Pushed::Stale => retry_later(
             "tocsin was suspended, so these alerts may be stale and were not accepted; resend \
-                their current state",
+             their current state",
             "1",
         ),
         Pushed::Accepted if invalid.is_empty() => response::empty(StatusCode::OK),

@@ -124,7 +124,7 @@ impl Writer {
                         component = "history",
                         err,
                         "The history cannot be written; recent events will be missing from tocsin explain \
-                and tocsin history"
+                         and tocsin history"
                     ),
                     None => {
                         tracing::info!(component = "history", "Writing the history has resumed")
