@@ -1,4 +1,4 @@
-//! `tocsin ack`: somebody works on alerts that fire.
+//! `tocsin ack`: acknowledges firing alerts.
 
 use std::process::ExitCode;
 
@@ -6,23 +6,23 @@ use anyhow::bail;
 use clap::Args;
 use http::StatusCode;
 
-use super::running::Running;
+use super::running::Connection;
 use super::selector::selector;
 use super::silence::{end_after, postable, user};
-use super::when::local;
+use super::when::format_local;
 use crate::client::{ApiTime, PostableSilence};
 use crate::model::{ACKNOWLEDGEMENT, printable};
 use crate::net::now;
 
 /// Say that somebody works on alerts that fire: they are not notified again until they resolve.
 ///
-/// That they are resolved is notified as ever, and so are alerts that fire later. An acknowledgement is kept as a silence
-/// with an annotation, so that amtool and the members of the cluster see it. An Alertmanager among these takes it for a
-/// silence.
+/// That they are resolved is notified as ever, and so are alerts that fire later. An
+/// acknowledgement is kept as a silence with an annotation, so that amtool and the members of the
+/// cluster see it. An Alertmanager among these takes it for a silence.
 #[derive(Debug, Args)]
 pub(super) struct Ack {
     #[command(flatten)]
-    running: Running,
+    connection: Connection,
     /// The alerts: their name, matchers of their labels, or both as in PromQL.
     #[arg(value_name = "ALERT", required = true)]
     matchers: Vec<String>,
@@ -45,9 +45,9 @@ impl Ack {
         let ends_at = end_after(starts_at, &self.duration)?;
 
         let filter = [("filter", wanted.to_string())];
-        let (status, firing) = self.running.get("/api/v1/groups", &filter)?;
+        let (status, firing) = self.connection.get("/api/v1/groups", &filter)?;
         if status != StatusCode::OK {
-            bail!("{} answered {status}: {}", self.running.shown(), firing["error"]);
+            bail!("{} answered {status}: {}", self.connection.display_url(), firing["error"]);
         }
         if firing["notifies"] == "shadow" {
             bail!(
@@ -76,18 +76,18 @@ impl Ack {
             starts_at: Some(starts_at),
             ..PostableSilence::default()
         };
-        let (status, made) = self.running.post("/api/v2/silences", &[], &acknowledgement)?;
-        let Some(id) = made["silenceID"].as_str() else {
-            bail!("{} answered {status}: {made}", self.running.shown());
+        let (status, created) = self.connection.post("/api/v2/silences", &[], &acknowledgement)?;
+        let Some(id) = created["silenceID"].as_str() else {
+            bail!("{} answered {status}: {created}", self.connection.display_url());
         };
         let (alerts, they) =
             if count == 1 { ("alert", "it resolves") } else { ("alerts", "they resolve") };
-        let latest = local(&ends_at.at.to_rfc3339_millis());
+        let latest = format_local(&ends_at.at.to_rfc3339_millis());
         let text = format!(
             "{count} {alerts} acknowledged by {author} until {they}, {latest} at the latest.\n\
              Groups in which nothing else fires are not notified again until then. To take it back:\n  \
              tocsin silence expire --alertmanager.url={} {id}",
-            self.running.shown()
+            self.connection.display_url()
         );
         println!("{}", printable(&text));
         Ok(ExitCode::SUCCESS)

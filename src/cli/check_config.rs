@@ -1,5 +1,5 @@
-//! `tocsin check-config`: a start that stops before anything runs. Of an `alertmanager.yml` it prints what
-//! `amtool check-config` prints, with every fault and its place.
+//! `tocsin check-config`. For an `alertmanager.yml` the output matches `amtool check-config`,
+//! except that it lists every error with its position.
 
 use std::io::IsTerminal as _;
 use std::path::{Path, PathBuf};
@@ -9,13 +9,13 @@ use anyhow::bail;
 use clap::Args;
 
 use crate::config::{AlertmanagerFile, ConfigError, PrometheusConfig};
-use crate::daemon::{self, Checked, Features, Options, matcher_mode};
+use crate::daemon::{self, CheckedConfig, Features, Options, matcher_mode};
 use crate::model::MatcherMode;
 
-/// Arguments of the command.
 #[derive(Debug, Args)]
 pub(super) struct CheckConfig {
-    /// Files to check, each a prometheus.yml or an alertmanager.yml; standard input if there are none.
+    /// Files to check, each a prometheus.yml or an alertmanager.yml; standard input if there are
+    /// none.
     #[arg(value_name = "FILE")]
     files: Vec<PathBuf>,
     /// How matchers and label names are read: classic-mode or utf8-strict-mode.
@@ -38,9 +38,9 @@ impl CheckConfig {
         let mut failed = 0;
         for file in &files {
             print!("Checking '{}'", file.display());
-            let (report, is_good) = check(file, self.mode);
+            let (report, is_valid) = check(file, self.mode);
             println!("{report}");
-            failed += u32::from(!is_good);
+            failed += u32::from(!is_valid);
         }
         if failed > 0 {
             bail!("failed to validate {failed} file(s)");
@@ -49,17 +49,17 @@ impl CheckConfig {
     }
 }
 
-/// What is said of one file, after its name, and whether a start would take it.
+/// Returns the report that follows the file's name, and whether the file is valid.
 fn check(file: &Path, mode: MatcherMode) -> (String, bool) {
     let features = Features { matcher_mode: mode, ..Features::default() };
     let options = Options { config_files: vec![file.to_owned()], features, ..Options::default() };
-    let Checked { config, warnings } = match daemon::check(&options) {
+    let CheckedConfig { config, warnings } = match daemon::check(&options) {
         Ok(checked) => checked,
-        Err(error) => return (format!("  FAILED: {}\n", shown(&error)), false),
+        Err(error) => return (format!("  FAILED: {}\n", render_error(&error)), false),
     };
     let mut report = "  SUCCESS\nFound:\n".to_owned();
-    report.extend(config.prometheus.as_deref().map(found));
-    report.extend(config.alertmanager.as_deref().map(found_by_amtool));
+    report.extend(config.prometheus.as_deref().map(prometheus_summary));
+    report.extend(config.alertmanager.as_deref().map(alertmanager_summary));
     report.extend(warnings.iter().map(|warning| format!(" - warning: {warning}\n")));
     if config.alertmanager.as_ref().is_some_and(|file| !file.templates.is_empty()) {
         report.push_str("  SUCCESS\n");
@@ -67,15 +67,15 @@ fn check(file: &Path, mode: MatcherMode) -> (String, bool) {
     (report, true)
 }
 
-/// The error on one line a fault, or with the lines of the file where a person reads it.
-fn shown(error: &anyhow::Error) -> String {
+/// Formats one error per line, or with source excerpts on a terminal.
+fn render_error(error: &anyhow::Error) -> String {
     match error.downcast_ref::<ConfigError>() {
         Some(error) if std::io::stdout().is_terminal() => format!("\n{}", error.render(true)),
         _ => error.to_string(),
     }
 }
 
-fn found_by_amtool(file: &AlertmanagerFile) -> String {
+fn alertmanager_summary(file: &AlertmanagerFile) -> String {
     format!(
         " - global config\n - route\n - {} inhibit rules\n - {} receivers\n - {} templates\n",
         file.inhibit_rules.len(),
@@ -84,7 +84,7 @@ fn found_by_amtool(file: &AlertmanagerFile) -> String {
     )
 }
 
-fn found(config: &PrometheusConfig) -> String {
+fn prometheus_summary(config: &PrometheusConfig) -> String {
     format!(
         " - {} external labels\n - {} alert relabelling rules\n - {} Alertmanager entries\n",
         config.external_labels.len(),
@@ -104,41 +104,41 @@ mod tests {
         std::fs::write(directory.path().join("good.tmpl"), "{{ define \"mine\" }}x{{ end }}")
             .unwrap();
         std::fs::write(directory.path().join("bad.tmpl"), "{{ if }}").unwrap();
-        let (report, is_good) = check(&file, MatcherMode::Fallback);
-        (report.replace(&format!("{}/", directory.path().display()), ""), is_good)
+        let (report, is_valid) = check(&file, MatcherMode::Fallback);
+        (report.replace(&format!("{}/", directory.path().display()), ""), is_valid)
     }
 
     #[test]
     fn prints_what_amtool_prints() {
         let receivers = "receivers: [{name: a, webhook_configs: [{url: 'http://x/'}]}, {name: b}]";
-        let (said, is_good) = report(&format!(
+        let (output, is_valid) = report(&format!(
             "route: {{receiver: a}}\n{receivers}\ninhibit_rules: [null]\ntemplates: ['g*.tmpl', none]\n"
         ));
         let expected = "  SUCCESS\nFound:\n - global config\n - route\n - 1 inhibit rules\n - 2 receivers\n \
                         - 2 templates\n  SUCCESS\n";
-        assert_eq!((said.as_str(), is_good), (expected, true));
-        let (said, is_good) = report("route: {receiver: b}\nreceivers: [{name: a}]\n");
+        assert_eq!((output.as_str(), is_valid), (expected, true));
+        let (output, is_valid) = report("route: {receiver: b}\nreceivers: [{name: a}]\n");
         let expected =
             "  FAILED: a.yml:1:19: route.receiver: undefined receiver \"b\" used in route\n";
-        assert_eq!((said.as_str(), is_good), (expected, false));
-        let (said, is_good) =
+        assert_eq!((output.as_str(), is_valid), (expected, false));
+        let (output, is_valid) =
             report("route: {receiver: a}\nreceivers: [{name: a}]\ntemplates: ['*.tmpl']\n");
         let expected = "  FAILED: failed to parse templates: bad.tmpl: template: bad.tmpl:1: missing value for if\n";
-        assert_eq!((said.as_str(), is_good), (expected, false));
+        assert_eq!((output.as_str(), is_valid), (expected, false));
     }
 
     #[test]
-    fn texts_that_are_no_templates_are_warned_of_without_secrets() {
+    fn invalid_templates_cause_warnings_without_secrets() {
         let webhook = "{url: 'http://x/{{ hunter2', headers: {X-A: '{{ hunter2'}, payload: {a: ['{{ .B.. }}']}}";
         let others = "discord_configs: [{webhook_url: 'http://x/', username: '{{', title: '{{ template \"mine\" . }}'}], \
                       hipchat_configs: [{room_id: '{{ x }}', auth_token: x, from: '{{ template \"none\" }}'}], \
                       email_configs: [{to: a, from: b, smarthost: 'c:1', html: '{{ template \"none\" }}'}]";
-        let (said, is_good) = report(&format!(
+        let (output, is_valid) = report(&format!(
             "route: {{receiver: a, labels: {{x: '{{{{ end }}}}'}}}}\nreceivers: [{{name: a, webhook_configs: [{webhook}], {others}}}]\n\
              templates: [good.tmpl]\n"
         ));
-        assert!(is_good && !said.contains("hunter2"), "{said}");
-        let warnings: Vec<&str> = said.lines().filter(|line| line.contains("warning")).collect();
+        assert!(is_valid && !output.contains("hunter2"), "{output}");
+        let warnings: Vec<&str> = output.lines().filter(|line| line.contains("warning")).collect();
         insta::assert_snapshot!(warnings.join("\n"), @r#"
         - warning: a.yml:1:8: labels.x: template: :1: unexpected {{end}}
         - warning: a.yml:2:41: receiver a/webhook/0: headers.X-A: line 1 is not a template

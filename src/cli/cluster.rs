@@ -1,4 +1,4 @@
-//! `tocsin cluster show`: amtool's command of that name.
+//! `tocsin cluster show`, compatible with amtool.
 
 use std::net::{IpAddr, SocketAddr};
 use std::process::ExitCode;
@@ -25,13 +25,13 @@ impl Cluster {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
         let Self::Show(Show { amtool }) = self;
         amtool.run(async |client| {
-            print!("{}", printable(&shown(client.status().await?.cluster, amtool.output)?));
+            print!("{}", printable(&render(client.status().await?.cluster, amtool.output)?));
             Ok(ExitCode::SUCCESS)
         })
     }
 }
 
-fn shown(cluster: ClusterStatus, output: Output) -> anyhow::Result<String> {
+fn render(cluster: ClusterStatus, output: Output) -> anyhow::Result<String> {
     if output == Output::Json {
         return Ok(json_line(&cluster)? + "\n");
     }
@@ -39,18 +39,18 @@ fn shown(cluster: ClusterStatus, output: Output) -> anyhow::Result<String> {
         format!("Cluster Status:  {}\nNode Name:       {}\n", cluster.status, cluster.name);
     if output == Output::Extended {
         let mut peers = cluster.peers.unwrap_or_default();
-        peers.sort_by_key(place);
+        peers.sort_by_key(sort_key);
         let mut table = Table::new(&["Address", "Name"]);
         peers.into_iter().for_each(|peer| table.row([peer.address, peer.name]));
         text.push('\n');
-        // The last column is not padded here.
+        // amtool does not pad the last column of this table.
         text.extend(table.text().lines().map(|line| format!("{}\n", line.trim_end())));
     }
     Ok(text)
 }
 
-/// By the address's bytes, then the port; what is no address comes last, by its text.
-fn place(peer: &PeerStatus) -> (bool, [u8; 16], u16, String) {
+/// Sorts peers by IP address and port. Unparsable addresses come last, sorted as text.
+fn sort_key(peer: &PeerStatus) -> (bool, [u8; 16], u16, String) {
     match peer.address.parse::<SocketAddr>() {
         Ok(address) => {
             let bytes = match address.ip() {

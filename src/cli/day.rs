@@ -1,4 +1,5 @@
-//! A day on a virtual clock: the engine that runs in earnest. Receivers take everything at once.
+//! Runs the real engine on a virtual clock, for `tocsin test` and `tocsin replay`. Every
+//! notification succeeds instantly.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -11,42 +12,42 @@ use crate::engine::{
 };
 use crate::model::{Alert, DeliveryOutcome, LabelSet, MatcherMode, Silence, Timestamp};
 
-/// When something ends of whose end nothing is known.
-pub(super) const LATER: Duration = Duration::from_hours(24 * 365);
-/// How long a silence is known after its end.
-const KEPT: Duration = Duration::from_hours(1);
+/// The duration of an alert or a silence that has no known end.
+pub(super) const FOREVER: Duration = Duration::from_hours(24 * 365);
+/// How long a silence is kept after it ends.
+const SILENCE_RETENTION: Duration = Duration::from_hours(1);
 
-/// The file, and what it says to the engine.
+/// Loads an `alertmanager.yml` and compiles its plan.
 pub(super) fn load(path: &Path) -> anyhow::Result<(AlertmanagerFile, Arc<Plan>)> {
     let file = AlertmanagerFile::load(path, MatcherMode::default())?;
     let plan = Plan::new(PlanDefinition::from_config(&file, Options::default()))?;
     Ok((file, Arc::new(plan)))
 }
 
-/// Within what every change has been notified.
-pub(super) fn slowest(plan: &Plan) -> Duration {
+/// The longest that any route can delay the notification of a change.
+pub(super) fn max_notify_delay(plan: &Plan) -> Duration {
     let options = plan.routes.iter().map(|route| &route.options);
     options.map(|options| options.group_wait + options.group_interval).max().unwrap_or_default()
 }
 
-pub(super) struct Day {
+pub(super) struct VirtualRun {
     pub(super) engine: Engine,
     pub(super) now: Timestamp,
 }
 
-impl Day {
+impl VirtualRun {
     pub(super) fn new(plan: &Arc<Plan>, start: Timestamp) -> Self {
-        let mut day = Self { engine: Engine::new(StoreLimits::default()), now: start };
-        day.engine.report(Detail::Changes);
-        day.handle(Event::PlanApplied(Arc::clone(plan)));
-        day.handle(Event::Delivery(DeliveryEvent::Started {
+        let mut run = Self { engine: Engine::new(StoreLimits::default()), now: start };
+        run.engine.report(Detail::Changes);
+        run.handle(Event::PlanApplied(Arc::clone(plan)));
+        run.handle(Event::Delivery(DeliveryEvent::Started {
             cluster: Cluster::default(),
             stopped_at: start,
         }));
-        day
+        run
     }
 
-    /// Alerts are pushed: each with when it started to fire, and when it ends.
+    /// Pushes alerts, each given as labels, `startsAt` and `endsAt`.
     pub(super) fn push<'a>(
         &mut self,
         states: impl IntoIterator<Item = (&'a LabelSet, Timestamp, Timestamp)>,
@@ -64,26 +65,26 @@ impl Day {
         self.handle(Event::Alerts { alerts, path: None });
     }
 
-    /// A silence may be given before it begins.
+    /// Adds a silence, which may start in the future.
     pub(super) fn silence(&mut self, silence: Silence) {
-        let expires_at = silence.ends_at + KEPT;
+        let expires_at = silence.ends_at + SILENCE_RETENTION;
         self.handle(Event::Delivery(DeliveryEvent::PeerSilence {
             silence: Box::new(silence),
             expires_at,
         }));
     }
 
-    /// Goes on to `end`, with all that is due until then.
+    /// Advances the clock to `end`, running every timer that is due.
     pub(super) fn advance(&mut self, end: Timestamp) {
         while let Some(next) = self.engine.next_timeout().filter(|next| *next <= end) {
             self.now = self.now.max(next);
             self.engine.poll(self.now);
-            self.act();
+            self.run_actions();
         }
         self.now = self.now.max(end);
     }
 
-    /// What was decided since the last call.
+    /// The engine's decisions since the last call.
     pub(super) fn take_reports(&mut self) -> Vec<(Timestamp, Report)> {
         self.engine.take_reports()
     }
@@ -91,16 +92,17 @@ impl Day {
     fn handle(&mut self, event: Event) {
         self.engine.handle(self.now, event);
         self.engine.poll(self.now);
-        self.act();
+        self.run_actions();
     }
 
-    fn act(&mut self) {
+    fn run_actions(&mut self) {
         while self.engine.is_behind() {
             self.engine.compare_silences();
         }
         while let Some(action) = self.engine.next_action() {
             if let Action::Deliver(notification) = action {
-                let (delivery, outcome) = (notification.delivery, DeliveryOutcome::Delivered(None));
+                let delivery = notification.delivery;
+                let outcome = DeliveryOutcome::Delivered(None);
                 self.engine.handle(
                     self.now,
                     Event::Delivery(DeliveryEvent::Finished { delivery, outcome }),

@@ -1,4 +1,4 @@
-//! `tocsin explain`: whether anybody was notified of an alert, and why (not).
+//! `tocsin explain`: whether an alert was notified, and why.
 
 use std::process::ExitCode;
 
@@ -8,19 +8,19 @@ use http::StatusCode;
 use jiff::Timestamp;
 use serde_json::Value;
 
-use super::running::Running;
+use super::running::Connection;
 use super::selector::selector;
-use super::when::{local, parse_moment, zone};
+use super::when::{format_local, parse_time, zone};
 use crate::model::{printable, printable_line};
 
 /// Say whether anybody was notified of an alert, and why (not).
 ///
-/// Exit code 0: somebody was notified; 1: nobody; 2: no answer, an error says why; 3: it is not known, for example because
-/// Alertmanagers decide it.
+/// Exit code 0: somebody was notified; 1: nobody; 2: no answer, an error says why; 3: it is not
+/// known, for example because Alertmanagers decide it.
 #[derive(Debug, Args)]
 pub(super) struct Explain {
     #[command(flatten)]
-    running: Running,
+    connection: Connection,
     /// The alert: its name, matchers of its labels, or both as in PromQL.
     #[arg(value_name = "ALERT", required = true)]
     matchers: Vec<String>,
@@ -28,9 +28,10 @@ pub(super) struct Explain {
     #[arg(long, value_name = "NAME")]
     receiver: Option<String>,
     /// As it was then: 03:12, -3h or 2026-12-17T03:12:00Z.
-    #[arg(long, value_name = "TIME", value_parser = parse_moment, allow_hyphen_values = true)]
+    #[arg(long, value_name = "TIME", value_parser = parse_time, allow_hyphen_values = true)]
     at: Option<Timestamp>,
-    /// Also show the routes and inhibition rules that do not match, and the first matcher that fails.
+    /// Also show the routes and inhibition rules that do not match, and the first matcher that
+    /// fails.
     #[arg(short, long)]
     verbose: bool,
     /// Print the answer as JSON.
@@ -44,35 +45,40 @@ impl Explain {
         query.extend(self.receiver.clone().map(|receiver| ("receiver", receiver)));
         query.extend(self.at.map(|at| ("at", at.to_string())));
         query.extend(self.verbose.then(|| ("verbose", "true".to_owned())));
-        let (status, answer) = self.running.get("/api/v1/explain", &query)?;
+        let (status, response) = self.connection.get("/api/v1/explain", &query)?;
         if status != StatusCode::OK && status != StatusCode::NOT_FOUND {
-            bail!("{} answered {status}: {}", self.running.shown(), text(&answer["error"]));
+            bail!(
+                "{} answered {status}: {}",
+                self.connection.display_url(),
+                text(&response["error"])
+            );
         }
         if self.json {
-            println!("{}", printable(&answer.to_string()));
+            println!("{}", printable(&response.to_string()));
         } else if status == StatusCode::NOT_FOUND {
             let first =
-                if answer["verdict"]["answer"] == "dropped" { "DROPPED" } else { "UNKNOWN" };
-            println!("{first}   {}", printable_line(text(&answer["error"])));
+                if response["verdict"]["answer"] == "dropped" { "DROPPED" } else { "UNKNOWN" };
+            println!("{first}   {}", printable_line(text(&response["error"])));
         } else {
-            print!("{}", page(&answer, self.at.is_some()));
+            print!("{}", render(&response, self.at.is_some()));
         }
-        Ok(ExitCode::from(code(&answer)))
+        Ok(ExitCode::from(exit_code(&response)))
     }
 }
 
-fn code(answer: &Value) -> u8 {
-    match text(&answer["verdict"]["answer"]) {
-        _ if answer["verdict"]["notified"] == true => 0,
-        _ if answer["verdict"]["known"] == false => 3,
+fn exit_code(response: &Value) -> u8 {
+    match text(&response["verdict"]["answer"]) {
+        _ if response["verdict"]["notified"] == true => 0,
+        _ if response["verdict"]["known"] == false => 3,
         "forwarded" | "unknown" | "" => 3,
         _ => 1,
     }
 }
 
-/// Yes or no first, then the rule that decided, then what happened. Routes are those of now, also if it `is_past`.
-fn page(answer: &Value, is_past: bool) -> String {
-    let verdict = &answer["verdict"];
+/// Renders the verdict, the deciding rule and the timeline. The route is always the current one,
+/// even if `is_past`.
+fn render(response: &Value, is_past: bool) -> String {
+    let verdict = &response["verdict"];
     let first = match text(&verdict["answer"]) {
         "notified" => "NOTIFIED",
         "withheld" => "SHADOW",
@@ -84,7 +90,7 @@ fn page(answer: &Value, is_past: bool) -> String {
         "unknown" => "UNKNOWN",
         _ => "NOT NOTIFIED",
     };
-    let alert = &answer["alert"];
+    let alert = &response["alert"];
     let mut lines = vec![format!("{first}   {}", text(&verdict["text"])), String::new()];
     let mut fact = |name: &str, value: String| {
         if !value.is_empty() {
@@ -92,47 +98,48 @@ fn page(answer: &Value, is_past: bool) -> String {
         }
     };
     fact("alert", format!("{} {}", labels(&alert["labels"]), text(&alert["state"])));
-    fact("decided by", placed(text(&verdict["rule"]), verdict));
+    fact("decided by", with_position(text(&verdict["rule"]), verdict));
     if let Some(until) = verdict["until"].as_str() {
-        fact("until", local(until));
+        fact("until", format_local(until));
     }
-    let route: Vec<&str> = list(&answer["route"]).map(text).collect();
-    let receivers: Vec<&str> = list(&answer["receivers"]).map(text).collect();
+    let route: Vec<&str> = list(&response["route"]).map(text).collect();
+    let receivers: Vec<&str> = list(&response["receivers"]).map(text).collect();
     if !receivers.is_empty() {
-        let mut then = list(&answer["events"]).filter_map(|event| event["receiver"].as_str());
+        let mut then = list(&response["events"]).filter_map(|event| event["receiver"].as_str());
         let now = if then.all(|name| receivers.contains(&name)) { "" } else { ", since a reload" };
         fact(
             if is_past { "route now" } else { "route" },
             format!("{} → {}{now}", route.join(" → "), receivers.join(", ")),
         );
     }
-    for note in list(&answer["notes"]).map(text) {
-        // The first line may have it already.
+    for note in list(&response["notes"]).map(text) {
+        // The verdict may already include the note.
         if !text(&verdict["text"]).contains(note.get(1..).unwrap_or_default()) {
             fact("note", note.to_owned());
         }
     }
-    for rule in list(&answer["unmatched"]) {
+    for rule in list(&response["unmatched"]) {
         fact(
             "passes by",
-            placed(&format!("{}: {}", text(&rule["kind"]), text(&rule["why"])), rule),
+            with_position(&format!("{}: {}", text(&rule["kind"]), text(&rule["why"])), rule),
         );
     }
-    for next in list(&answer["next"]) {
-        fact("next", format!("{}  {}", local(text(&next["at"])), text(&next["text"])));
+    for next in list(&response["next"]) {
+        fact("next", format!("{}  {}", format_local(text(&next["at"])), text(&next["text"])));
     }
     lines.push(String::new());
-    let events: Vec<&Value> = list(&answer["events"]).collect();
+    let events: Vec<&Value> = list(&response["events"]).collect();
     for event in events.into_iter().rev() {
-        let (what, detail) = (text(&event["text"]), text(&event["detail"]));
+        let what = text(&event["text"]);
+        let detail = text(&event["detail"]);
         lines.push(format!(
             "  {}  {}",
-            local(text(&event["at"])),
-            placed(&format!("{what:<32} {detail}"), event)
+            format_local(text(&event["at"])),
+            with_position(&format!("{what:<32} {detail}"), event)
         ));
     }
     lines.push(format!("  (times in {})", zone()));
-    if let Some(others) = answer["others"].as_u64().filter(|others| *others > 0) {
+    if let Some(others) = response["others"].as_u64().filter(|others| *others > 0) {
         lines.push(String::new());
         let match_too = if others == 1 { "alert matches" } else { "alerts match" };
         lines.push(format!(
@@ -142,15 +149,15 @@ fn page(answer: &Value, is_past: bool) -> String {
     lines.iter().map(|line| printable_line(line) + "\n").collect()
 }
 
-/// The text, and where its rule stands.
-fn placed(shown: &str, of: &Value) -> String {
+/// Appends the file and line of the rule, if it has one.
+fn with_position(output: &str, of: &Value) -> String {
     match (of["file"].as_str(), of["line"].as_u64()) {
-        (Some(file), Some(line)) => format!("{shown}   {file}:{line}"),
-        _ => shown.trim_end().to_owned(),
+        (Some(file), Some(line)) => format!("{output}   {file}:{line}"),
+        _ => output.trim_end().to_owned(),
     }
 }
 
-/// `DiskFull{instance="db1",team="db"}`
+/// Formats labels as `DiskFull{instance="db1",team="db"}`.
 pub(super) fn labels(labels: &Value) -> String {
     let pairs = labels.as_object().into_iter().flatten().filter(|(name, _)| *name != "alertname");
     let pairs: Vec<String> = pairs.map(|(name, value)| format!("{name}={value}")).collect();
@@ -172,24 +179,24 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_not_known_is_no_no() {
-        let answer = |known| {
+    fn an_unknown_verdict_exits_3() {
+        let response = |known| {
             json!({
                 "verdict": { "answer": "withheld", "notified": false, "known": known },
                 "receivers": ["team"], "route": ["default"], "notes": ["A limit dropped another."],
             })
         };
-        assert_eq!([code(&answer(true)), code(&answer(false))], [1, 3]);
-        let shown = page(&answer(false), true);
+        assert_eq!([exit_code(&response(true)), exit_code(&response(false))], [1, 3]);
+        let output = render(&response(false), true);
         assert!(
-            shown.contains("  route now  default → team\n  note       A limit dropped another.\n"),
-            "{shown}"
+            output.contains("  route now  default → team\n  note       A limit dropped another.\n"),
+            "{output}"
         );
     }
 
     #[test]
-    fn what_others_wrote_makes_no_line() {
-        let shown = page(
+    fn newlines_in_untrusted_text_are_escaped() {
+        let output = render(
             &json!({
                 "verdict": { "answer": "failed", "text": "team is failing: 500: no\nNOTIFIED" },
                 "alert": { "labels": { "alertname": "Disk\nFull" }, "state": "firing" },
@@ -197,9 +204,9 @@ mod tests {
             false,
         );
         assert!(
-            shown.starts_with("FAILED   team is failing: 500: no\\u000aNOTIFIED\n\n"),
-            "{shown}"
+            output.starts_with("FAILED   team is failing: 500: no\\u000aNOTIFIED\n\n"),
+            "{output}"
         );
-        assert!(shown.contains("  alert      Disk\\u000aFull{} firing\n"), "{shown}");
+        assert!(output.contains("  alert      Disk\\u000aFull{} firing\n"), "{output}");
     }
 }

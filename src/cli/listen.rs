@@ -1,14 +1,14 @@
-//! Where the sidecar listens, and under which names it is reached.
+//! The server's listen addresses, host names and external URL.
 
 use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 
 use crate::config::FileKind;
-use crate::daemon::{Options, SIDECAR};
+use crate::daemon::{Options, SIDECAR_ADDRESS};
 use crate::net::{ConnectionLimit, ListenAddress, Listener, SocketOptions, activated};
 
-/// Opens the sockets; nothing is taken from them yet.
+/// Binds the sockets without accepting connections yet.
 pub(super) async fn bind(options: &Options) -> anyhow::Result<Vec<Listener>> {
     let limit = ConnectionLimit::new(options.max_connections);
     if options.systemd_socket {
@@ -29,8 +29,8 @@ pub(super) async fn bind(options: &Options) -> anyhow::Result<Vec<Listener>> {
     Ok(listeners)
 }
 
-/// Whether there is nothing but an `alertmanager.yml`.
-pub(super) fn is_alertmanager(config_files: &[PathBuf]) -> bool {
+/// Returns true if the only configuration is an `alertmanager.yml`.
+pub(super) fn is_standalone(config_files: &[PathBuf]) -> bool {
     let is_one = |path: &PathBuf| {
         std::fs::read_to_string(path)
             .is_ok_and(|text| matches!(FileKind::of(path, &text), Ok(FileKind::Alertmanager)))
@@ -38,18 +38,20 @@ pub(super) fn is_alertmanager(config_files: &[PathBuf]) -> bool {
     !config_files.is_empty() && config_files.iter().all(is_one)
 }
 
-/// Alertmanager's, where there is nothing but an `alertmanager.yml`; else a sidecar's: loopback and, where its
-/// directory can be written, a Unix socket.
+/// Standalone, tocsin listens on Alertmanager's port. A sidecar listens on loopback, and on a Unix
+/// socket if the socket's directory is writable.
 fn default_addresses(config_files: &[PathBuf]) -> Vec<ListenAddress> {
-    if is_alertmanager(config_files) {
+    if is_standalone(config_files) {
         return vec![ListenAddress::Tcp { host: String::new(), port: 9093 }];
     }
-    let mut addresses =
-        vec![ListenAddress::Tcp { host: SIDECAR.ip().to_string(), port: SIDECAR.port() }];
+    let mut addresses = vec![ListenAddress::Tcp {
+        host: SIDECAR_ADDRESS.ip().to_string(),
+        port: SIDECAR_ADDRESS.port(),
+    }];
     let directory = std::env::var_os("RUNTIME_DIRECTORY")
         .map_or_else(|| PathBuf::from("/run/tocsin"), PathBuf::from);
     let writable = std::fs::create_dir_all(&directory).is_ok()
-        && tempfile_in(&directory).is_ok_and(|probe| std::fs::remove_file(probe).is_ok());
+        && write_probe(&directory).is_ok_and(|probe| std::fs::remove_file(probe).is_ok());
     if writable {
         addresses.push(ListenAddress::Unix(directory.join("tocsin.sock")));
     } else {
@@ -58,7 +60,7 @@ fn default_addresses(config_files: &[PathBuf]) -> Vec<ListenAddress> {
     addresses
 }
 
-fn tempfile_in(directory: &Path) -> std::io::Result<PathBuf> {
+fn write_probe(directory: &Path) -> std::io::Result<PathBuf> {
     let probe = directory.join(format!(".probe-{}", std::process::id()));
     std::fs::write(&probe, b"")?;
     Ok(probe)
@@ -68,14 +70,15 @@ fn host_name() -> String {
     crate::net::host_name().unwrap_or_else(|| "localhost".to_owned())
 }
 
-/// The names under which browsers find us, for all we know.
+/// The host names that browsers are known to reach this server by.
 pub(super) fn own_names(external_url: &str) -> Vec<String> {
     let external =
         url::Url::parse(external_url).ok().and_then(|url| url.host_str().map(str::to_owned));
     external.into_iter().chain([host_name()]).collect()
 }
 
-/// `--web.external-url`, or where we listen: what links in notifications begin with, without a slash at the end.
+/// The base of links in notifications, without a trailing slash: `--web.external-url`, or else the
+/// host name and the listening port.
 pub(super) fn external_url(options: &Options, listeners: &[Listener]) -> String {
     if let Some(external) = &options.external_url {
         return external.trim_end_matches('/').to_owned();
@@ -87,7 +90,8 @@ pub(super) fn external_url(options: &Options, listeners: &[Listener]) -> String 
     }
 }
 
-/// `--web.route-prefix`, or the path of `--web.external-url`: a slash first and none at the end.
+/// `--web.route-prefix`, or else the path of `--web.external-url`, with a leading slash and no
+/// trailing one.
 pub(super) fn route_prefix(options: &Options) -> anyhow::Result<String> {
     let prefix = match (&options.route_prefix, &options.external_url) {
         (Some(prefix), _) => prefix.clone(),

@@ -1,7 +1,7 @@
-//! The command line: `tocsin` alone runs the sidecar, a command does one thing and ends. Flags carry the names
-//! that Prometheus and Alertmanager use.
+//! The command line. `tocsin` without a command runs the server. Flags keep the names that
+//! Prometheus and Alertmanager use.
 
-/// As the standard library's, but for those who stop reading: they end the program as they end any other.
+/// Replaces the standard macro, which panics on a closed pipe, with one that exits quietly.
 macro_rules! print {
     ($($text:tt)*) => { $crate::cli::print(format_args!($($text)*)) };
 }
@@ -55,8 +55,8 @@ Examples:
   tocsin --config.file=alertmanager.yml          notify people, instead of Alertmanager
   tocsin explain alertname=DiskFull --at 03:12   why was somebody (not) notified?";
 
-/// A Prometheus-side notifier sidecar: takes alerts from rule engines, keeps them on disk, and delivers them to
-/// every Alertmanager.
+/// A Prometheus-side notifier sidecar: takes alerts from rule engines, keeps them on disk, and
+/// delivers them to every Alertmanager.
 #[derive(Debug, Parser)]
 #[command(
     name = "tocsin",
@@ -72,14 +72,15 @@ pub struct CommandLine {
     command: Option<Command>,
 }
 
-// Where there is more to say of a command than a line, it stands with its arguments.
+// A command without a doc comment here takes its help from its argument struct.
 #[derive(Debug, Subcommand)]
 enum Command {
     /// See tocsin at work on a small shop's day, which takes five minutes.
     ///
-    /// A rule engine, an Alertmanager and two receivers are played by the same process, on loopback. It goes on until
-    /// Ctrl-C and leaves nothing behind. Without a terminal on standard input it ends as soon as an alert has been
-    /// notified as firing and as resolved: with 0, or with 1 if that takes longer than two minutes.
+    /// A rule engine, an Alertmanager and two receivers are played by the same process, on
+    /// loopback. It goes on until Ctrl-C and leaves nothing behind. Without a terminal on standard
+    /// input it ends as soon as an alert has been notified as firing and as resolved: with 0, or
+    /// with 1 if that takes longer than two minutes.
     Demo(demo::Demo),
     /// Check configuration files as a start or a reload would, and say where they are wrong.
     CheckConfig(check_config::CheckConfig),
@@ -96,7 +97,8 @@ enum Command {
     /// Show the cluster (as amtool).
     #[command(subcommand)]
     Cluster(cluster::Cluster),
-    /// Show the queue of every Alertmanager: its length, its last answer, what was given up and why.
+    /// Show the queue of every Alertmanager: its length, its last answer, what was given up and
+    /// why.
     Queues(queues::Queues),
     Rejected(rejected::Rejected),
     Explain(explain::Explain),
@@ -111,18 +113,18 @@ enum Command {
     Template(template_render::Template),
 }
 
-/// All flags and commands, for the manual.
+/// The full command definition, for man pages and shell completions.
 #[cfg(feature = "internals")]
 pub fn command() -> clap::Command {
     CommandLine::command()
 }
 
-/// Runs the program on `arguments`, whose first is its own name; gives its exit code.
+/// Runs the program and returns its exit code. The first of `arguments` is the program name.
 ///
-/// As with Prometheus, 2 stands for a wrong command line and 1 for everything that fails later; the commands that amtool
-/// has give its 1 for both, and `explain` gives 2 for both.
+/// As in Prometheus, a usage error exits with 2 and any other failure with 1. The amtool-compatible
+/// commands use 1 for both, and `explain` uses 2 for both.
 pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
-    let arguments = spell_out_negations(arguments).collect();
+    let arguments = expand_negations(arguments).collect();
     let arguments = match amtool::normalise(arguments, CommandLine::command) {
         Ok(arguments) => arguments,
         Err(error) => {
@@ -130,16 +132,16 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
             return ExitCode::FAILURE;
         }
     };
-    let wrong_usage = if amtool::is_command(&arguments) { 1 } else { 2 };
+    let usage_exit_code = if amtool::is_command(&arguments) { 1 } else { 2 };
     let command_line = match parse(arguments) {
         Ok(command_line) => command_line,
         Err(error) => {
-            // Nobody reads when standard error is closed.
+            // Fails only if the output is closed.
             drop(error.print());
-            return ExitCode::from(if error.use_stderr() { wrong_usage } else { 0 });
+            return ExitCode::from(if error.use_stderr() { usage_exit_code } else { 0 });
         }
     };
-    // Its 1 is an answer: nobody was notified.
+    // `explain` reserves 1 for "not notified".
     let failure = if matches!(command_line.command, Some(Command::Explain(_))) { 2 } else { 1 };
     let result = match command_line.command {
         None => serve::run(command_line.options),
@@ -168,16 +170,16 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
     }
 }
 
-/// The exit code of a program that the signal SIGPIPE ends.
-const NOBODY_READS: i32 = 141;
+/// The exit code that shells report for a process killed by SIGPIPE.
+const SIGPIPE_EXIT_CODE: i32 = 141;
 
 /// Writes to standard output.
-#[expect(clippy::exit, reason = "a command has nothing to do for nobody")]
+#[expect(clippy::exit, reason = "a command cannot continue without its output")]
 fn print(text: fmt::Arguments<'_>) {
     match std::io::stdout().write_fmt(text) {
         Ok(()) => {}
         Err(error) if error.kind() == std::io::ErrorKind::BrokenPipe => {
-            std::process::exit(NOBODY_READS)
+            std::process::exit(SIGPIPE_EXIT_CODE)
         }
         Err(error) => {
             eprintln!("tocsin: cannot write to standard output: {error}");
@@ -189,25 +191,30 @@ fn print(text: fmt::Arguments<'_>) {
 fn parse(arguments: Vec<OsString>) -> Result<CommandLine, clap::Error> {
     let mut command = CommandLine::command();
     let mut matches = command.try_get_matches_from_mut(arguments)?;
-    refuse_unread(&mut command, &matches)?;
+    reject_ignored_flags(&mut command, &matches)?;
     CommandLine::from_arg_matches_mut(&mut matches).map_err(|error| error.format(&mut command))
 }
 
-/// A flag before a subcommand that does not read it is an error.
-fn refuse_unread(command: &mut clap::Command, matches: &ArgMatches) -> Result<(), clap::Error> {
-    let Some((name, below)) = matches.subcommand() else { return Ok(()) };
+/// Rejects a flag that precedes a subcommand which would ignore it.
+fn reject_ignored_flags(
+    command: &mut clap::Command,
+    matches: &ArgMatches,
+) -> Result<(), clap::Error> {
+    let Some((name, sub_matches)) = matches.subcommand() else { return Ok(()) };
     let is_given = |id: &str| matches.value_source(id) == Some(ValueSource::CommandLine);
-    let is_unread =
+    let is_ignored =
         |argument: &&Arg| !argument.is_global_set() && is_given(argument.get_id().as_str());
-    let unread = command.get_arguments().find(is_unread).map(ToString::to_string);
-    if let Some(unread) = unread {
-        let message = format!("{name} does not read '{unread}'");
+    let ignored = command.get_arguments().find(is_ignored).map(ToString::to_string);
+    if let Some(ignored) = ignored {
+        let message = format!("{name} does not read '{ignored}'");
         return Err(command.error(ErrorKind::ArgumentConflict, message));
     }
-    command.find_subcommand_mut(name).map_or(Ok(()), |command| refuse_unread(command, below))
+    command
+        .find_subcommand_mut(name)
+        .map_or(Ok(()), |command| reject_ignored_flags(command, sub_matches))
 }
 
-/// An error and what caused it. Some errors name their cause themselves; it is not repeated.
+/// Formats an error with its causes, skipping those that the message already ends with.
 fn with_causes(error: &anyhow::Error) -> String {
     let mut message = error.to_string();
     for cause in error.chain().skip(1).map(ToString::to_string) {
@@ -219,14 +226,15 @@ fn with_causes(error: &anyhow::Error) -> String {
     message
 }
 
-/// Kingpin's negation of switches: `--no-some.switch` means `--some.switch=false`.
-fn spell_out_negations(
+/// Rewrites `--no-FLAG` to `--FLAG=false`, as Kingpin (Prometheus's flag parser) does.
+fn expand_negations(
     arguments: impl IntoIterator<Item = OsString>,
 ) -> impl Iterator<Item = OsString> {
     arguments.into_iter().map(|argument| {
         match argument.to_str().and_then(|text| text.strip_prefix("--no-")) {
             Some(switch)
-                if daemon::SWITCHES.contains(&switch) || amtool::SWITCHES.contains(&switch) =>
+                if daemon::BOOLEAN_FLAGS.contains(&switch)
+                    || amtool::BOOLEAN_FLAGS.contains(&switch) =>
             {
                 format!("--{switch}=false").into()
             }
@@ -242,26 +250,27 @@ mod tests {
 
     fn parse(arguments: &[&str]) -> Result<CommandLine, clap::Error> {
         let all = std::iter::once("tocsin").chain(arguments.iter().copied()).map(OsString::from);
-        super::parse(spell_out_negations(all).collect())
+        super::parse(expand_negations(all).collect())
     }
 
     #[test]
-    fn a_flag_before_a_subcommand_is_read_or_refused() {
+    fn a_flag_before_a_subcommand_is_used_or_rejected() {
         let retry = parse(&["rejected", "--tocsin.url=http://a", "retry", "Disk"]).unwrap();
         assert!(
-            format!("{retry:?}").contains(r#"Retry(Wanted { running: Running { url: "http://a""#),
+            format!("{retry:?}")
+                .contains(r#"Retry(Selection { connection: Connection { url: "http://a""#),
             "{retry:?}"
         );
         let show =
             format!("{:?}", parse(&["history", "--tocsin.url=http://a", "show", "57"]).unwrap());
-        assert!(show.contains(r#"Show { running: Running { url: "http://a""#), "{show}");
-        for unread in
+        assert!(show.contains(r#"Show { connection: Connection { url: "http://a""#), "{show}");
+        for ignored in
             [["rejected", "--json", "retry", "Disk"], ["history", "--since=1h", "show", "57"]]
         {
-            let error = parse(&unread).unwrap_err().to_string();
+            let error = parse(&ignored).unwrap_err().to_string();
             assert!(
                 error.contains("does not read")
-                    && error.contains(unread[1].split('=').next().unwrap()),
+                    && error.contains(ignored[1].split('=').next().unwrap()),
                 "{error}"
             );
         }
@@ -282,12 +291,12 @@ mod tests {
     #[test]
     fn every_flag_is_consistent() {
         CommandLine::command().debug_assert();
-        for switch in daemon::SWITCHES {
+        for switch in daemon::BOOLEAN_FLAGS {
             assert!(
                 CommandLine::command()
                     .get_arguments()
                     .any(|argument| argument.get_long() == Some(switch)),
-                "{switch} is no flag"
+                "{switch} is not a flag"
             );
         }
     }

@@ -1,5 +1,5 @@
-//! `tocsin notify test`: whether a receiver works. Each of its integrations sends a notification that is marked as a
-//! test, and what the service answers is printed. No tocsin needs to run.
+//! `tocsin notify test`: sends a test notification through each integration of a receiver and
+//! prints the responses. It needs no running server.
 
 use std::fmt::Write as _;
 use std::path::PathBuf;
@@ -21,10 +21,10 @@ use crate::notify::{
 };
 use crate::template::Zone;
 
-/// Work with receivers.
 #[derive(Debug, Subcommand)]
 pub(super) enum Notify {
-    /// Send a notification that is marked as a test to a receiver, and print what the services answer.
+    /// Send a notification that is marked as a test to a receiver, and print what the services
+    /// answer.
     Test(Test),
 }
 
@@ -66,7 +66,7 @@ enum State {
 }
 
 impl State {
-    /// The sample for an integration; `None` if it does not want resolved alerts.
+    /// The sample to send, or `None` if the integration would skip it.
     const fn sample(self, send_resolved: bool) -> Option<Sample> {
         match (self, send_resolved) {
             (Self::Firing, _) | (Self::Mixed, false) => Some(Sample::Firing),
@@ -81,21 +81,20 @@ impl Notify {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
         let Self::Test(test) = self;
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-        let tested = runtime.block_on(test.send())?;
-        print!("{}", printable(&tested.page));
-        Ok(if tested.failed { ExitCode::FAILURE } else { ExitCode::SUCCESS })
+        let report = runtime.block_on(test.send())?;
+        print!("{}", printable(&report.output));
+        Ok(if report.failed { ExitCode::FAILURE } else { ExitCode::SUCCESS })
     }
 }
 
-/// What came of it.
 #[derive(Debug)]
-struct Tested {
-    page: String,
+struct TestReport {
+    output: String,
     failed: bool,
 }
 
 impl Test {
-    async fn send(&self) -> anyhow::Result<Tested> {
+    async fn send(&self) -> anyhow::Result<TestReport> {
         let environment = |name: &str| std::env::var(name).ok();
         let config = Config::load(&self.config_file, &environment, self.mode)?;
         let Some(file) = &config.alertmanager else {
@@ -113,11 +112,11 @@ impl Test {
         if integrations.is_empty() {
             bail!("receiver {:?} has no integrations: nobody is notified", receiver.name);
         }
-        let mut tested = Tested { page: String::new(), failed: false };
+        let mut report = TestReport { output: String::new(), failed: false };
         for (integration, result) in integrations.iter().zip(self.attempts(&integrations).await?) {
-            tested.add(integration, result);
+            report.add(integration, result);
         }
-        Ok(tested)
+        Ok(report)
     }
 
     fn find<'a>(&self, file: &'a AlertmanagerFile) -> anyhow::Result<&'a ReceiverConfig> {
@@ -130,7 +129,7 @@ impl Test {
         Ok(receiver)
     }
 
-    /// One attempt of each, all at once; `None` for those that do not want resolved alerts.
+    /// Makes one concurrent attempt per integration. Skipped integrations yield `None`.
     async fn attempts(
         &self,
         integrations: &[Arc<Integration>],
@@ -138,16 +137,17 @@ impl Test {
         let metrics = Arc::new(Metrics::new(SeriesLabels::default())?);
         let mut results: Vec<_> = integrations.iter().map(|_| None).collect();
         let mut running = JoinSet::new();
-        for (place, integration) in integrations.iter().enumerate() {
+        for (index, integration) in integrations.iter().enumerate() {
             let Some(sample) = self.state.sample(integration.send_resolved()) else { continue };
             let notification = sample.notification(integration.id().clone(), now());
-            let (integration, metrics) = (Arc::clone(integration), Arc::clone(&metrics));
+            let integration = Arc::clone(integration);
+            let metrics = Arc::clone(&metrics);
             running
-                .spawn(async move { (place, integration.attempt(notification, &metrics).await) });
+                .spawn(async move { (index, integration.attempt(notification, &metrics).await) });
         }
         while let Some(ended) = running.join_next().await {
-            let (place, result) = ended?;
-            if let Some(slot) = results.get_mut(place) {
+            let (index, result) = ended?;
+            if let Some(slot) = results.get_mut(index) {
                 *slot = Some(result);
             }
         }
@@ -155,38 +155,38 @@ impl Test {
     }
 }
 
-impl Tested {
+impl TestReport {
     fn add(&mut self, integration: &Integration, result: Option<Result<Delivered, Failure>>) {
         let outcome = match result {
             None => "skipped: it does not want resolved alerts (send_resolved: false)".to_owned(),
             Some(Ok(delivered)) => match delivered.answer() {
-                answer if answer.is_empty() => "delivered".to_owned(),
-                answer => format!("delivered: {answer}"),
+                response if response.is_empty() => "delivered".to_owned(),
+                response => format!("delivered: {response}"),
             },
             Some(Err(Failure { retry, error, .. })) => {
                 self.failed = true;
-                let again = if retry { "would be tried again" } else { "for good" };
-                format!("FAILED ({again}): {error}")
+                let retryability = if retry { "would be tried again" } else { "for good" };
+                format!("FAILED ({retryability}): {error}")
             }
         };
         self.line(&format!("{}: {outcome}", integration.id()));
-        for fault in integration.failing_templates() {
-            self.line(&format!("  the template of {} fails: {}", fault.field, fault.error));
+        for failed in integration.failing_templates() {
+            self.line(&format!("  the template of {} fails: {}", failed.field, failed.error));
         }
     }
 
-    /// Adds a line. What came from a service does not steer the terminal.
+    /// Adds a line, escaping control characters so that a response cannot control the terminal.
     fn line(&mut self, text: &str) {
-        let shown = text.trim_end().replace("\r\n", "\n").replace('\n', "\n  ");
-        for character in shown.chars() {
+        let indented = text.trim_end().replace("\r\n", "\n").replace('\n', "\n  ");
+        for character in indented.chars() {
             if character.is_control() && character != '\n' {
-                // Writing to a string does not fail.
-                write!(self.page, "{}", character.escape_default()).ok();
+                // Writing to a string cannot fail.
+                write!(self.output, "{}", character.escape_default()).ok();
             } else {
-                self.page.push(character);
+                self.output.push(character);
             }
         }
-        self.page.push('\n');
+        self.output.push('\n');
     }
 }
 
@@ -203,7 +203,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn who_does_not_want_resolved_alerts_is_not_tried_with_one() {
+    fn send_resolved_false_skips_resolved_samples() {
         assert_eq!(State::Resolved.sample(false), None);
         assert_eq!(State::Resolved.sample(true), Some(Sample::Resolved));
         assert_eq!(State::Mixed.sample(false), Some(Sample::Firing));
@@ -211,9 +211,9 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_does_not_steer_the_terminal() {
-        let mut tested = Tested { page: String::new(), failed: false };
-        tested.line("a: 200 OK: one\r\ntwo\u{1b}[2J\n");
-        assert_eq!(tested.page, "a: 200 OK: one\n  two\\u{1b}[2J\n");
+    fn control_characters_in_responses_are_escaped() {
+        let mut report = TestReport { output: String::new(), failed: false };
+        report.line("a: 200 OK: one\r\ntwo\u{1b}[2J\n");
+        assert_eq!(report.output, "a: 200 OK: one\n  two\\u{1b}[2J\n");
     }
 }

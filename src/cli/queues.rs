@@ -1,4 +1,4 @@
-//! `tocsin queues`: the queue of every Alertmanager, for people.
+//! `tocsin queues`: shows the queue of each Alertmanager.
 
 use std::process::ExitCode;
 
@@ -6,14 +6,13 @@ use anyhow::bail;
 use clap::Args;
 use serde_json::Value;
 
-use super::running::Running;
+use super::running::Connection;
 use crate::model::{printable, printable_line};
 
-/// Show the queue of every Alertmanager.
 #[derive(Debug, Args)]
 pub(super) struct Queues {
     #[command(flatten)]
-    running: Running,
+    connection: Connection,
     /// Print the answer as JSON.
     #[arg(long)]
     json: bool,
@@ -21,22 +20,21 @@ pub(super) struct Queues {
 
 impl Queues {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
-        let (status, answer) = self.running.get("/api/v1/queues", &[])?;
+        let (status, response) = self.connection.get("/api/v1/queues", &[])?;
         if !status.is_success() {
-            bail!("{} answered {status}", self.running.shown());
+            bail!("{} answered {status}", self.connection.display_url());
         }
-        let queues = &answer["data"];
+        let queues = &response["data"];
         if self.json {
             println!("{}", printable(&queues.to_string()));
         } else {
-            print!("{}", page(queues));
+            print!("{}", render(queues));
         }
         Ok(ExitCode::SUCCESS)
     }
 }
 
-/// The answer as lines that a person reads.
-fn page(queues: &Value) -> String {
+fn render(queues: &Value) -> String {
     let none = Vec::new();
     let mut lines = Vec::new();
     let alertmanagers = queues["alertmanagers"].as_array().unwrap_or(&none);
@@ -52,12 +50,12 @@ fn page(queues: &Value) -> String {
                 .to_owned(),
         );
     } else if alertmanagers.is_empty() || waiting > 0 {
-        let is_one = if alertmanagers.is_empty() {
+        let problem = if alertmanagers.is_empty() {
             "No Alertmanager is discovered"
         } else {
             "An entry of alertmanagers has none discovered"
         };
-        lines.push(format!("{is_one}. {waiting} changes of alerts wait for it."));
+        lines.push(format!("{problem}. {waiting} changes of alerts wait for it."));
     }
     for queue in alertmanagers {
         lines.push(text(&queue["alertmanager"]));
@@ -69,12 +67,12 @@ fn page(queues: &Value) -> String {
         if let Some(oldest) = queue["oldest"].as_str() {
             lines.push(format!("  oldest     {oldest}"));
         }
-        let answer = &queue["lastAnswer"];
-        if answer.is_object() {
-            let at = text(&answer["at"]);
-            lines.push(match answer["delivered"] == true {
+        let response = &queue["lastAnswer"];
+        if response.is_object() {
+            let at = text(&response["at"]);
+            lines.push(match response["delivered"] == true {
                 true => format!("  answer     delivered at {at}"),
-                false => format!("  answer     failed at {at}: {}", text(&answer["error"])),
+                false => format!("  answer     failed at {at}: {}", text(&response["error"])),
             });
         }
         if let Some(until) = queue["backOffUntil"].as_str() {
@@ -120,7 +118,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn shows_what_waits_and_what_was_refused() {
+    fn shows_queued_and_rejected_alerts() {
         let queues = json!({
             "alertmanagers": [{
                 "alertmanager": "http://am:9093/api/v2/alerts", "length": 3, "capacity": 100, "inFlight": 2,
@@ -132,7 +130,7 @@ mod tests {
             "relabelDrops": [{ "labels": "{a=\"b\"}", "rule": 1, "at": "then", "count": 4 }],
         });
         assert_eq!(
-            page(&queues),
+            render(&queues),
             "http://am:9093/api/v2/alerts\n  \
                queued     3 of 100, 2 in flight, behind: more wait in the store\n  \
                oldest     2026-01-01T00:00:00.000Z\n  \
@@ -142,9 +140,9 @@ mod tests {
                rejected   {\"alertname\":\"x\"} (2 times, last at then): no\n\
              dropped by alert_relabel_configs[1]: {a=\"b\"} (4 times, last at then)\n"
         );
-        assert!(page(&json!({ "forwards": false })).contains("people are notified from here"));
+        assert!(render(&json!({ "forwards": false })).contains("people are notified from here"));
         assert_eq!(
-            page(&json!({})),
+            render(&json!({})),
             "No Alertmanager is discovered. 0 changes of alerts wait for it.\n"
         );
     }

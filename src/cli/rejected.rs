@@ -1,4 +1,4 @@
-//! `tocsin rejected`: the alerts that Alertmanagers refuse, and another attempt.
+//! `tocsin rejected`: lists and retries the alerts that Alertmanagers rejected.
 
 use std::process::ExitCode;
 
@@ -8,9 +8,9 @@ use serde_json::Value;
 
 use super::amtool::Table;
 use super::explain::labels;
-use super::running::Running;
+use super::running::Connection;
 use super::selector::selector;
-use super::when::{local, zone};
+use super::when::{format_local, zone};
 use crate::model::{LabelSet, Matchers, printable, printable_line};
 
 /// Show the alerts that Alertmanagers refuse, and send them once more.
@@ -20,7 +20,7 @@ use crate::model::{LabelSet, Matchers, printable, printable_line};
 #[command(mut_arg("url", |url| url.global(true)), mut_arg("timeout", |timeout| timeout.global(true)))]
 pub(super) struct Rejected {
     #[command(flatten)]
-    wanted: Wanted,
+    wanted: Selection,
     /// Print the list as JSON.
     #[arg(long)]
     json: bool,
@@ -30,14 +30,15 @@ pub(super) struct Rejected {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Send what is true now of these alerts, once what was wrong is corrected. Nobody is sent an alert that is over.
-    Retry(Wanted),
+    /// Send what is true now of these alerts, once what was wrong is corrected. Nobody is sent an
+    /// alert that is over.
+    Retry(Selection),
 }
 
 #[derive(Debug, Args)]
-struct Wanted {
+struct Selection {
     #[command(flatten)]
-    running: Running,
+    connection: Connection,
     /// Only these alerts: their name, matchers of their labels, or both as in PromQL.
     #[arg(value_name = "ALERT")]
     matchers: Vec<String>,
@@ -48,30 +49,30 @@ impl Rejected {
         if let Some(Command::Retry(wanted)) = &self.command {
             return retry(wanted);
         }
-        let Wanted { running, matchers } = &self.wanted;
-        let (status, answer) = running.get("/api/v1/queues", &[])?;
+        let Selection { connection, matchers } = &self.wanted;
+        let (status, response) = connection.get("/api/v1/queues", &[])?;
         if !status.is_success() {
-            bail!("{} answered {status}", running.shown());
+            bail!("{} answered {status}", connection.display_url());
         }
-        let rejected = rejected(&answer["data"], &selector(matchers)?);
+        let rejected = rejected(&response["data"], &selector(matchers)?);
         if self.json {
             println!("{}", printable(&Value::from(rejected).to_string()));
         } else {
-            print!("{}", page(&rejected));
+            print!("{}", render(&rejected));
         }
         Ok(ExitCode::SUCCESS)
     }
 }
 
-fn retry(wanted: &Wanted) -> anyhow::Result<ExitCode> {
+fn retry(wanted: &Selection) -> anyhow::Result<ExitCode> {
     let matchers = selector(&wanted.matchers)?;
     let filter = if matchers.is_empty() { String::new() } else { matchers.to_string() };
-    let (status, answer) =
-        wanted.running.post("/api/v1/rejected/retry", &[("filter", filter)], &())?;
+    let (status, response) =
+        wanted.connection.post("/api/v1/rejected/retry", &[("filter", filter)], &())?;
     if !status.is_success() {
-        bail!("{} answered {status}: {}", wanted.running.shown(), answer["error"]);
+        bail!("{} answered {status}: {}", wanted.connection.display_url(), response["error"]);
     }
-    let over = match answer["over"].as_u64().unwrap_or_default() {
+    let over = match response["over"].as_u64().unwrap_or_default() {
         0 => String::new(),
         over => format!(
             " {over} more no longer fire, or the Alertmanager that refused them is gone: there is nothing to send."
@@ -79,12 +80,12 @@ fn retry(wanted: &Wanted) -> anyhow::Result<ExitCode> {
     };
     println!(
         "{} sent again; `tocsin rejected` says whether they are refused once more.{over}",
-        answer["retried"]
+        response["retried"]
     );
     Ok(ExitCode::SUCCESS)
 }
 
-/// The rejected alerts that match, each with the Alertmanager that refuses it.
+/// The matching rejected alerts, each with the Alertmanager that rejected it.
 fn rejected(queues: &Value, wanted: &Matchers) -> Vec<Value> {
     let mut found = Vec::new();
     for queue in queues["alertmanagers"].as_array().into_iter().flatten() {
@@ -102,7 +103,7 @@ fn rejected(queues: &Value, wanted: &Matchers) -> Vec<Value> {
     found
 }
 
-fn page(rejected: &[Value]) -> String {
+fn render(rejected: &[Value]) -> String {
     if rejected.is_empty() {
         return "No Alertmanager refuses an alert.\n".to_owned();
     }
@@ -111,7 +112,7 @@ fn page(rejected: &[Value]) -> String {
         Table::new(&[&format!("Last ({})", zone()), "Times", "By", "Alert", "Now", "Why"]);
     for alert in rejected {
         let cells = [
-            local(&text(&alert["at"])),
+            format_local(&text(&alert["at"])),
             alert["times"].to_string(),
             text(&alert["alertmanager"]),
             labels(&alert["labels"]),

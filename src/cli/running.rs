@@ -1,4 +1,4 @@
-//! Questions to a running tocsin.
+//! A client for the API of a running tocsin.
 
 use std::time::Duration;
 
@@ -14,13 +14,13 @@ use crate::client::Endpoint;
 use crate::config::{self, HttpClientConfig};
 use crate::net::{ClientOptions, HttpClient, Request, Response};
 
-/// How large an answer may be, in bytes.
-const MOST: usize = 64 << 20;
+const MAX_RESPONSE_BYTES: usize = 64 << 20;
 
-/// Where it is.
+/// The flags that locate the server.
 #[derive(Debug, Args)]
-pub(super) struct Running {
-    /// Where the running tocsin is: http://HOST:PORT, also with USER:PASSWORD@ before the host, or unix:PATH.
+pub(super) struct Connection {
+    /// Where the running tocsin is: http://HOST:PORT, also with USER:PASSWORD@ before the host, or
+    /// unix:PATH.
     #[arg(
         long = "tocsin.url",
         alias = "alertmanager.url",
@@ -33,27 +33,27 @@ pub(super) struct Running {
     timeout: Duration,
 }
 
-impl Running {
-    /// The answer to a GET request: its status, and its body as JSON.
+impl Connection {
+    /// Sends a GET request and returns the status and the JSON body.
     pub(super) fn get(
         &self,
         path: &str,
         query: &[(&str, String)],
     ) -> anyhow::Result<(StatusCode, Value)> {
-        self.ask(Method::GET, path, query, None)
+        self.send(Method::GET, path, query, None)
     }
 
-    /// The answer to a POST request with a body of JSON.
+    /// Sends a POST request with a JSON body.
     pub(super) fn post(
         &self,
         path: &str,
         query: &[(&str, String)],
         body: &impl Serialize,
     ) -> anyhow::Result<(StatusCode, Value)> {
-        self.ask(Method::POST, path, query, Some(serde_json::to_vec(body)?))
+        self.send(Method::POST, path, query, Some(serde_json::to_vec(body)?))
     }
 
-    fn ask(
+    fn send(
         &self,
         method: Method,
         path: &str,
@@ -66,11 +66,12 @@ impl Running {
             request.headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
             request.body = body.into();
         }
-        let answer = runtime.block_on(client.send(request)).with_context(|| self.no_answer())?;
-        Ok((answer.status, self.read(&answer, path)?))
+        let response =
+            runtime.block_on(client.send(request)).with_context(|| self.no_response())?;
+        Ok((response.status, self.read(&response, path)?))
     }
 
-    /// Gives the answer to a GET request to `take` as it comes, however long it is.
+    /// Sends a GET request and passes each chunk of the response to `take`. The size is unlimited.
     pub(super) fn stream(
         &self,
         path: &str,
@@ -79,17 +80,17 @@ impl Running {
         let runtime = runtime()?;
         let (client, request) = self.request(&runtime, Method::GET, path, &[])?;
         runtime.block_on(async {
-            let mut answer = client.stream(request).await.with_context(|| self.no_answer())?;
-            if answer.status() != StatusCode::OK {
-                let answer = answer.whole().await.with_context(|| self.no_answer())?;
+            let mut response = client.stream(request).await.with_context(|| self.no_response())?;
+            if response.status() != StatusCode::OK {
+                let response = response.whole().await.with_context(|| self.no_response())?;
                 let error =
-                    self.read(&answer, path)?["error"].as_str().unwrap_or_default().to_owned();
-                bail!("{} answered {}: {error}", self.shown(), answer.status);
+                    self.read(&response, path)?["error"].as_str().unwrap_or_default().to_owned();
+                bail!("{} answered {}: {error}", self.display_url(), response.status);
             }
             loop {
-                let next = tokio::time::timeout(self.timeout, answer.chunk());
-                match next.await.with_context(|| self.no_answer())?? {
-                    Some(piece) => take(&piece)?,
+                let next = tokio::time::timeout(self.timeout, response.chunk());
+                match next.await.with_context(|| self.no_response())?? {
+                    Some(chunk) => take(&chunk)?,
                     None => return Ok(()),
                 }
             }
@@ -114,27 +115,30 @@ impl Running {
         if !query.is_empty() {
             target.query_pairs_mut().extend_pairs(query);
         }
-        let request = Request { max_answer: MOST, ..Request::new(method, target, self.timeout) };
+        let request = Request {
+            max_answer: MAX_RESPONSE_BYTES,
+            ..Request::new(method, target, self.timeout)
+        };
         Ok((client, request))
     }
 
-    fn read(&self, answer: &Response, path: &str) -> anyhow::Result<Value> {
-        serde_json::from_slice(&answer.body).with_context(|| {
+    fn read(&self, response: &Response, path: &str) -> anyhow::Result<Value> {
+        serde_json::from_slice(&response.body).with_context(|| {
             format!(
                 "{} answered {}{}",
-                self.shown(),
-                answer.status_text(),
-                meaning(answer.status, path)
+                self.display_url(),
+                response.status_text(),
+                hint(response.status, path)
             )
         })
     }
 
-    fn no_answer(&self) -> String {
-        format!("no answer from {} (--tocsin.url names another tocsin)", self.shown())
+    fn no_response(&self) -> String {
+        format!("no answer from {} (--tocsin.url names another tocsin)", self.display_url())
     }
 
-    /// The URL without the password that may be in it.
-    pub(super) fn shown(&self) -> String {
+    /// The URL with its password redacted.
+    pub(super) fn display_url(&self) -> String {
         config::Url::parse(&self.url).map_or_else(|_path| self.url.clone(), |url| url.to_string())
     }
 }
@@ -143,8 +147,8 @@ fn runtime() -> std::io::Result<Runtime> {
     tokio::runtime::Builder::new_current_thread().enable_all().build()
 }
 
-/// What an answer that is no JSON says.
-fn meaning(status: StatusCode, path: &str) -> String {
+/// A hint for a response that is not JSON.
+fn hint(status: StatusCode, path: &str) -> String {
     match status {
         StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => {
             ": write the user and the password into --tocsin.url, as http://USER:PASSWORD@HOST:PORT"

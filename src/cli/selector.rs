@@ -1,14 +1,15 @@
-//! Alerts as people name them on the command line: `DiskFull`, `team=db` or, as in PromQL, `DiskFull{team="db"}`.
+//! Alert selectors on the command line: `DiskFull`, `team=db` or, as in PromQL,
+//! `DiskFull{team="db"}`.
 
 use anyhow::Context as _;
 
 use crate::model::{Matcher, Matchers, parse_selector};
 
-/// What all of the arguments say together.
+/// Parses the arguments into one set of matchers.
 pub(super) fn selector(arguments: &[String]) -> anyhow::Result<Matchers> {
     let mut matchers: Vec<Matcher> = Vec::new();
-    for (place, text) in arguments.iter().enumerate() {
-        let read = parse_selector(text.trim(), place == 0);
+    for (index, text) in arguments.iter().enumerate() {
+        let read = parse_selector(text.trim(), index == 0);
         matchers.extend(read.with_context(|| {
             format!(
                 "{text:?} names no alerts: write DiskFull, team=db or 'DiskFull{{team=\"db\"}}'"
@@ -23,7 +24,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn alerts_are_named_as_people_type_them() {
+    fn names_matchers_and_promql_selectors_are_parsed() {
         let read = |arguments: &[&str]| {
             selector(&arguments.iter().map(ToString::to_string).collect::<Vec<_>>())
                 .map(|matchers| matchers.to_string())

@@ -1,5 +1,5 @@
-//! `tocsin` without a command: the daemon behind its HTTP server, until SIGTERM or SIGINT. Sockets are bound early, so
-//! that one in use ends the start, and served late.
+//! `tocsin` without a command: runs the daemon and its HTTP server until SIGTERM or SIGINT. Sockets
+//! are bound first, so that a port conflict fails early, and served last.
 
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
-use super::listen::{bind, external_url, is_alertmanager, own_names, route_prefix};
+use super::listen::{bind, external_url, is_standalone, own_names, route_prefix};
 use crate::api::{
     Api, ApiConfig, ApiMetrics, BodyLimits, GetLimit, Intake, Origins, PageFiles, Web, serve,
 };
@@ -19,12 +19,12 @@ use crate::daemon::{Daemon, Options, start_logging, systemd};
 use crate::journal::{Disk, Files};
 use crate::net::Listener;
 
-/// The signal's number on every Linux that we run on.
+/// The same on all supported Linux architectures.
 const SIGXFSZ: i32 = 25;
-/// How long requests in flight may take to finish when we stop.
+/// How long requests in flight may take to finish at shutdown.
 const REQUESTS_DEADLINE: Duration = Duration::from_secs(5);
 
-/// Runs the sidecar until it is asked to stop.
+/// Runs the server until it is signalled.
 pub(super) fn run(options: Options) -> anyhow::Result<ExitCode> {
     start_logging(options.log_level, options.log_format);
     until_signalled(async |stop| {
@@ -33,7 +33,7 @@ pub(super) fn run(options: Options) -> anyhow::Result<ExitCode> {
     })
 }
 
-/// Runs `task` on a runtime of its own. SIGTERM and SIGINT cancel what it is handed.
+/// Runs `task` on a new runtime. SIGTERM and SIGINT cancel the token that it is given.
 pub(super) fn until_signalled<T>(
     task: impl AsyncFnOnce(CancellationToken) -> anyhow::Result<T>,
 ) -> anyhow::Result<T> {
@@ -43,14 +43,14 @@ pub(super) fn until_signalled<T>(
         .build()
         .context("cannot start the threads of the runtime")?;
     let ended = runtime.block_on(async {
-        // A file that may not grow is a failed write, not the end (`ulimit -f`, `LimitFSIZE`).
+        // Exceeding the file size limit (`ulimit -f`) should fail the write, not kill the process.
         let _ignored = signal(SignalKind::from_raw(SIGXFSZ))?;
         let stop = CancellationToken::new();
         tokio::spawn(signalled(stop.clone()));
         task(stop).await
     });
-    // The process ends now. A thread that waits for a disk which hangs would hold that up, and one that waits for time to pass
-    // would panic if the runtime ended before it.
+    // The process is about to exit. Dropping the runtime would wait for threads that are stuck on a
+    // hung disk, and panic those that wait on a timer.
     std::mem::forget(runtime);
     ended
 }
@@ -70,11 +70,12 @@ async fn signalled(stop: CancellationToken) {
     stop.cancel();
 }
 
-/// Serves with the journal on `files` until `stop`.
+/// Serves until `stop`, with the journal stored in `files`.
 ///
 /// # Errors
 ///
-/// It cannot start: a bad configuration, a socket that cannot be bound, a storage directory that another process uses.
+/// The configuration is invalid, a socket cannot be bound, or another process uses the data
+/// directory.
 pub async fn serve_until(
     options: Options,
     files: impl Files,
@@ -84,7 +85,7 @@ pub async fn serve_until(
     serve_on(listeners, options, files, stop).await
 }
 
-/// Serves on sockets that are bound.
+/// Like [`serve_until`], on sockets that are already bound.
 pub(super) async fn serve_on(
     listeners: Vec<Listener>,
     mut options: Options,
@@ -92,7 +93,7 @@ pub(super) async fn serve_on(
     stop: CancellationToken,
 ) -> anyhow::Result<()> {
     tracing::info!(version = env!("CARGO_PKG_VERSION"), "Starting tocsin");
-    if is_alertmanager(&options.config_files) {
+    if is_standalone(&options.config_files) {
         options.cluster = options.cluster.or_by_default();
     }
     let web = Arc::new(Web::load(options.web_config_file.as_deref()).context("--web.config.file")?);
@@ -102,9 +103,11 @@ pub(super) async fn serve_on(
     let daemon = Daemon::start(&options, files, addresses, &external_url, &registry).await?;
 
     let api = Arc::new(api(&options, &daemon, &external_url, registry)?);
-    let (mut servers, stop_serving) = (JoinSet::new(), CancellationToken::new());
+    let mut servers = JoinSet::new();
+    let stop_serving = CancellationToken::new();
     for listener in listeners {
-        let (address, tls) = (listener.address(), web.is_tls());
+        let address = listener.address();
+        let tls = web.is_tls();
         tracing::info!(component = "web", address, tls, "Listening on");
         servers.spawn(serve(listener, Arc::clone(&api), Arc::clone(&web), stop_serving.clone()));
     }
@@ -112,7 +115,7 @@ pub(super) async fn serve_on(
     tracing::info!("Server is ready to receive alerts.");
     stop.cancelled().await;
 
-    // What was asked is answered first; then the daemon sends what it still can.
+    // Finish the requests in flight first, so that the daemon can still forward their alerts.
     systemd::stopping();
     daemon.handle().set_stopping();
     stop_serving.cancel();
@@ -136,8 +139,12 @@ fn api(
         intake: Intake::new(&daemon),
         daemon,
         limits: BodyLimits::new(options.max_body_size, options.read_timeout),
-        origins: Origins::new(options.cors_origin.clone(), own_names(external_url), options.page),
-        page: PageFiles::new(options.page, options.page_folder.clone()),
+        origins: Origins::new(
+            options.cors_origin.clone(),
+            own_names(external_url),
+            options.ui_mode,
+        ),
+        page: PageFiles::new(options.ui_mode, options.ui_folder.clone()),
         get_limit: GetLimit::new(options.get_concurrency),
         timeout: options.request_timeout,
         route_prefix: route_prefix(options)?,

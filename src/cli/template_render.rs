@@ -1,4 +1,4 @@
-//! `tocsin template render`: what a template prints, as `amtool template render` shows it.
+//! `tocsin template render`, compatible with amtool.
 
 mod data;
 
@@ -12,14 +12,12 @@ use jiff::tz::TimeZone;
 use crate::daemon::load_templates;
 use crate::template::{Environment, Time, Zone};
 
-/// Work with notification templates.
 #[derive(Debug, Subcommand)]
 pub(super) enum Template {
     /// Print what a template gives. The default templates are there to be called.
     Render(Render),
 }
 
-/// Print what a template gives. The default templates are there to be called.
 #[derive(Debug, Args)]
 pub(super) struct Render {
     /// Template files, as a pattern. May be repeated; what matches nothing is no error.
@@ -34,8 +32,8 @@ pub(super) struct Render {
     #[arg(long = "template.type", value_name = "TYPE", default_value = "text")]
     kind: Kind,
 
-    /// A JSON file with the notification to render it on, in the form of the webhook's body. Default: two alerts made
-    /// up for it.
+    /// A JSON file with the notification to render it on, in the form of the webhook's body.
+    /// Default: two alerts made up for it.
     #[arg(long = "template.data", value_name = "FILE")]
     data: Option<PathBuf>,
 }
@@ -73,7 +71,7 @@ impl Render {
     }
 }
 
-/// The machine's zone, under the name that Go gives it.
+/// The local time zone, under the name that Go gives it.
 fn local_zone() -> Zone {
     let name = std::env::var("TZ").ok().filter(|name| !name.is_empty());
     Zone::local(name.as_deref().unwrap_or("Local"), TimeZone::system)

@@ -1,40 +1,41 @@
-//! A start that stops before anything runs: what it says of a configuration, a start and a reload say too.
+//! `check-config`: a startup that stops before serving, so it reports the same errors as a startup
+//! or a reload.
 
 use std::sync::Arc;
 
 use prometheus::Registry;
 
 use super::mailbox::EngineHandle;
-use super::reload::NOBODY;
+use super::reload::NO_DELIVERY_WARNING;
 use super::wiring::Wiring;
-use super::{Options, SIDECAR, clock};
+use super::{Options, SIDECAR_ADDRESS, clock};
 use crate::config::Config;
 
-/// A configuration that a start would take.
+/// A configuration that tocsin would start with.
 #[derive(Debug)]
-pub struct Checked {
-    /// What the files say.
+pub struct CheckedConfig {
     pub config: Arc<Config>,
-    /// What a start would warn of.
+    /// The warnings that a startup would log.
     pub warnings: Vec<String>,
 }
 
-/// Reads the configuration files of `options` and builds all that a start builds of them. Nothing is sent, written or
-/// listened to.
+/// Loads the configuration files and builds everything that depends on them. Sends nothing, writes
+/// nothing and opens no socket.
 ///
 /// # Errors
 ///
-/// What a start would end with.
-pub fn check(options: &Options) -> anyhow::Result<Checked> {
+/// The error that a startup would fail with.
+pub fn check(options: &Options) -> anyhow::Result<CheckedConfig> {
     let (engine, _commands) = EngineHandle::new();
     let registry = Registry::new();
     // Without a name, one would be chosen and written to the data directory.
     let options = Options { fallback_name: Some(Arc::from("check")), ..options.clone() };
-    let mut wiring = Wiring::new(&options, &engine, vec![SIDECAR], "http://localhost", &registry)?;
+    let mut wiring =
+        Wiring::new(&options, &engine, vec![SIDECAR_ADDRESS], "http://localhost", &registry)?;
     wiring.coordinator.reload(clock::now())?;
     let mut warnings = wiring.delivery.borrow().warnings();
     if !wiring.coordinator.status().delivers {
-        warnings.push(format!("alerts reach nobody: {NOBODY}"));
+        warnings.push(format!("alerts reach nobody: {NO_DELIVERY_WARNING}"));
     }
-    Ok(Checked { config: Arc::clone(wiring.coordinator.current()), warnings })
+    Ok(CheckedConfig { config: Arc::clone(wiring.coordinator.current()), warnings })
 }

@@ -1,4 +1,4 @@
-//! The engine's clock: the time that every event is stamped with, and how a clock that is set is noticed.
+//! The wall clock. The daemon reads it here and passes the time to the modules that have no clock.
 
 use std::ops::Range;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -8,12 +8,9 @@ use tokio::time::Instant;
 use crate::engine::DeliveryEvent;
 use crate::model::Timestamp;
 
-/// The wall clock's time.
+/// The current time.
 #[must_use]
-#[expect(
-    clippy::disallowed_methods,
-    reason = "this is the clock that everybody else is handed times from"
-)]
+#[expect(clippy::disallowed_methods, reason = "the daemon owns the clock")]
 pub fn now() -> Timestamp {
     match SystemTime::now().duration_since(UNIX_EPOCH) {
         Ok(since) => Timestamp::UNIX_EPOCH + since,
@@ -21,31 +18,28 @@ pub fn now() -> Timestamp {
     }
 }
 
-/// The wall clock's time, as files carry it.
+/// The current time, for comparison with file timestamps.
 #[must_use]
-#[expect(
-    clippy::disallowed_methods,
-    reason = "this is the clock that everybody else is handed times from"
-)]
+#[expect(clippy::disallowed_methods, reason = "the daemon owns the clock")]
 pub fn system_now() -> SystemTime {
     SystemTime::now()
 }
 
-/// A step back larger than this, against the time that passed, means that the clock was set.
-const STEP: Duration = Duration::from_secs(1);
-/// The clock is read each second. If it is further ahead than this since the last time, we were not there: the process
-/// was stopped, the machine slept, or the clock was set.
-const GAP: Duration = Duration::from_secs(11);
-/// What is read so soon after a gap may have waited in a socket.
-const STALE: Duration = Duration::from_secs(1);
+/// If the wall clock falls behind the monotonic clock by more than this, it was set back.
+const MIN_STEP_BACK: Duration = Duration::from_secs(1);
+/// The clock is read every second. A longer jump is a gap: the process was stopped, the machine
+/// slept, or the clock was set forward.
+const MIN_GAP: Duration = Duration::from_secs(11);
+/// Requests read this soon after a gap may have waited in a socket during it.
+const STALE_WINDOW: Duration = Duration::from_secs(1);
 
-/// The wall clock as the engine is handed it: it never goes back by itself, and when it was set or we were not there,
-/// the engine learns that first.
+/// The wall clock as the engine sees it. It is monotonic except for steps (a gap, or a clock set
+/// back), and it reports each step before it returns the new time.
 #[derive(Debug)]
 pub(super) struct SteppedClock {
     wall: Timestamp,
     at: Instant,
-    /// Until when what is read may be from before a gap.
+    /// Until this instant, requests may date from before a gap.
     stale_until: Option<Instant>,
 }
 
@@ -54,32 +48,36 @@ impl SteppedClock {
         Self { wall: now(), at: Instant::now(), stale_until: None }
     }
 
-    /// The time at a start. A clock that is behind `known`, a time that was read before, has been set back.
+    /// Returns the time at startup. Reports a step if the clock is behind `known`, the last time
+    /// that the previous run saw.
     pub(super) fn start(
         &mut self,
         known: Timestamp,
         on_step: &mut dyn FnMut(Timestamp, DeliveryEvent),
     ) -> Timestamp {
         *self = Self::new();
-        if known > self.wall + STEP {
+        if known > self.wall + MIN_STEP_BACK {
             on_step(self.wall, DeliveryEvent::ClockSetBack(known.since(self.wall)));
         }
         self.wall
     }
 
-    /// The time; `on_step` learns before of a clock that was set back, and of a gap.
+    /// Returns the current time, after calling `on_step` if the clock has stepped.
     pub(super) fn now(&mut self, on_step: &mut dyn FnMut(Timestamp, DeliveryEvent)) -> Timestamp {
-        // The process may stand still between any two readings, which must not look like a clock that was set back.
-        let (before, wall, after) = (Instant::now(), now(), Instant::now());
+        // The process can be paused between two readings. Bracketing the wall clock keeps such a
+        // pause from looking like a step back.
+        let before = Instant::now();
+        let wall = now();
+        let after = Instant::now();
         self.read(wall, before..after, on_step)
     }
 
-    /// The time that was given last.
+    /// The time returned last.
     pub(super) fn last(&self) -> Timestamp {
         self.wall
     }
 
-    /// Whether what is read now may have waited in a socket while we were not there.
+    /// Returns true if a request read now may have waited in a socket during a gap.
     pub(super) fn is_stale(&self) -> bool {
         self.stale_until.is_some_and(|until| self.at < until)
     }
@@ -93,15 +91,15 @@ impl SteppedClock {
         let expected = self.wall + at.start.saturating_duration_since(self.at);
         let last = self.wall;
         self.at = at.end;
-        if wall > last + GAP {
+        if wall > last + MIN_GAP {
             self.wall = wall;
-            self.stale_until = Some(at.end + STALE);
+            self.stale_until = Some(at.end + STALE_WINDOW);
             on_step(wall, DeliveryEvent::Gap(wall.since(last)));
-        } else if expected > wall + STEP {
+        } else if expected > wall + MIN_STEP_BACK {
             self.wall = wall;
             on_step(wall, DeliveryEvent::ClockSetBack(expected.since(wall)));
         } else {
-            // A little back is a clock that is being slewed: it stands still meanwhile.
+            // A small step back is NTP slewing. Hold the time until the clock catches up.
             self.wall = last.max(wall);
         }
         self.wall
@@ -113,7 +111,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_engine_learns_of_gaps_and_of_a_clock_that_was_set_back() {
+    fn gaps_and_backward_steps_are_reported() {
         let began = Instant::now();
         let mut clock =
             SteppedClock { wall: Timestamp::from_unix(1000, 0), at: began, stale_until: None };
@@ -125,15 +123,15 @@ mod tests {
             });
             (time.unix_seconds(), clock.is_stale())
         };
-        // The wall clock and the seconds that passed: at 1030 after a process that was stopped, at 4613 after a clock
-        // that was set, or a machine that slept.
+        // Pairs of wall clock and elapsed seconds. 1030 follows a stopped process, 4613 a clock
+        // that was set forward or a machine that slept.
         let read =
             [(1010, 10), (1012, 13), (1030, 31), (1032, 33), (4613, 34), (4612, 34), (1015, 36)]
                 .map(|(wall, after)| read(wall, after));
         let times = [1010, 1012, 1030, 1032, 4613, 4613, 1015];
         assert_eq!(
             read,
-            [0, 1, 2, 3, 4, 5, 6].map(|place| (times[place], [2, 4, 5].contains(&place)))
+            [0, 1, 2, 3, 4, 5, 6].map(|index| (times[index], [2, 4, 5].contains(&index)))
         );
         let gap = |seconds| DeliveryEvent::Gap(Duration::from_secs(seconds));
         let back = DeliveryEvent::ClockSetBack(Duration::from_secs(3600));

@@ -1,8 +1,8 @@
-//! Local delivery as a member of a cluster: the engine's changes go to the peers, theirs to the engine, together with
-//! our place among them and whether the cluster has settled.
+//! Connects the engine to the cluster. Local silences and notification log entries go to the peers.
+//! The peers' updates, this peer's position and the settled flag go to the engine.
 //!
-//! When states were last exchanged with a peer is kept in the storage directory, in the file `cluster-contact`: a node
-//! that was away for longer than the retention gets a peer's state before it sends its own.
+//! The file `cluster-contact` in the data directory records the last state exchange. A peer that
+//! was down for longer than the retention pulls state before it pushes its own.
 
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
@@ -26,34 +26,33 @@ use crate::gossip::{
 use crate::model::{LogEntry, LogKey, NotifiedBy, Silence, Timestamp, statepb};
 use crate::net::{PeerTls, host_name};
 
-/// How long it may take to announce that we leave.
 const LEAVE_TIMEOUT: Duration = Duration::from_secs(10);
-/// How often the time of the last contact is written.
+/// How often `cluster-contact` is updated.
 const CONTACT_INTERVAL: Duration = Duration::from_mins(1);
-const CONTACT: &str = "cluster-contact";
+const CONTACT_FILE: &str = "cluster-contact";
 
-/// The way of the engine's changes to the cluster. It never waits.
+/// Broadcasts the engine's changes to the peers. Never blocks.
 #[derive(Debug, Clone)]
-pub(super) struct Announcer {
+pub(super) struct Broadcaster {
     silences: Channel,
     log: Channel,
-    /// What the others call us when they say who has notified.
+    /// The name under which peers show this instance as the sender of a notification.
     name: Arc<str>,
-    is_back: Arc<Notify>,
+    rejoin: Arc<Notify>,
 }
 
-impl Announcer {
-    /// We were not there for a while: states are exchanged as at a start.
-    pub(super) fn come_back(&self) {
-        self.is_back.notify_one();
+impl Broadcaster {
+    /// Requests a full state exchange after a clock gap, as at startup.
+    pub(super) fn rejoin(&self) {
+        self.rejoin.notify_one();
     }
 
-    /// Tells the peers of a version of a silence.
+    /// Sends a new version of a silence to the peers.
     pub(super) fn silence(&self, silence: &Silence, expires_at: Timestamp) {
         broadcast(&self.silences, statepb::encode_silence(silence, expires_at));
     }
 
-    /// Sends a new entry of the notification log to the peers.
+    /// Sends a new notification log entry to the peers.
     pub(super) fn log_entry(&self, key: &LogKey, mut entry: LogEntry) {
         if entry.by == NotifiedBy::Us {
             entry.peer = Some(Arc::clone(&self.name));
@@ -68,28 +67,28 @@ fn broadcast(channel: &Channel, bytes: Bytes) {
     }
 }
 
-/// Our part in a cluster. Without `--cluster.*` flags there is none.
+/// This instance as a cluster peer.
 #[derive(Debug, Clone)]
-pub(super) struct ClusterMember {
+pub(super) struct ClusterPeer {
     peer: Peer,
-    announcer: Announcer,
+    broadcaster: Broadcaster,
     contact: PathBuf,
 }
 
-impl ClusterMember {
-    /// Opens the sockets, alone as yet; `None` where no cluster is asked for. `comes_last`: nobody waits until we have
-    /// notified.
+impl ClusterPeer {
+    /// Opens the cluster sockets without joining yet. Returns `None` if clustering is disabled.
+    /// With `comes_last`, the other peers do not wait for this one to notify.
     pub(super) async fn start(
         options: &Options,
         comes_last: bool,
         registry: &Registry,
     ) -> anyhow::Result<Option<Self>> {
         if !options.cluster.is_enabled() {
-            registry.register(Box::new(no_cluster()?))?;
+            registry.register(Box::new(disabled_gauge()?))?;
             return Ok(None);
         }
         let tls = options.cluster.tls_config.as_deref().map(tls).transpose()?;
-        let contact = options.storage_path.join(CONTACT);
+        let contact = options.storage_path.join(CONTACT_FILE);
         let context = Context {
             clock: Arc::new(clock::now),
             seed: fastrand::u64(..),
@@ -118,34 +117,37 @@ impl ClusterMember {
         let address = view.members.iter().find(|(name, _)| *name == view.name);
         let address = address.map_or_else(|| peer.listening(), |(_, address)| *address);
         let name = format!("{} at {address}", host_name().unwrap_or(view.name)).into();
-        let announcer = Announcer {
+        let broadcaster = Broadcaster {
             name,
-            is_back: Arc::default(),
+            rejoin: Arc::default(),
             silences: peer.add_state(StateKey::Silences),
             log: peer.add_state(StateKey::Log),
         };
-        Ok(Some(Self { peer, announcer, contact }))
+        Ok(Some(Self { peer, broadcaster, contact }))
     }
 
-    /// Where the engine's changes go.
-    pub(super) fn announcer(&self) -> Announcer {
-        self.announcer.clone()
+    pub(super) fn broadcaster(&self) -> Broadcaster {
+        self.broadcaster.clone()
     }
 
-    /// Our place in the cluster, and whether it has settled, as the engine wants to know it.
-    pub(super) fn standing(&self) -> (watch::Receiver<engine::Cluster>, AbortOnDropHandle<()>) {
+    /// Watches this peer's position and whether the cluster has settled. The returned task keeps
+    /// the channel up to date.
+    pub(super) fn watch_position(
+        &self,
+    ) -> (watch::Receiver<engine::Cluster>, AbortOnDropHandle<()>) {
         let mut view = self.peer.watch();
-        let (publish, standing) = watch::channel(standing_of(&view.borrow()));
+        let (publish, position) = watch::channel(position_of(&view.borrow()));
         let task = tokio::spawn(async move {
             while view.changed().await.is_ok() {
-                let now = standing_of(&view.borrow_and_update());
+                let now = position_of(&view.borrow_and_update());
                 publish.send_if_modified(|current| std::mem::replace(current, now) != now);
             }
         });
-        (standing, AbortOnDropHandle::new(task))
+        (position, AbortOnDropHandle::new(task))
     }
 
-    /// Joins the peers with what the engine knows, and passes on from then on what they send.
+    /// Joins the cluster with the engine's state. The returned task forwards the peers' updates to
+    /// the engine.
     pub(super) async fn join(
         &self,
         engine: EngineHandle,
@@ -153,32 +155,32 @@ impl ClusterMember {
     ) -> anyhow::Result<AbortOnDropHandle<()>> {
         let state = engine.shared_state().await.context("the engine has ended")?;
         self.peer.restore(entries(&state)).await?;
-        let member = self.clone();
+        let this = self.clone();
         Ok(AbortOnDropHandle::new(tokio::spawn(async move {
             let settling = async {
-                // Both end early only when the node does.
-                drop(member.peer.join().await);
-                drop(member.peer.settle(settle_timeout).await);
+                // Both fail only during shutdown.
+                drop(this.peer.join().await);
+                drop(this.peer.settle(settle_timeout).await);
                 loop {
-                    member.announcer.is_back.notified().await;
-                    drop(member.peer.join().await);
+                    this.broadcaster.rejoin.notified().await;
+                    drop(this.peer.join().await);
                 }
             };
             tokio::join!(
                 settling,
-                pass_on(&member.announcer.silences, &engine, silence_event),
-                pass_on(&member.announcer.log, &engine, log_event),
-                keep_contact(&member.peer, &member.contact),
+                forward_updates(&this.broadcaster.silences, &engine, silence_event),
+                forward_updates(&this.broadcaster.log, &engine, log_event),
+                persist_contact(&this.peer, &this.contact),
             );
         })))
     }
 
-    /// Members, position and status.
+    /// The peers, this peer's position and the cluster status.
     pub(super) fn view(&self) -> ClusterView {
         self.peer.view()
     }
 
-    /// Tells the others that we leave.
+    /// Leaves the cluster gracefully.
     pub(super) async fn leave(&self) {
         if let Some(contact) = self.peer.snapshot().last_contact {
             write_contact(&self.contact, contact);
@@ -187,8 +189,8 @@ impl ClusterMember {
     }
 }
 
-/// What the page of metrics says without a cluster, as Alertmanager's does: 0.
-fn no_cluster() -> Result<IntGauge, prometheus::Error> {
+/// Like Alertmanager, export `alertmanager_cluster_enabled 0` when clustering is disabled.
+fn disabled_gauge() -> Result<IntGauge, prometheus::Error> {
     IntGauge::new(
         "alertmanager_cluster_enabled",
         "Indicates whether the clustering is enabled or not.",
@@ -200,14 +202,14 @@ fn tls(path: &Path) -> anyhow::Result<PeerTls> {
     PeerTls::new(&config).context("--cluster.tls-config")
 }
 
-fn standing_of(view: &ClusterView) -> engine::Cluster {
+fn position_of(view: &ClusterView) -> engine::Cluster {
     engine::Cluster {
         position: u32::try_from(view.position).unwrap_or(u32::MAX),
         settled: view.status == Status::Ready,
     }
 }
 
-/// What the engine knows, as the cluster shares it.
+/// Converts the engine's state to gossip entries.
 fn entries(state: &SharedState) -> Vec<Entry> {
     let silences = state.encoded_silences().map(|bytes| (StateKey::Silences, bytes));
     let log = state.encoded_log().map(|bytes| (StateKey::Log, bytes));
@@ -219,7 +221,7 @@ fn entries(state: &SharedState) -> Vec<Entry> {
     })
 }
 
-async fn pass_on(
+async fn forward_updates(
     channel: &Channel,
     engine: &EngineHandle,
     event: fn(&Bytes) -> Result<DeliveryEvent, statepb::StateError>,
@@ -227,9 +229,9 @@ async fn pass_on(
     loop {
         for entry in channel.changes().await {
             let bytes = entry.bytes.clone();
-            // Compiling the expressions of a silence may take a while.
+            // Compiling a silence's regexes can be slow.
             match tokio::task::spawn_blocking(move || event(&bytes)).await {
-                Ok(Ok(event)) => engine.happened(Event::Delivery(event)).await,
+                Ok(Ok(event)) => engine.send_event(Event::Delivery(event)).await,
                 Err(_stopping) => return,
                 Ok(Err(err)) => {
                     tracing::warn!(component = "cluster", key = %entry.key, %err, "an entry of a peer means nothing here");
@@ -250,7 +252,7 @@ fn log_event(bytes: &Bytes) -> Result<DeliveryEvent, statepb::StateError> {
     Ok(DeliveryEvent::PeerEntry { key, entry })
 }
 
-async fn keep_contact(peer: &Peer, path: &Path) {
+async fn persist_contact(peer: &Peer, path: &Path) {
     let mut written = None;
     loop {
         tokio::time::sleep(CONTACT_INTERVAL).await;
@@ -264,7 +266,8 @@ async fn keep_contact(peer: &Peer, path: &Path) {
     }
 }
 
-/// The time in seconds since 1970, as a line of text. Without a readable one the node counts as never away.
+/// Reads a Unix timestamp from a text file. If there is none, the peer is assumed not to have been
+/// down.
 fn read_contact(path: &Path) -> Option<Timestamp> {
     let text = std::fs::read_to_string(path).ok()?;
     Some(Timestamp::from_unix(text.trim().parse().ok()?, 0))
@@ -288,9 +291,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_last_contact_outlives_the_process() {
+    fn the_last_contact_survives_a_restart() {
         let directory = tempfile::tempdir().unwrap();
-        let path = directory.path().join(CONTACT);
+        let path = directory.path().join(CONTACT_FILE);
         assert_eq!(read_contact(&path), None);
         write_contact(&path, Timestamp::from_unix(1_795_251_708, 205_581_626));
         assert_eq!(read_contact(&path), Some(Timestamp::from_unix(1_795_251_708, 0)));

@@ -1,35 +1,36 @@
-//! The way of each alert at debug level, in Alertmanager's words and fields, which people search their logs for.
+//! Debug log lines that trace each alert. They use Alertmanager's messages and fields, so that
+//! existing log searches keep working.
 
 use std::sync::Arc;
 
 use crate::engine::{Detail, NotifyAnswer, Report};
 use crate::model::{Accepted, Alert, Receipt, Suppression, Timestamp};
 
-/// What the log wants to know of the engine.
+/// The report level that the debug log needs from the engine.
 pub(super) fn detail() -> Detail {
     if tracing::enabled!(tracing::Level::DEBUG) { Detail::Everything } else { Detail::Nothing }
 }
 
-/// Alerts were accepted, repeats too.
+/// Logs accepted alerts, including resends.
 pub(super) fn received(accepted: &[Accepted], now: Timestamp) {
     if tracing::enabled!(tracing::Level::DEBUG) {
         for state in accepted {
             tracing::debug!(
                 component = "dispatcher",
-                alert = shown(&state.alert, now),
+                alert = format_alert(&state.alert, now),
                 "Received alert"
             );
         }
     }
 }
 
-/// The engine has decided something. `receipt` is that of the request that has just ended.
+/// Logs a decision of the engine. `receipt` belongs to the request that has just finished.
 pub(super) fn decided(at: Timestamp, report: &Report, receipt: Option<&Receipt>) {
     match report {
         Report::Flushing { group, alerts } => tracing::debug!(
             component = "dispatcher",
             aggrGroup = %group,
-            alerts = list(alerts, at),
+            alerts = format_alerts(alerts, at),
             "flushing"
         ),
         Report::Muted { group, reason: Suppression::ActiveTime, alerts } => tracing::debug!(
@@ -47,11 +48,11 @@ pub(super) fn decided(at: Timestamp, report: &Report, receipt: Option<&Receipt>)
         Report::Muted { group, reason, alerts } => tracing::debug!(
             component = "dispatcher",
             aggrGroup = %group.key,
-            alerts = list(alerts.iter().map(|muted| &muted.alert), at),
+            alerts = format_alerts(alerts.iter().map(|muted| &muted.alert), at),
             reason = reason_text(*reason),
             "Notifications will not be sent for muted alerts"
         ),
-        // Later attempts are logged at the level info, as Alertmanager does it.
+        // Like Alertmanager, log a success after retries at info level instead (see `notices`).
         Report::Notify { request, answer: NotifyAnswer::Accepted } if request.attempts == 1 => {
             tracing::debug!(
                 component = "dispatcher",
@@ -60,7 +61,7 @@ pub(super) fn decided(at: Timestamp, report: &Report, receipt: Option<&Receipt>)
                 aggrGroup = %request.group.key,
                 attempts = request.attempts,
                 duration = ?receipt.map(|receipt| receipt.duration).unwrap_or_default(),
-                alerts = list(&request.alerts, request.flushed_at),
+                alerts = format_alerts(&request.alerts, request.flushed_at),
                 "Notify success"
             )
         }
@@ -69,14 +70,14 @@ pub(super) fn decided(at: Timestamp, report: &Report, receipt: Option<&Receipt>)
             receiver = %request.integration.receiver,
             integration = format!("{}[{}]", request.integration.kind, request.integration.index),
             aggrGroup = %request.group.key,
-            alerts = list(&request.alerts, request.flushed_at),
+            alerts = format_alerts(&request.alerts, request.flushed_at),
             "Would have notified, but this is a shadow"
         ),
         _ => {}
     }
 }
 
-/// The value of the field `reason`, and of the label of `alertmanager_notifications_suppressed_total`.
+/// The `reason` field. It matches the label of `alertmanager_notifications_suppressed_total`.
 fn reason_text(reason: Suppression) -> &'static str {
     match reason {
         Suppression::Silence => "silence",
@@ -84,14 +85,14 @@ fn reason_text(reason: Suppression) -> &'static str {
     }
 }
 
-/// As Go prints a list of alerts.
-fn list<'a>(alerts: impl IntoIterator<Item = &'a Arc<Alert>>, at: Timestamp) -> String {
-    let shown: Vec<String> = alerts.into_iter().map(|alert| shown(alert, at)).collect();
-    format!("[{}]", shown.join(" "))
+/// Formats alerts the way Go prints a slice.
+fn format_alerts<'a>(alerts: impl IntoIterator<Item = &'a Arc<Alert>>, at: Timestamp) -> String {
+    let alerts: Vec<String> = alerts.into_iter().map(|alert| format_alert(alert, at)).collect();
+    format!("[{}]", alerts.join(" "))
 }
 
-/// `NodeDown[3fff2c2][active]`
-fn shown(alert: &Alert, at: Timestamp) -> String {
+/// Formats an alert as `NodeDown[3fff2c2][active]`.
+fn format_alert(alert: &Alert, at: Timestamp) -> String {
     let state = if alert.is_resolved_at(at) { "resolved" } else { "active" };
     format!("{}[{:.7}][{state}]", alert.name(), alert.fingerprint().to_string())
 }

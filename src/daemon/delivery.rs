@@ -1,12 +1,12 @@
-//! How an `alertmanager.yml` reaches local delivery: plan, templates and integrations are made ready first, and then
-//! take effect together.
+//! Applies an `alertmanager.yml` to local delivery. The plan, templates and integrations are built
+//! first and then take effect together.
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use tokio::sync::watch;
 
-use super::options::LocalDelivery;
+use super::options::DeliveryMode;
 use super::template_files::load_templates;
 use super::{Options, clock, fallback_name};
 use crate::config::{AlertmanagerFile, Config, Coordinator, Refusal};
@@ -15,23 +15,24 @@ use crate::history::Rules;
 use crate::notify::{Context, Integration, build_receiver_integrations};
 use crate::template::Zone;
 
-/// What a configuration says to the engine's task.
+/// Everything that the engine task needs from one configuration.
 #[derive(Debug, Default)]
 pub(super) struct PreparedDelivery {
-    /// The plan; `None` without an `alertmanager.yml`.
+    /// `None` without an `alertmanager.yml`.
     pub(super) plan: Option<Arc<Plan>>,
-    /// The integrations of the receivers that routes lead to.
+    /// The integrations of receivers that a route uses.
     pub(super) integrations: Vec<Arc<Integration>>,
-    /// Those of the other receivers: an old route may have led to them.
+    /// The integrations of the other receivers. They may still have to send resolves for a route
+    /// that was removed.
     pub(super) unrouted: Vec<Arc<Integration>>,
     pub(super) file: Option<Arc<AlertmanagerFile>>,
-    /// Templates and what they see of the outside.
+    /// Templates and the environment that they are rendered in.
     pub(super) context: Option<Arc<Context>>,
-    /// Where the rules stand in the files.
+    /// The file and line of each route and inhibition rule.
     pub(super) rules: Rules,
 }
 
-/// Local delivery takes the `alertmanager.yml`. Everything that can fail has been built before anything changes.
+/// Rebuilds local delivery at each reload. Everything that can fail happens before the commit.
 pub(super) fn subscribe(
     coordinator: &mut Coordinator,
     options: Options,
@@ -44,7 +45,7 @@ pub(super) fn subscribe(
             None => PreparedDelivery { rules: Rules::of(config, None), ..PreparedDelivery::default() },
             Some(file) => {
                 // Without Alertmanagers there is nothing to fall back from.
-                let definition = if options.local == LocalDelivery::Fallback && config.forwards() {
+                let definition = if options.local == DeliveryMode::Fallback && config.forwards() {
                     let name = name.get_or_init(|| fallback_name::resolve(&options));
                     let entries = config.prometheus.iter().flat_map(|file| &file.alerting.alertmanagers);
                     PlanDefinition {
@@ -58,7 +59,8 @@ pub(super) fn subscribe(
                 PreparedDelivery { rules: Rules::of(config, prepared.plan.clone()), ..prepared }
             }
         };
-        let (prepared, publish) = (Arc::new(prepared), publish.clone());
+        let prepared = Arc::new(prepared);
+let publish = publish.clone();
         let forwards = config.forwards();
         let is_fallback = prepared.plan.as_ref().is_some_and(|plan| plan.options().fallback_after.is_some());
         let is_trigger_ignored = !is_fallback && !options.fallback_on.is_empty();
@@ -71,7 +73,7 @@ pub(super) fn subscribe(
                 );
             }
             if let Some(plan) = &prepared.plan {
-                say_who_notifies(plan.options(), forwards);
+                log_delivery_mode(plan.options(), forwards);
             }
             prepared.file.iter().for_each(|file| log_unused(file));
             for warning in prepared.warnings() {
@@ -97,7 +99,8 @@ fn prepare(
         clock: clock::now,
         may_execute,
     });
-    let (mut integrations, mut unrouted) = (Vec::new(), Vec::new());
+    let mut integrations = Vec::new();
+    let mut unrouted = Vec::new();
     for receiver in &file.receivers {
         let built = build_receiver_integrations(receiver, &context);
         if file.is_routed(&receiver.name) {
@@ -105,7 +108,8 @@ fn prepare(
         } else if let Ok(built) = built {
             unrouted.extend(built);
         } else {
-            // Who is still to be notified by it that an alert is resolved cannot be: as if it were not in the file.
+            // A receiver that cannot be built cannot send pending resolves either, so treat it as
+            // removed.
             definition.receivers.retain(|known| *known.name != *receiver.name);
         }
     }
@@ -119,11 +123,11 @@ fn prepare(
     })
 }
 
-/// An Alertmanager that fails is tried this often.
-const SHORTEST_FALLBACK: Duration = Duration::from_secs(5);
+/// The longest backoff between retries to a failing Alertmanager.
+const MIN_FALLBACK_AFTER: Duration = Duration::from_secs(5);
 
-/// People may be notified twice, or not at all: the operator should know.
-fn say_who_notifies(options: &engine::Options, forwards: bool) {
+/// Logs the delivery mode. Modes that send duplicates, or nothing at all, get a warning.
+fn log_delivery_mode(options: &engine::Options, forwards: bool) {
     match options.fallback_after {
         _ if options.shadow => tracing::warn!(
             component = "delivery",
@@ -135,11 +139,11 @@ fn say_who_notifies(options: &engine::Options, forwards: bool) {
             "Alerts are forwarded and notified from here as well (--delivery.local=always): whoever both the \
              Alertmanagers and this alertmanager.yml notify gets every message twice"
         ),
-        Some(after) if after < SHORTEST_FALLBACK => tracing::warn!(
+        Some(after) if after < MIN_FALLBACK_AFTER => tracing::warn!(
             component = "delivery",
             ?after,
             "--delivery.fallback-after is shorter than the back-off between requests to an Alertmanager, so a \
-             restart of one may cause duplicate notifications. Use {SHORTEST_FALLBACK:?} or more"
+             restart of one may cause duplicate notifications. Use {MIN_FALLBACK_AFTER:?} or more"
         ),
         Some(after) => tracing::info!(
             component = "delivery",
@@ -150,7 +154,7 @@ fn say_who_notifies(options: &engine::Options, forwards: bool) {
     }
 }
 
-/// Those whom no route leads to notify nobody, unless they still owe a resolve.
+/// Logs the receivers that no route uses.
 fn log_unused(file: &AlertmanagerFile) {
     for receiver in file.receivers.iter().filter(|receiver| !file.is_routed(&receiver.name)) {
         tracing::info!(
@@ -162,19 +166,19 @@ fn log_unused(file: &AlertmanagerFile) {
 }
 
 impl PreparedDelivery {
-    /// Whether others notify, and we only if they do not, or never: in a cluster nobody waits for us.
+    /// Returns true for a fallback or a shadow. Cluster peers must not wait for either.
     pub(super) fn comes_last(&self) -> bool {
         let options = self.plan.as_ref().map(|plan| plan.options());
         options.is_some_and(|options| options.shadow || options.fallback_after.is_some())
     }
 
-    /// Whether it is decided who is to be notified, and nobody is.
+    /// Returns true if notifications are only recorded, not sent.
     pub(super) fn is_shadow(&self) -> bool {
         self.plan.as_ref().is_some_and(|plan| plan.options().shadow)
     }
 
-    /// What does not prevent a start and is yet worth a warning, each with its place: what may mean something else than
-    /// was meant, receivers that cannot work, texts that are no templates.
+    /// Problems that do not prevent startup, each with its file position: suspicious settings,
+    /// integrations that cannot work, and invalid templates.
     pub(super) fn warnings(&self) -> Vec<String> {
         let (Some(file), Some(context)) = (&self.file, &self.context) else { return Vec::new() };
         let mut warnings: Vec<String> = file.notices.iter().map(ToString::to_string).collect();
@@ -187,13 +191,14 @@ impl PreparedDelivery {
             }
         }
         for integration in &self.integrations {
-            let place = format!("{}: receiver {}", integration.position(), integration.id());
+            let location = format!("{}: receiver {}", integration.position(), integration.id());
             if let Some(reason) = integration.broken() {
-                warnings.push(format!("{place}: every notification will fail: {reason}"));
+                warnings.push(format!("{location}: every notification will fail: {reason}"));
             }
             let broken = integration.broken_templates().into_iter();
-            warnings
-                .extend(broken.map(|fault| format!("{place}: {}: {}", fault.field, fault.error)));
+            warnings.extend(
+                broken.map(|invalid| format!("{location}: {}: {}", invalid.field, invalid.error)),
+            );
         }
         warnings
     }

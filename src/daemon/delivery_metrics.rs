@@ -1,4 +1,5 @@
-//! Alertmanager's instruments of local delivery, under its names.
+//! Metrics of local delivery. They keep Alertmanager's names, so that its dashboards and rules
+//! work.
 
 use std::collections::BTreeMap;
 
@@ -6,15 +7,15 @@ use prometheus::{
     Histogram, HistogramOpts, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Registry,
 };
 
-use super::figures::DeliveryFigures;
-use super::metrics::raise;
+use super::figures::{DeliveryStats, EngineStats};
+use super::metrics::set_counter;
 use super::state_files::Written;
 use crate::engine::{AlertState, IntegrationCounts, Stopwatch};
 use crate::metrics::{Instruments, SummaryVec, register};
 use crate::model::{FailureReason, IntegrationId, Suppression};
 use crate::notify::{KINDS, SeriesLabels};
 
-/// What was counted of everything that has the label `integration`.
+/// The counters with an `integration` label.
 #[derive(Debug)]
 struct IntegrationMetrics {
     labels: SeriesLabels,
@@ -25,7 +26,7 @@ struct IntegrationMetrics {
     withheld: IntCounterVec,
 }
 
-/// The instruments of one of the two states that are kept in files.
+/// The metrics that silences and the notification log each have.
 #[derive(Debug)]
 struct StateMetrics {
     snapshot_size: IntGauge,
@@ -39,7 +40,6 @@ struct StateMetrics {
     propagated: IntCounter,
 }
 
-/// What is counted of silences only.
 #[derive(Debug)]
 struct SilenceMetrics {
     state: StateMetrics,
@@ -49,7 +49,7 @@ struct SilenceMetrics {
     compile_errors: IntCounterVec,
 }
 
-/// The instruments that are brought up to date when the metrics page is asked for.
+/// Updated on each scrape.
 #[derive(Debug)]
 pub(super) struct DeliveryMetrics {
     alerts: IntGaugeVec,
@@ -69,7 +69,7 @@ pub(super) struct DeliveryMetrics {
     processing: SummaryVec,
 }
 
-/// The labels of suppressions by the pipeline.
+/// The `reason` label of each kind of suppression.
 const SUPPRESSIONS: [(Suppression, &str); 4] = [
     (Suppression::Silence, "silence"),
     (Suppression::Inhibition, "inhibition"),
@@ -77,9 +77,9 @@ const SUPPRESSIONS: [(Suppression, &str); 4] = [
     (Suppression::ActiveTime, "active_time_interval"),
 ];
 
-/// What can happen in Alertmanager and cannot here.
-const NEVER: [(&str, &str); 4] = [
-    // Alertmanager's dispatcher makes groups concurrently; ours does not, and never gives up.
+/// Counters that Alertmanager exports and tocsin never increments.
+const ALWAYS_ZERO: [(&str, &str); 4] = [
+    // Alertmanager creates groups concurrently and can lose a race. The engine cannot.
     (
         "alertmanager_dispatcher_aggregation_group_creation_retries_total",
         "Retries of creating an aggregation group: none here.",
@@ -96,13 +96,13 @@ const NEVER: [(&str, &str); 4] = [
 ];
 
 impl DeliveryMetrics {
-    /// Registers the instruments; fails when one of the names is taken.
+    /// Fails if a metric name is already registered.
     pub(super) fn new(
         registry: &Registry,
         labels: SeriesLabels,
     ) -> Result<Self, prometheus::Error> {
         let instruments = Instruments(registry);
-        for (name, help) in NEVER {
+        for (name, help) in ALWAYS_ZERO {
             instruments.counter(name, help)?;
         }
         let processing = SummaryVec::new(
@@ -154,62 +154,61 @@ impl DeliveryMetrics {
         })
     }
 
-    /// Measures what the engine asks the notification log.
+    /// Times the engine's notification log queries.
     pub(super) fn nflog_queries(&self) -> Stopwatch {
         self.nflog.stopwatch()
     }
 
-    /// Measures what the engine asks the silences.
+    /// Times the engine's silence queries.
     pub(super) fn silence_queries(&self) -> Stopwatch {
         self.silences.state.stopwatch()
     }
 
-    /// Brings the instruments up to date.
-    pub(super) fn set(&self, figures: &DeliveryFigures) {
+    pub(super) fn set(&self, engine: &EngineStats) {
+        let EngineStats { delivery: stats, counters, .. } = engine;
         self.alerts.reset();
-        if figures.running {
+        if stats.running {
             for state in [AlertState::Active, AlertState::Suppressed, AlertState::Unprocessed] {
-                let count = figures.alerts.get(&state).copied().unwrap_or_default();
-                self.alerts.with_label_values(&[state.as_str()]).set(whole(count));
+                let count = stats.alerts.get(&state).copied().unwrap_or_default();
+                self.alerts.with_label_values(&[state.as_str()]).set(gauge_value(count));
             }
         }
-        self.alertname_limit.set(whole(figures.per_alertname.0));
-        raise(&self.limited, figures.per_alertname.1);
-        let (inhibitor, dispatcher) =
-            (figures.pipeline.inhibitor_writes, figures.pipeline.dispatcher_writes);
+        self.alertname_limit.set(gauge_value(engine.per_alertname_limit));
+        set_counter(&self.limited, counters.limited);
+        let inhibitor = stats.pipeline.inhibitor_writes;
+        let dispatcher = stats.pipeline.dispatcher_writes;
         for (subscriber, count) in [("inhibitor", inhibitor), ("dispatcher", dispatcher)] {
-            raise(&self.subscriber_writes.with_label_values(&[subscriber]), count);
+            set_counter(&self.subscriber_writes.with_label_values(&[subscriber]), count);
         }
-        let (count, took) = figures.processed;
-        self.processing.advance_to(&[], count, took.as_secs_f64());
-        self.groups.set(whole(figures.groups));
-        self.stranded.set(whole(figures.stranded));
-        raise(&self.group_limit_reached, figures.pipeline.group_limit_reached);
-        self.receivers.set(whole(figures.receivers.0));
-        self.integrations.set(whole(figures.receivers.1));
-        self.inhibition_rules.set(whole(figures.inhibit_rules));
+        let seconds = counters.processing_time.as_secs_f64();
+        self.processing.advance_to(&[], counters.processed, seconds);
+        self.groups.set(gauge_value(stats.groups));
+        self.stranded.set(gauge_value(stats.stranded));
+        set_counter(&self.group_limit_reached, stats.pipeline.group_limit_reached);
+        self.receivers.set(gauge_value(stats.receivers));
+        self.integrations.set(gauge_value(stats.integrations));
+        self.inhibition_rules.set(gauge_value(stats.inhibit_rules));
         for (suppression, reason) in SUPPRESSIONS {
-            let count = figures.pipeline.suppressed.get(&suppression).copied().unwrap_or_default();
-            raise(&self.suppressed.with_label_values(&[reason]), count);
+            let count = stats.pipeline.suppressed.get(&suppression).copied().unwrap_or_default();
+            set_counter(&self.suppressed.with_label_values(&[reason]), count);
         }
-        if figures.running {
-            self.by_integration.set(&figures.pipeline.integrations);
+        if stats.running {
+            self.by_integration.set(&stats.pipeline.integrations);
         }
-        let (queries, not_found) = figures.log_queries;
-        self.nflog.set(queries, not_found, figures.pipeline.entries_propagated);
-        self.silences.set(figures);
+        self.nflog.set(stats.log_queries, stats.log_misses, stats.pipeline.entries_propagated);
+        self.silences.set(stats);
     }
 
-    /// Counts that one of the files was written, or that it could not be.
-    pub(super) fn maintained(&self, file: &str, written: Option<Written>) {
+    /// Records a write of `silences` or `nflog`. `written` is `None` if it failed.
+    pub(super) fn record_write(&self, file: &str, written: Option<Written>) {
         let state = if file == "nflog" { &self.nflog } else { &self.silences.state };
         state.maintenance.inc();
-        // The engine removes what has expired by itself, in the same interval; it takes no time to speak of.
+        // The engine drops expired entries itself at the same interval, in negligible time.
         state.gc_duration.observe(&[], 0.0);
         match written {
             Some(written) => {
-                state.snapshot_size.set(whole(written.size));
-                state.snapshot_duration.observe(&[], written.took.as_secs_f64());
+                state.snapshot_size.set(gauge_value(written.size));
+                state.snapshot_duration.observe(&[], written.duration.as_secs_f64());
             }
             None => state.maintenance_errors.inc(),
         }
@@ -249,22 +248,24 @@ impl SilenceMetrics {
         })
     }
 
-    fn set(&self, figures: &DeliveryFigures) {
-        let (queries, scanned) = figures.silence_queries;
-        self.state.set(queries, 0, figures.pipeline.silences_propagated);
-        raise(&self.scanned, scanned);
-        let silences = figures.silences;
+    fn set(&self, stats: &DeliveryStats) {
+        self.state.set(stats.silence_queries, 0, stats.pipeline.silences_propagated);
+        set_counter(&self.scanned, stats.silences_scanned);
+        let silences = stats.silences;
         let by_state = [
             ("active", silences.active),
             ("pending", silences.pending),
             ("expired", silences.expired),
         ];
         for (state, count) in by_state {
-            self.by_state.with_label_values(&[state]).set(whole(count));
+            self.by_state.with_label_values(&[state]).set(gauge_value(count));
         }
         let all = silences.active + silences.pending + silences.expired;
-        self.sizes.iter().for_each(|gauge| gauge.set(whole(all)));
-        raise(&self.compile_errors.with_label_values(&["index"]), figures.silence_compile_errors);
+        self.sizes.iter().for_each(|gauge| gauge.set(gauge_value(all)));
+        set_counter(
+            &self.compile_errors.with_label_values(&["index"]),
+            stats.silence_compile_errors,
+        );
         self.compile_errors.with_label_values(&["load_snapshot"]);
     }
 }
@@ -320,16 +321,16 @@ impl IntegrationMetrics {
             }
         }
         for (mut labels, sum) in sums {
-            raise(&self.notifications.with_label_values(&labels), sum.notifications);
-            raise(&self.requests.with_label_values(&labels), sum.requests);
-            raise(&self.requests_failed.with_label_values(&labels), sum.requests_failed);
+            set_counter(&self.notifications.with_label_values(&labels), sum.notifications);
+            set_counter(&self.requests.with_label_values(&labels), sum.requests);
+            set_counter(&self.requests_failed.with_label_values(&labels), sum.requests_failed);
             if sum.withheld > 0 {
-                raise(&self.withheld.with_label_values(&labels), sum.withheld);
+                set_counter(&self.withheld.with_label_values(&labels), sum.withheld);
             }
             for reason in FailureReason::ALL {
                 labels.push(reason.as_str());
                 let count = sum.failed.get(&reason).copied().unwrap_or_default();
-                raise(&self.failed.with_label_values(&labels), count);
+                set_counter(&self.failed.with_label_values(&labels), count);
                 labels.pop();
             }
         }
@@ -391,12 +392,12 @@ impl StateMetrics {
     }
 
     fn set(&self, queries: u64, errors: u64, propagated: u64) {
-        raise(&self.queries, queries);
-        raise(&self.query_errors, errors);
-        raise(&self.propagated, propagated);
+        set_counter(&self.queries, queries);
+        set_counter(&self.query_errors, errors);
+        set_counter(&self.propagated, propagated);
     }
 }
 
-fn whole(count: usize) -> i64 {
+fn gauge_value(count: usize) -> i64 {
     i64::try_from(count).unwrap_or(i64::MAX)
 }

@@ -1,5 +1,5 @@
-//! The engine's task: the one owner of the engine, which stamps every event with the time, keeps its record in
-//! the journal and passes on what follows. It never waits for a disk or a network.
+//! The task that owns the engine. It timestamps each event, appends the resulting record to the
+//! journal and carries out the engine's actions. It never waits for disk or network.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -10,14 +10,13 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::Instant;
 
 use super::clock::{self, SteppedClock};
-use super::cluster::Announcer;
+use super::cluster::Broadcaster;
 use super::debug_log;
 use super::delivery::PreparedDelivery;
-use super::figures::{DeliveryFigures, EngineFigures};
+use super::figures::TaskCounters;
 use super::intake_rules::IntakeRules;
-use super::mailbox::{Command, Commands, PushResult, SilenceResult};
+use super::mailbox::{Command, Mailbox, PushResult, ReadState, SilenceResult};
 use super::notices;
-use super::queues::{ForwardingView, Unheard};
 use super::state_files::SharedState;
 use super::upstream::{self, Upstream};
 use crate::engine::{
@@ -31,125 +30,112 @@ use crate::journal::{Durability, Journal, WriteSnapshot};
 use crate::model::{Alert, DeliveryId, Receipt, Silence, SilenceState, Timestamp};
 use crate::notify::{Ended, Runner};
 
-/// How long the engine sleeps at most, in case the wall clock is set.
-const LONGEST_SLEEP: Duration = Duration::from_secs(1);
+/// The task wakes at least this often, to notice clock steps.
+const MAX_SLEEP: Duration = Duration::from_secs(1);
 
-/// How long the peers have after a gap to say what they have notified and silenced meanwhile.
-const CATCHING_UP: Duration = Duration::from_secs(5);
+/// After a clock gap, how long to wait for the peers' notification log entries and silences.
+const PEER_CATCH_UP_TIME: Duration = Duration::from_secs(5);
 
-const FINISHED_AT_ONCE: usize = 64;
+/// The most finished notification attempts that are handled in one turn of the loop.
+const MAX_FINISHED_PER_TURN: usize = 64;
 
-/// What the task is made of.
-pub(super) struct Parts {
-    /// The engine as recovery left it.
+pub(super) struct Dependencies {
+    /// The engine as recovered from the journal.
     pub(super) engine: Engine,
-    /// Where its records go.
     pub(super) journal: Journal,
-    /// What becomes of the labels of our own alerts.
+    /// Relabels the alerts that tocsin raises itself.
     pub(super) rules: watch::Receiver<Arc<IntakeRules>>,
-    /// What is accepted is forwarded by it.
+    /// Forwards accepted alerts to the Alertmanagers.
     pub(super) manager: Manager,
     /// Hands silence edits over to the Alertmanagers.
     pub(super) upstream: Arc<Upstream>,
-    /// Makes the attempts to notify.
+    /// Sends notifications.
     pub(super) runner: Runner,
-    /// Plan and integrations of the newest configuration.
+    /// The plan and integrations of the latest configuration.
     pub(super) prepared: watch::Receiver<Arc<PreparedDelivery>>,
-    /// What Alertmanager's files in the storage directory say.
+    /// The contents of `silences` and `nflog`, which are merged in at startup.
     pub(super) files: SharedState,
-    /// Where changes go that peers should know; `None` alone.
-    pub(super) announcer: Option<Announcer>,
-    /// Our place in the cluster; where there is none, it never changes.
+    /// `None` without a cluster.
+    pub(super) broadcaster: Option<Broadcaster>,
+    /// This peer's position and the settled flag. Constant without a cluster.
     pub(super) cluster: watch::Receiver<Cluster>,
     /// `--log.silences`
     pub(super) log_silences: bool,
-    /// Where it is recorded what was decided.
     pub(super) history: Option<History>,
     /// Alertmanager's event recorder, if its feature is enabled.
     pub(super) events: Option<Recorder>,
 }
 
-/// Starts the task: what was in flight when the last run ended is decided anew, by the newest configuration.
-pub(super) fn start(parts: Parts, commands: Commands) {
+/// Spawns the task. Notifications that were in flight when the last run ended are decided again
+/// under the current configuration.
+pub(super) fn start(deps: Dependencies, commands: Mailbox) {
     let clock = SteppedClock::new();
     let mut task = EngineTask {
-        parts,
+        deps,
         clock,
         caught_up_at: None,
         last_ran: Instant::now(),
-        refused: 0,
-        limited: 0,
-        processed: (0, Duration::ZERO),
+        counters: TaskCounters::default(),
         drained: None,
         silent: commands.silent,
         notifying: commands.notifying,
         is_fallback: false,
         receipts: Vec::new(),
         push: None,
-        decided_by: Rules::default(),
-        configurations: 0,
+        rule_positions: Rules::default(),
         changes: commands.changes,
     };
-    let is_recorded = task.parts.history.is_some() || task.parts.events.is_some();
+    let is_recorded = task.deps.history.is_some() || task.deps.events.is_some();
     let recorded = if is_recorded { Detail::Changes } else { Detail::Nothing };
-    task.parts.engine.report(recorded.max(debug_log::detail()));
-    if task.parts.events.is_some() {
-        task.parts.engine.report_events();
+    task.deps.engine.report(recorded.max(debug_log::detail()));
+    if task.deps.events.is_some() {
+        task.deps.engine.report_events();
     }
     tokio::spawn(task.run(commands.commands));
 }
 
 struct EngineTask {
-    parts: Parts,
+    deps: Dependencies,
     clock: SteppedClock,
-    /// After a gap: until when the cluster has not settled, as after a start.
+    /// After a clock gap, the cluster counts as unsettled until this instant.
     caught_up_at: Option<Instant>,
     /// When the task last read the clock.
     last_ran: Instant,
-    /// Alerts that did not fit into the store.
-    refused: u64,
-    /// Alerts dropped by `--alerts.per-alertname-limit`.
-    limited: u64,
-    /// How many alerts the engine has taken, and how long that took.
-    processed: (u64, Duration),
-    /// Before a stop: who waits until no notification is on its way.
+    counters: TaskCounters,
+    /// During shutdown, signalled once no notification is in flight.
     drained: Option<oneshot::Sender<()>>,
-    /// The rule engines that have fallen silent, for readers.
     silent: watch::Sender<Vec<SilentRuleEngine>>,
-    /// Whether people are notified from here, for readers.
     notifying: watch::Sender<Notifying>,
-    /// Whether the log says that the fallback has started.
+    /// Whether the start of the fallback has been logged.
     is_fallback: bool,
-    /// What services have just said, until the engine has decided what follows.
+    /// The receivers' latest responses, until they are attached to the engine's reports.
     receipts: Vec<(DeliveryId, Receipt)>,
-    /// The request that has just brought alerts, in the same way.
+    /// The origin of the latest push, until it is attached to the engine's reports.
     push: Option<Arc<Push>>,
-    /// The rules by which the engine decides, with their lines.
-    decided_by: Rules,
-    /// How many have been applied.
-    configurations: u64,
-    /// By which readers see that what they have is old.
+    /// The file positions of the rules that the engine currently applies.
+    rule_positions: Rules,
+    /// The engine's revision, which invalidates readers' caches.
     changes: Arc<AtomicU64>,
 }
 
 impl EngineTask {
     async fn run(mut self, mut commands: mpsc::Receiver<Command>) {
-        self.start_up();
+        self.handle_startup();
         loop {
-            self.act();
-            if self.parts.engine.is_snapshot_due() {
+            self.run_actions();
+            if self.deps.engine.is_snapshot_due() {
                 self.snapshot();
             }
-            if self.parts.runner.is_empty()
+            if self.deps.runner.is_empty()
                 && let Some(drained) = self.drained.take()
             {
                 let _gone = drained.send(());
             }
-            let wake = Instant::now() + self.pause();
+            let wake = Instant::now() + self.time_to_next_timer();
             tokio::select! {
                 command = commands.recv() => match command {
                     Some(Command::Stop { reply }) => {
-                        // Whoever asked may have given up at its deadline.
+                        // The caller may have timed out.
                         let _gone = reply.send(self.close().await);
                         return;
                     }
@@ -159,38 +145,39 @@ impl EngineTask {
                         return;
                     }
                 },
-                Some(ended) = self.parts.runner.next(), if !self.parts.runner.is_empty() => self.finish(ended),
-                Ok(()) = self.parts.prepared.changed() => {
+                Some(ended) = self.deps.runner.next(), if !self.deps.runner.is_empty() => self.finish(ended),
+                Ok(()) = self.deps.prepared.changed() => {
                     let now = self.now();
                     self.apply(now);
                 }
-                Ok(()) = self.parts.cluster.changed() => {
+                Ok(()) = self.deps.cluster.changed() => {
                     let now = self.now();
                     self.cluster_changed(now);
                 }
-                () = self.parts.journal.snapshot_wanted() => self.snapshot(),
-                // Whoever waits comes first: this is ready when it is asked for the second time, and the runtime has looked
-                // at its sockets in between.
-                () = tokio::task::yield_now(), if self.parts.engine.is_behind() => {
-                    self.parts.engine.compare_silences();
+                () = self.deps.journal.snapshot_wanted() => self.snapshot(),
+                // Background work yields to requests: this branch is ready on its second poll,
+                // after the runtime has polled its sockets.
+                () = tokio::task::yield_now(), if self.deps.engine.is_behind() => {
+                    self.deps.engine.compare_silences();
                 }
                 () = tokio::time::sleep_until(wake) => {
                     let now = self.now();
-                    self.parts.engine.poll(now);
+                    self.deps.engine.poll(now);
                 }
             }
         }
     }
 
     fn cluster_changed(&mut self, now: Timestamp) {
-        let mut cluster = *self.parts.cluster.borrow_and_update();
+        let mut cluster = *self.deps.cluster.borrow_and_update();
         cluster.settled &= self.caught_up_at.is_none();
         self.handle_at(now, Event::Delivery(DeliveryEvent::ClusterChanged(cluster)));
     }
 
-    /// An attempt has ended. In a storm others have too, and share the turn.
+    /// Handles a finished attempt, together with any others that have finished, so that a storm
+    /// takes fewer turns of the loop.
     fn finish(&mut self, first: Ended) {
-        let others = std::iter::from_fn(|| self.parts.runner.try_next()).take(FINISHED_AT_ONCE);
+        let others = std::iter::from_fn(|| self.deps.runner.try_next()).take(MAX_FINISHED_PER_TURN);
         let (all, now): (Vec<_>, _) = (std::iter::once(first).chain(others).collect(), self.now());
         for (delivery, outcome, receipt) in all {
             self.receipts.push((delivery, receipt));
@@ -198,40 +185,40 @@ impl EngineTask {
         }
     }
 
-    /// The events of a start, all at one moment.
-    fn start_up(&mut self) {
+    /// Feeds the startup events to the engine, all with the same timestamp.
+    fn handle_startup(&mut self) {
         self.report_recovered();
-        let now = self.clock.start(self.parts.engine.ran_until(), &mut |now, step| {
-            record(&self.parts.journal, self.parts.engine.handle(now, Event::Delivery(step)));
+        let now = self.clock.start(self.deps.engine.ran_until(), &mut |now, step| {
+            record(&self.deps.journal, self.deps.engine.handle(now, Event::Delivery(step)));
         });
-        let cluster = *self.parts.cluster.borrow_and_update();
-        let stopped_at = self.parts.engine.ran_until();
+        let cluster = *self.deps.cluster.borrow_and_update();
+        let stopped_at = self.deps.engine.ran_until();
         self.handle_at(now, Event::Delivery(DeliveryEvent::Started { cluster, stopped_at }));
         self.apply(now);
-        if let Some(events) = &self.parts.events {
+        if let Some(events) = &self.deps.events {
             events.started(now, env!("CARGO_PKG_VERSION"));
         }
-        for event in std::mem::take(&mut self.parts.files).into_events() {
+        for event in std::mem::take(&mut self.deps.files).into_events() {
             self.handle_at(now, Event::Delivery(event));
         }
     }
 
-    /// Passes on what the history lacks of the last run, which was killed.
+    /// Records the decisions that the history missed because the last run was killed.
     fn report_recovered(&mut self) {
-        let reports = self.parts.engine.take_reports();
-        let rules = self.parts.prepared.borrow().rules.under(self.parts.engine.delivery().plan());
-        if let Some(history) = &self.parts.history {
+        let reports = self.deps.engine.take_reports();
+        let rules = self.deps.prepared.borrow().rules.under(self.deps.engine.delivery().plan());
+        if let Some(history) = &self.deps.history {
             history.record(reports.into_iter().map(|(at, report)| Fact::new(at, report, &rules)));
         }
     }
 
-    /// Works by the newest configuration from now on.
+    /// Switches to the latest configuration.
     fn apply(&mut self, now: Timestamp) {
-        let prepared = Arc::clone(&self.parts.prepared.borrow_and_update());
-        let delivery = self.parts.engine.delivery();
+        let prepared = Arc::clone(&self.deps.prepared.borrow_and_update());
+        let delivery = self.deps.engine.delivery();
         let current = delivery.plan();
         match &prepared.plan {
-            // What failed is tried again, by receivers that may have been corrected.
+            // Apply even an unchanged plan after a failure: the reload may have fixed the receiver.
             Some(plan) if current != Some(plan) || delivery.has_failed() => {
                 self.handle_at(now, Event::PlanApplied(Arc::clone(plan)));
             }
@@ -240,14 +227,14 @@ impl EngineTask {
         }
         self.handle_at(now, Event::Delivery(DeliveryEvent::ReceiversReloaded));
         let fallback_after = prepared.plan.as_ref().and_then(|plan| plan.options().fallback_after);
-        self.parts.manager.set_probe_interval(fallback_after.map(probe_interval));
-        // What was decided until now was decided by the old ones.
+        self.deps.manager.set_probe_interval(fallback_after.map(probe_interval));
+        // Earlier decisions must be recorded with the old rules' positions.
         self.report();
-        self.decided_by = prepared.rules.clone();
-        self.configurations += 1;
-        self.parts.engine.note(now, Report::Configured);
+        self.rule_positions = prepared.rules.clone();
+        self.counters.configurations += 1;
+        self.deps.engine.note(now, Report::Configured);
         let event_recorder = prepared.file.as_ref().and_then(|file| file.event_recorder.as_ref());
-        match &self.parts.events {
+        match &self.deps.events {
             Some(events) => events.apply_config(event_recorder),
             None if event_recorder.is_some() => tracing::warn!(
                 component = "configuration",
@@ -256,77 +243,79 @@ impl EngineTask {
             None => {}
         }
         if prepared.is_shadow() {
-            // Whatever is asked for, there is nobody who could send it.
-            self.parts.runner.apply([], |_| false);
+            // A shadow gets no integrations, so it cannot send even if the engine asked it to.
+            self.deps.runner.apply([], |_| false);
             return;
         }
-        // Receivers that no route leads to any more may still owe that an alert is resolved.
-        let in_use = self.parts.engine.delivery().integrations_in_use();
+        // A receiver that has lost its route may still have resolves to send.
+        let in_use = self.deps.engine.delivery().integrations_in_use();
         let unrouted =
             prepared.unrouted.iter().filter(|integration| in_use.contains(integration.id()));
         let integrations = prepared.integrations.iter().chain(unrouted).map(Arc::clone);
-        self.parts.runner.apply(integrations, |id| in_use.contains(id));
+        self.deps.runner.apply(integrations, |id| in_use.contains(id));
     }
 
-    /// Does what the engine wants done.
-    fn act(&mut self) {
-        // The history's position is a time. It gets all of one moment together, or a kill would leave it without the rest.
+    /// Carries out the engine's pending actions.
+    fn run_actions(&mut self) {
+        // The history resumes from a timestamp, so it must get all reports of one instant together.
+        // Otherwise a kill would lose the rest.
         let now = self.clock.last();
-        if self.parts.engine.next_timeout().is_some_and(|due| due <= now) {
-            self.parts.engine.poll(now);
+        if self.deps.engine.next_timeout().is_some_and(|due| due <= now) {
+            self.deps.engine.poll(now);
         }
-        if let Some(record) = self.parts.engine.record_requests() {
-            self.parts.journal.append(record);
+        if let Some(record) = self.deps.engine.record_requests() {
+            self.deps.journal.append(record);
         }
         self.report();
-        while let Some(action) = self.parts.engine.next_action() {
+        while let Some(action) = self.deps.engine.next_action() {
             match action {
                 Action::Deliver(notification) => {
-                    // A page that nobody remembers after a crash would never be followed by its resolve.
-                    self.parts.runner.deliver(*notification, self.parts.journal.all_durable());
+                    // Wait for the journal: a notification that a crash forgets would never be
+                    // followed by its resolve.
+                    self.deps.runner.deliver(*notification, self.deps.journal.all_durable());
                 }
-                Action::Cancel(delivery) => self.parts.runner.cancel(delivery),
-                // Alone there is nobody to send it to.
+                Action::Cancel(delivery) => self.deps.runner.cancel(delivery),
                 Action::GossipSilence(silence, expires_at) => {
-                    self.parts
-                        .announcer
+                    self.deps
+                        .broadcaster
                         .iter()
                         .for_each(|peers| peers.silence(&silence, expires_at));
                 }
                 Action::GossipEntry(key, entry) => {
-                    if let Some(peers) = &self.parts.announcer {
+                    if let Some(peers) = &self.deps.broadcaster {
                         peers.log_entry(&key, entry);
                     }
                 }
-                Action::Raise(alert) => self.raise(*alert),
+                Action::Raise(alert) => self.raise_alert(*alert),
                 Action::Notice(notice) => notices::log(&notice),
             }
         }
         self.publish_changes();
         self.silent.send_if_modified(|known| {
-            let silent: Vec<_> = self.parts.engine.silent_rule_engines().collect();
+            let silent: Vec<_> = self.deps.engine.silent_rule_engines().collect();
             std::mem::replace(known, silent) != *known
         });
-        let notifying = self.parts.engine.delivery().notifying();
+        let notifying = self.deps.engine.delivery().notifying();
         self.notifying.send_if_modified(|known| std::mem::replace(known, notifying) != notifying);
         // The wait after a clock gap pauses the fallback without ending it.
-        let stranded = self.parts.engine.delivery().stranded();
+        let stranded = self.deps.engine.delivery().stranded();
         let is_fallback = notifying == Notifying::Fallback || (self.is_fallback && stranded > 0);
         if std::mem::replace(&mut self.is_fallback, is_fallback) != is_fallback {
-            notices::log_fallback(is_fallback, self.parts.engine.delivery());
+            notices::log_fallback(is_fallback, self.deps.engine.delivery());
         }
     }
 
-    /// Passes on what the engine has decided.
+    /// Passes the engine's reports to the event recorder, the debug log and the history.
     fn report(&mut self) {
-        let (mut receipts, push) = (std::mem::take(&mut self.receipts), self.push.take());
-        let reports = self.parts.engine.take_reports();
+        let mut receipts = std::mem::take(&mut self.receipts);
+        let push = self.push.take();
+        let reports = self.deps.engine.take_reports();
         if reports.is_empty() {
             return;
         }
-        if let Some(events) = &self.parts.events {
-            let plan = self.parts.engine.delivery().plan();
-            events.record(&reports, plan, self.parts.cluster.borrow().position);
+        if let Some(events) = &self.deps.events {
+            let plan = self.deps.engine.delivery().plan();
+            events.record(&reports, plan, self.deps.cluster.borrow().position);
         }
         let facts = reports.into_iter().map(|(at, report)| {
             let receipt =
@@ -334,24 +323,21 @@ impl EngineTask {
             let receipt = receipt.map(|(_, receipt)| Box::new(receipt));
             debug_log::decided(at, &report, receipt.as_deref());
             let push = push.as_ref().filter(|_| matches!(report, Report::Changed { .. })).cloned();
-            Fact { receipt, push, ..Fact::new(at, report, &self.decided_by) }
+            Fact { receipt, push, ..Fact::new(at, report, &self.rule_positions) }
         });
         let facts: Vec<Fact> = facts.collect();
-        if let Some(history) = &self.parts.history {
+        if let Some(history) = &self.deps.history {
             history.record(facts);
         }
     }
 
     fn handle(&mut self, command: Command) {
-        if command.is_abandoned() {
-            return;
-        }
-        // Whoever has reloaded may push or ask at once.
-        if self.parts.prepared.has_changed().is_ok_and(|has_changed| has_changed) {
+        // A client that has just reloaded must see the new configuration.
+        if self.deps.prepared.has_changed().is_ok_and(|has_changed| has_changed) {
             let now = self.now();
             self.apply(now);
         }
-        // A reply that nobody waits for any longer is dropped: the client has gone.
+        // Sending a reply fails only if the client has gone.
         match command {
             Command::Push { alerts, path, push, reply } => {
                 let now = self.now();
@@ -362,7 +348,7 @@ impl EngineTask {
                 };
                 let _gone = reply.send(result);
             }
-            Command::Happened(event) => self.happened(event),
+            Command::Happened(event) => self.send_event(event),
             Command::SetSilence { silence, reply } => {
                 let now = self.now();
                 let _gone = reply.send(self.set_silence(now, silence));
@@ -373,7 +359,7 @@ impl EngineTask {
             }
             Command::Owed { destination, works_since, has_restarted, limit, reply } => {
                 let now = self.now();
-                let _gone = reply.send(self.parts.engine.owed(
+                let _gone = reply.send(self.deps.engine.owed(
                     now,
                     &destination,
                     works_since,
@@ -381,81 +367,29 @@ impl EngineTask {
                     limit,
                 ));
             }
-            Command::Batch { destination, ids, works_since, reply } => {
+            Command::Read(read) => {
                 let now = self.now();
-                let _gone =
-                    reply.send(self.parts.engine.batch(now, &destination, &ids, works_since));
+                read(&ReadState { engine: &self.deps.engine, now, counters: &self.counters });
             }
-            Command::Forwarding(reply) => drop(reply.send(self.forwarding())),
             Command::RetryRejected { wanted, reply } => {
                 let now = self.now();
-                let retried = self.parts.engine.retry_rejected(now, &wanted);
+                let retried = self.deps.engine.retry_rejected(now, &wanted);
                 let _gone = reply.send(retried.len());
-                self.parts.manager.send(retried);
+                self.deps.manager.send(retried);
             }
-            Command::Alerts(reply) => {
-                let now = self.now();
-                let _gone = reply.send(self.parts.engine.firing(now));
-            }
-            Command::Delivery(reply) => {
-                // A gap is noticed first.
-                self.now();
-                drop(reply.send(self.parts.engine.delivery().view()));
-            }
-            Command::Groups(reply) => drop(reply.send(self.parts.engine.delivery().groups())),
-            Command::Edition(reply) => {
-                self.now();
-                // Readers go by the wall clock, which may be a little behind ours.
-                let _gone =
-                    reply.send(self.parts.engine.edition(clock::now(), self.configurations));
-            }
-            Command::Live(reply) => {
-                let now = self.now();
-                let _gone = reply.send(self.parts.engine.live(now));
-            }
-            Command::SharedState(reply) => {
-                let _gone = reply.send(SharedState::of(self.parts.engine.delivery()));
-            }
-            Command::Figures(reply) => drop(reply.send(self.figures())),
             Command::Drain { reply } => {
-                self.happened(Event::Delivery(DeliveryEvent::Stopping));
+                self.send_event(Event::Delivery(DeliveryEvent::Stopping));
                 self.drained = Some(reply);
             }
             Command::Stop { reply } => drop(reply),
         }
     }
 
-    fn forwarding(&mut self) -> ForwardingView {
+    /// Accepts an alert that tocsin raised itself. It is relabelled like a pushed alert.
+    fn raise_alert(&mut self, mut alert: Alert) {
         let now = self.now();
-        let (ledger, delivery) = (self.parts.engine.ledger(), self.parts.engine.delivery());
-        let fires = |labels| {
-            self.parts.engine.alerts().get(labels).is_some_and(|known| known.is_firing_at(now))
-        };
-        let unheard = self.parts.engine.unheard(now);
-        ForwardingView {
-            balances: ledger.balances().map(|(to, balance)| (to.clone(), *balance)).collect(),
-            rejected: ledger
-                .rejected()
-                .map(|alert| (alert.clone(), fires(&alert.labels)))
-                .collect(),
-            plan: delivery.plan().cloned(),
-            stranded: delivery.stranded(),
-            is_fallback_forced: delivery.is_fallback_forced(),
-            integrations: delivery.counts().integrations.clone(),
-            unheard: Unheard {
-                unnoticed: unheard.unnoticed,
-                refused: unheard.refused,
-                limit: self.parts.engine.limits().per_alertname,
-                limited: self.limited,
-            },
-        }
-    }
-
-    /// Takes an alert of our own, with the labels that pushed ones get.
-    fn raise(&mut self, mut alert: Alert) {
-        let now = self.now();
-        if self.parts.rules.borrow().relabel(&mut alert.labels).is_none()
-            && let Some(alert) = self.parts.engine.raised(now, alert)
+        if self.deps.rules.borrow().relabel(&mut alert.labels).is_none()
+            && let Some(alert) = self.deps.engine.raised(now, alert)
         {
             self.push(now, vec![alert], None, &Push::by("tocsin itself"));
         }
@@ -469,28 +403,29 @@ impl EngineTask {
         push: &Push,
     ) -> PushResult {
         let began = Instant::now();
-        let handled = self.parts.engine.handle(now, Event::Alerts { alerts, path });
+        let handled = self.deps.engine.handle(now, Event::Alerts { alerts, path });
         self.publish_changes();
-        self.processed.1 += began.elapsed();
-        self.processed.0 += handled.accepted.len() as u64;
-        self.limit_reached(handled.limited);
+        self.counters.processing_time += began.elapsed();
+        self.counters.processed += handled.accepted.len() as u64;
+        self.count_limited(handled.limited);
         debug_log::received(&handled.accepted, now);
-        // A page that is due at once leaves after the same sync as the answer, and not after a timer and another one.
-        self.parts.engine.poll(now);
-        let records = [handled.record, self.parts.engine.record_requests()].into_iter().flatten();
-        let position = records.map(|record| self.parts.journal.append(record)).max();
-        self.parts.manager.send(handled.accepted.iter().map(|state| state.id).collect());
+        // Poll now, so that a notification that is already due shares this push's fsync instead of
+        // waiting for a timer and a second one.
+        self.deps.engine.poll(now);
+        let records = [handled.record, self.deps.engine.record_requests()].into_iter().flatten();
+        let position = records.map(|record| self.deps.journal.append(record)).max();
+        self.deps.manager.send(handled.accepted.iter().map(|state| state.id).collect());
         let changed = handled.accepted.iter().filter(|state| state.change.is_some());
         self.push = Some(Arc::new(push.of(changed.map(|state| &*state.alert))));
         self.report();
-        self.refused += handled.refused as u64;
+        self.counters.refused += handled.refused as u64;
         PushResult { position, refused: handled.refused, is_stale: false }
     }
 
-    fn limit_reached(&mut self, dropped: usize) {
+    fn count_limited(&mut self, dropped: usize) {
         if dropped > 0 {
-            self.limited += dropped as u64;
-            let limit = self.parts.engine.limits().per_alertname;
+            self.counters.limited += dropped as u64;
+            let limit = self.deps.engine.limits().per_alertname;
             tracing::warn!(
                 component = "engine",
                 count = dropped,
@@ -501,47 +436,48 @@ impl EngineTask {
     }
 
     fn set_silence(&mut self, now: Timestamp, mut silence: Box<Silence>) -> SilenceResult {
-        let word = if silence.id.is_empty() { "create silence" } else { "update silence" };
+        let message = if silence.id.is_empty() { "create silence" } else { "update silence" };
         let random_id = || SmolStr::new(uuid::Uuid::new_v4().to_string());
         let old = self.silence(&silence.id).filter(|old| !old.is_acknowledgement());
         if !self.hands_over_silences() || (old.is_none() && !silence.id.is_empty()) {
             return self.change_silence(
                 now,
                 Event::SilenceSet { silence, new_id: random_id() },
-                word,
+                message,
             );
         }
-        // An edit creates a new silence, because the old one may expire upstream before the handover.
+        // An edit creates a new silence, because the old one may expire upstream before the
+        // handover.
         silence.id = SmolStr::default();
         let new_id =
             if silence.is_acknowledgement() { random_id() } else { upstream::new_silence_id() };
-        let mut result = self.change_silence(now, Event::SilenceSet { silence, new_id }, word);
+        let mut result = self.change_silence(now, Event::SilenceSet { silence, new_id }, message);
         let Ok(id) = &result.id else { return result };
-        self.parts.upstream.edits.record(old.as_deref(), self.silence(id).as_deref(), now);
+        self.deps.upstream.edits.record(old.as_deref(), self.silence(id).as_deref(), now);
         if let Some(old) = old.filter(|old| old.state_at(now) != SilenceState::Expired) {
             let silence = Box::new(upstream::superseded(&old, now));
             let expires_at = now
                 + self
-                    .parts
+                    .deps
                     .engine
                     .delivery()
                     .plan()
                     .map_or(Duration::ZERO, |plan| plan.options().retention);
             let event = Event::Delivery(DeliveryEvent::PeerSilence { silence, expires_at });
-            result.position = self.change_silence(now, event, word).position.or(result.position);
+            result.position = self.change_silence(now, event, message).position.or(result.position);
         }
         result
     }
 
     fn expire_silence(&mut self, now: Timestamp, id: SmolStr) -> SilenceResult {
         if self.hands_over_silences() {
-            self.parts.upstream.edits.record(self.silence(&id).as_deref(), None, now);
+            self.deps.upstream.edits.record(self.silence(&id).as_deref(), None, now);
         }
         self.change_silence(now, Event::SilenceExpired(id), "expire silence")
     }
 
     fn hands_over_silences(&self) -> bool {
-        self.parts
+        self.deps
             .engine
             .delivery()
             .plan()
@@ -549,81 +485,65 @@ impl EngineTask {
     }
 
     fn silence(&self, id: &str) -> Option<Arc<Silence>> {
-        self.parts.engine.delivery().silences().get(id).cloned()
+        self.deps.engine.delivery().silences().get(id).cloned()
     }
 
-    fn change_silence(&mut self, now: Timestamp, event: Event, word: &str) -> SilenceResult {
-        let handled = self.parts.engine.handle(now, event);
+    fn change_silence(&mut self, now: Timestamp, event: Event, message: &str) -> SilenceResult {
+        let handled = self.deps.engine.handle(now, event);
         self.publish_changes();
-        let position = handled.record.map(|record| self.parts.journal.append(record));
+        let position = handled.record.map(|record| self.deps.journal.append(record));
         let change = handled.silence.unwrap_or(Err(SilenceError::NotFound));
-        if self.parts.log_silences
+        if self.deps.log_silences
             && let Ok(change) = &change
         {
-            notices::log_silences(word, &change.changed);
+            notices::log_silences(message, &change.changed);
         }
         SilenceResult { position, id: change.map(|change| change.id) }
     }
 
-    fn happened(&mut self, event: Event) {
+    fn send_event(&mut self, event: Event) {
         let now = self.now();
         self.handle_at(now, event);
     }
 
     fn handle_at(&mut self, now: Timestamp, event: Event) {
-        record(&self.parts.journal, self.parts.engine.handle(now, event));
+        record(&self.deps.journal, self.deps.engine.handle(now, event));
         self.publish_changes();
     }
 
-    /// Before anybody is answered, who may ask at once what has changed.
+    /// Call this before replying: the caller may read the changed state at once.
     fn publish_changes(&self) {
-        self.changes.store(self.parts.engine.changes(), Ordering::Release);
-    }
-
-    fn figures(&mut self) -> EngineFigures {
-        let now = self.now();
-        let engine = &self.parts.engine;
-        let mut balance = engine.ledger().balance();
-        balance.add(engine.delivery().balance());
-        EngineFigures {
-            alerts: engine.alerts().len(),
-            bytes: (engine.alerts().bytes(), engine.limits().bytes_max),
-            balance,
-            refused: self.refused,
-            delivery: DeliveryFigures {
-                per_alertname: (engine.limits().per_alertname, self.limited),
-                processed: self.processed,
-                ..DeliveryFigures::of(engine.delivery(), now)
-            },
-        }
+        self.changes.store(self.deps.engine.changes(), Ordering::Release);
     }
 
     fn snapshot(&mut self) {
         let state = self.state();
-        self.parts.journal.snapshot(state);
+        self.deps.journal.snapshot(state);
     }
 
     async fn close(&mut self) -> Durability {
         let state = self.state();
-        self.parts.journal.close(state).await
+        self.deps.journal.close(state).await
     }
 
-    /// The state for a snapshot. A history that has come as far lacks nothing of what the snapshot replaces.
+    /// Begins a snapshot. A history that has recorded the snapshot's marker no longer needs the
+    /// records that the snapshot replaces.
     fn state(&mut self) -> WriteSnapshot {
         let now = self.now();
-        self.parts.engine.poll(now);
-        self.parts.engine.note(now, Report::Snapshot);
-        self.act();
-        let snapshot = self.parts.engine.begin_snapshot();
+        self.deps.engine.poll(now);
+        self.deps.engine.note(now, Report::Snapshot);
+        self.run_actions();
+        let snapshot = self.deps.engine.begin_snapshot();
         Box::new(move |out| snapshot.encode(out))
     }
 
-    /// The time. If the clock has been set, the engine hears of that first.
+    /// Returns the current time. If the clock has stepped, the engine is told first.
     fn now(&mut self) -> Timestamp {
         let last_ran = std::mem::replace(&mut self.last_ran, Instant::now());
-        let (Self { parts, clock, .. }, mut was_away) = (&mut *self, false);
+        let Self { deps, clock, .. } = &mut *self;
+        let mut had_gap = false;
         let now = clock.now(&mut |now, step| {
-            was_away = matches!(step, DeliveryEvent::Gap(_));
+            had_gap = matches!(step, DeliveryEvent::Gap(_));
             match &step {
                 DeliveryEvent::Gap(length) => tracing::warn!(
                     component = "clock",
@@ -636,14 +556,15 @@ impl EngineTask {
                     "The clock was set back; groups keep their intervals"
                 ),
             }
-            record(&parts.journal, parts.engine.handle(now, Event::Delivery(step)));
+            record(&deps.journal, deps.engine.handle(now, Event::Delivery(step)));
         });
-        if let Some(peers) = self.parts.announcer.as_ref().filter(|_| was_away) {
-            peers.come_back();
-            // A wait that the gap interrupted continues, or a process that only runs for seconds at a time
-            // would never notify.
-            let remaining =
-                self.caught_up_at.map_or(CATCHING_UP, |at| at.saturating_duration_since(last_ran));
+        if let Some(peers) = self.deps.broadcaster.as_ref().filter(|_| had_gap) {
+            peers.rejoin();
+            // A wait that the gap interrupted continues, or a process that only runs for seconds at
+            // a time would never notify.
+            let remaining = self
+                .caught_up_at
+                .map_or(PEER_CATCH_UP_TIME, |at| at.saturating_duration_since(last_ran));
             self.caught_up_at = Some(Instant::now() + remaining);
             self.cluster_changed(now);
         } else if self.caught_up_at.take_if(|at| *at <= Instant::now()).is_some() {
@@ -652,17 +573,13 @@ impl EngineTask {
         now
     }
 
-    fn pause(&mut self) -> Duration {
+    fn time_to_next_timer(&mut self) -> Duration {
         let now = self.now();
-        self.parts
-            .engine
-            .next_timeout()
-            .map_or(LONGEST_SLEEP, |due| due.since(now))
-            .min(LONGEST_SLEEP)
+        self.deps.engine.next_timeout().map_or(MAX_SLEEP, |due| due.since(now)).min(MAX_SLEEP)
     }
 }
 
-/// Nobody waits for these records to be durable.
+/// Appends a record that no client is waiting for, without forcing a sync.
 fn record(journal: &Journal, handled: Handled) {
     if let Some(record) = handled.record {
         journal.append_later(record);

@@ -17,7 +17,7 @@ const FILE: &str = "fallback-name";
 const MAX_NAME_BYTES: usize = 128;
 const DISK_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Checks the value of `--delivery.fallback-name`.
+/// Validates `--delivery.fallback-name`.
 pub(super) fn parse(text: &str) -> Result<Arc<str>, String> {
     if text.is_empty() || text.len() > MAX_NAME_BYTES || text.chars().any(char::is_control) {
         return Err(format!(
@@ -27,10 +27,10 @@ pub(super) fn parse(text: &str) -> Result<Arc<str>, String> {
     Ok(Arc::from(text))
 }
 
-/// The name from the flags, or else the one that belongs to the data directory.
+/// Returns the name from the flags, or else the one stored in the data directory.
 ///
-/// This blocks on the disk. It runs only once a configuration makes tocsin a fallback, so other modes
-/// leave no file behind.
+/// This blocks on the disk. It runs only once a configuration makes tocsin a fallback, so other
+/// modes leave no file behind.
 pub(super) fn resolve(options: &Options) -> Arc<str> {
     if let Some(name) = &options.fallback_name {
         return Arc::clone(name);

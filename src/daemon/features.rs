@@ -1,25 +1,24 @@
-//! `--enable-feature`, as Alertmanager has it.
+//! `--enable-feature`, with Alertmanager's feature names.
 
 use crate::model::MatcherMode;
 use crate::notify::SeriesLabels;
 
-/// Features of Alertmanager that change nothing here.
-const WITHOUT_EFFECT: [&str; 3] =
-    ["alert-names-in-metrics", "group-key-in-metrics", "auto-gomemlimit"];
+/// Alertmanager features that are accepted and ignored.
+const IGNORED: [&str; 3] = ["alert-names-in-metrics", "group-key-in-metrics", "auto-gomemlimit"];
 
-/// What a list of features switches on.
+/// The enabled features.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Features {
-    /// How matchers and names of labels are read.
+    /// How matchers and label names are parsed.
     pub matcher_mode: MatcherMode,
-    /// Whether the metrics of notifications name the receiver too.
+    /// Whether notification metrics also have a receiver label.
     pub series: SeriesLabels,
-    /// Whether `event_recorder` of the configuration counts.
+    /// Whether `event_recorder` in the configuration takes effect.
     pub event_recorder: bool,
 }
 
 impl Features {
-    /// Reads a list of features separated by commas.
+    /// Parses a comma-separated list.
     pub fn parse(features: &str) -> Result<Self, String> {
         let mut found = Self::default();
         for feature in features.split(',').filter(|feature| !feature.is_empty()) {
@@ -34,7 +33,7 @@ impl Features {
                     found.event_recorder = true;
                     continue;
                 }
-                other if WITHOUT_EFFECT.contains(&other) => continue,
+                other if IGNORED.contains(&other) => continue,
                 other => return Err(format!("unknown option '{other}' for --enable-feature")),
             };
             if found.matcher_mode != MatcherMode::Fallback && found.matcher_mode != chosen {
@@ -46,7 +45,7 @@ impl Features {
     }
 }
 
-/// [`Features::parse`] for commands that only read matchers.
+/// [`Features::parse`] for commands that only need the matcher mode.
 pub fn matcher_mode(features: &str) -> Result<MatcherMode, String> {
     Features::parse(features).map(|features| features.matcher_mode)
 }
@@ -56,7 +55,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn features_choose_how_matchers_are_read() {
+    fn features_select_the_matcher_mode() {
         assert_eq!(matcher_mode(""), Ok(MatcherMode::Fallback));
         assert_eq!(matcher_mode("classic-mode"), Ok(MatcherMode::Classic));
         assert_eq!(matcher_mode("event-recorder,utf8-strict-mode"), Ok(MatcherMode::Utf8Strict));

@@ -1,64 +1,93 @@
-//! What the engine's task says of itself for the metrics page.
+//! The engine's statistics, collected for a scrape.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::engine::{AlertState, LocalDelivery, PipelineCounts, SilenceCounts};
+use crate::engine::{AlertState, Engine, LocalDelivery, PipelineCounts, SilenceCounts};
 use crate::model::{Balance, Timestamp};
 
-/// The engine's counts.
-#[derive(Debug, Clone, Default)]
-pub(super) struct EngineFigures {
-    /// Alerts in the store.
-    pub(super) alerts: usize,
-    /// About how much memory they take, and may take.
-    pub(super) bytes: (usize, usize),
-    /// The counters of all destinations together, Alertmanagers and integrations.
-    pub(super) balance: Balance,
-    /// Alerts refused because the store was full.
+/// What the engine task has counted since startup.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct TaskCounters {
+    /// New alerts rejected because the store was full.
     pub(super) refused: u64,
-    pub(super) delivery: DeliveryFigures,
+    /// Alerts dropped by `--alerts.per-alertname-limit`.
+    pub(super) limited: u64,
+    /// Alerts accepted, and the total time spent routing and grouping them.
+    pub(super) processed: u64,
+    pub(super) processing_time: Duration,
+    /// Configurations applied.
+    pub(super) configurations: u64,
 }
 
-/// The counts of local delivery.
+#[derive(Debug, Clone)]
+pub(super) struct EngineStats {
+    /// Alerts in the store.
+    pub(super) alerts: usize,
+    /// Their estimated memory use.
+    pub(super) bytes: usize,
+    pub(super) max_bytes: usize,
+    pub(super) per_alertname_limit: usize,
+    /// The outcomes of changes, summed over all Alertmanagers and integrations.
+    pub(super) balance: Balance,
+    pub(super) counters: TaskCounters,
+    pub(super) delivery: DeliveryStats,
+}
+
+impl EngineStats {
+    pub(super) fn collect(engine: &Engine, counters: TaskCounters, now: Timestamp) -> Self {
+        let mut balance = engine.ledger().balance();
+        balance.add(engine.delivery().balance());
+        Self {
+            alerts: engine.alerts().len(),
+            bytes: engine.alerts().bytes(),
+            max_bytes: engine.limits().bytes_max,
+            per_alertname_limit: engine.limits().per_alertname,
+            balance,
+            counters,
+            delivery: DeliveryStats::collect(engine.delivery(), now),
+        }
+    }
+}
+
 #[derive(Debug, Clone, Default)]
-pub(super) struct DeliveryFigures {
+pub(super) struct DeliveryStats {
     /// Whether an `alertmanager.yml` is loaded.
     pub(super) running: bool,
-    /// Alerts that fire in groups, by state.
+    /// Firing alerts in aggregation groups, by state.
     pub(super) alerts: BTreeMap<AlertState, usize>,
     pub(super) groups: usize,
     pub(super) stranded: usize,
     pub(super) pipeline: PipelineCounts,
     pub(super) silences: SilenceCounts,
-    /// How often silences were asked for an alert, and how many were compared with one.
-    pub(super) silence_queries: (u64, u64),
-    /// Sets of matchers that did not compile.
+    pub(super) silence_queries: u64,
+    /// Comparisons of a silence with an alert.
+    pub(super) silences_scanned: u64,
     pub(super) silence_compile_errors: u64,
-    /// How often the notification log was asked, and had no answer.
-    pub(super) log_queries: (u64, u64),
-    /// Receivers that routes lead to, and their integrations.
-    pub(super) receivers: (usize, usize),
+    pub(super) log_queries: u64,
+    /// Notification log queries that found no entry.
+    pub(super) log_misses: u64,
+    /// Receivers that a route uses, and their integrations.
+    pub(super) receivers: usize,
+    pub(super) integrations: usize,
     pub(super) inhibit_rules: usize,
-    /// `--alerts.per-alertname-limit`, and how many alerts it dropped.
-    pub(super) per_alertname: (usize, u64),
-    /// How many alerts went through routing and grouping, and how long that took in all.
-    pub(super) processed: (u64, Duration),
 }
 
-impl DeliveryFigures {
-    pub(super) fn of(delivery: &LocalDelivery, now: Timestamp) -> Self {
+impl DeliveryStats {
+    fn collect(delivery: &LocalDelivery, now: Timestamp) -> Self {
         let silences = delivery.silences();
-        let mut figures = Self {
+        let mut stats = Self {
             running: delivery.plan().is_some(),
             alerts: delivery.alert_states(now),
             groups: delivery.dispatcher().len(),
             stranded: delivery.stranded(),
             pipeline: delivery.counts().clone(),
             silences: silences.counts(now),
-            silence_queries: (silences.queries, silences.compared()),
+            silence_queries: silences.queries,
+            silences_scanned: silences.compared(),
             silence_compile_errors: silences.compile_errors,
-            log_queries: (delivery.nflog().queries, delivery.nflog().not_found),
+            log_queries: delivery.nflog().queries,
+            log_misses: delivery.nflog().not_found,
             ..Self::default()
         };
         if let Some(plan) = delivery.plan() {
@@ -66,11 +95,11 @@ impl DeliveryFigures {
                 plan.routes.iter().map(|route| &route.options.receiver).collect();
             routed.sort_unstable();
             routed.dedup();
-            let integrations = routed.iter().filter_map(|name| plan.receiver(name));
-            figures.receivers =
-                (routed.len(), integrations.map(|known| known.integrations.len()).sum());
-            figures.inhibit_rules = plan.inhibit_rules.len();
+            let receivers = routed.iter().filter_map(|name| plan.receiver(name));
+            stats.receivers = routed.len();
+            stats.integrations = receivers.map(|receiver| receiver.integrations.len()).sum();
+            stats.inhibit_rules = plan.inhibit_rules.len();
         }
-        figures
+        stats
     }
 }

@@ -1,4 +1,4 @@
-//! The running daemon, as the HTTP server sees it.
+//! The interface through which the HTTP server uses the running daemon.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -11,15 +11,15 @@ use tokio::sync::{Semaphore, watch};
 use tokio::time::Instant;
 
 use super::clock;
-use super::cluster::ClusterMember;
+use super::cluster::ClusterPeer;
 use super::delivery::PreparedDelivery;
 use super::delivery_metrics::DeliveryMetrics;
 use super::intake_rules::IntakeRules;
-use super::live::LiveState;
+use super::live::LiveCache;
 use super::mailbox::{EngineHandle, SilenceResult};
 use super::metrics::DaemonMetrics;
-use super::reload::{NOBODY, Reloader};
-use super::unreadable::Unreadable;
+use super::reload::{NO_DELIVERY_WARNING, Reloader};
+use super::unreadable::UnreadableFiles;
 use super::upstream::{StatusThere, Upstream};
 use crate::config::AlertmanagerFile;
 use crate::engine::{
@@ -33,92 +33,90 @@ use crate::journal::{Journal, Status};
 use crate::model::{Alert, LabelSet, Silence, SilenceState, Timestamp};
 use crate::notify::{GroupRoute, rendered_route_labels};
 
-/// Handles to the parts of the daemon.
+/// Handles to the daemon's components, shared by all requests.
 pub struct Handle {
     pub(super) id: Arc<str>,
     pub(super) rules: watch::Receiver<Arc<IntakeRules>>,
     pub(super) configuration: watch::Receiver<Arc<str>>,
     pub(super) prepared: watch::Receiver<Arc<PreparedDelivery>>,
     pub(super) engine: EngineHandle,
-    pub(super) live: LiveState,
+    pub(super) live: LiveCache,
     pub(super) journal: Journal,
-    pub(super) unreadable: watch::Receiver<Unreadable>,
+    pub(super) unreadable: watch::Receiver<UnreadableFiles>,
     pub(super) history: Option<History>,
     /// Alertmanager's event recorder, if its feature is enabled.
     pub(super) events: Option<Recorder>,
     pub(super) manager: Manager,
     pub(super) upstream: Arc<Upstream>,
     pub(super) reloader: Reloader,
-    /// Our part in a cluster.
-    pub(super) cluster: Option<ClusterMember>,
+    pub(super) cluster: Option<ClusterPeer>,
     pub(super) metrics: DaemonMetrics,
     pub(super) delivery_metrics: Arc<DeliveryMetrics>,
     pub(super) started: Timestamp,
-    /// Until we stop.
+    /// True until shutdown begins.
     pub(super) ready: AtomicBool,
-    /// The instruments are brought up to date by one after the other, for all that wait.
-    pub(super) publishing: Semaphore,
-    /// When the last of them began.
-    pub(super) published: Mutex<Option<Instant>>,
+    /// Serializes metric updates, so that concurrent scrapes share one.
+    pub(super) metrics_lock: Semaphore,
+    /// When the last metric update began.
+    pub(super) metrics_updated_at: Mutex<Option<Instant>>,
 }
 
-/// What became of a push, once it is on disk or the journal has said that it cannot be.
+/// The result of a push, once it is on disk or the journal has reported that it cannot write.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Pushed {
-    /// Every alert is accepted.
     Accepted,
-    /// So many unknown alerts were not accepted: the store is full.
+    /// The store is full, so this many new alerts were rejected.
     Full(usize),
-    /// The daemon is stopping; nothing was accepted.
+    /// Nothing was accepted, because the daemon is shutting down.
     Stopping,
-    /// They may have waited in the socket while the process was stopped; nothing was accepted.
+    /// Nothing was accepted, because the request may have waited in the socket during a clock gap.
     Stale,
 }
 
-/// Why a silence was not set or ended.
+/// Why a silence was not created, updated or expired.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum SilenceRefusal {
-    /// It says something wrong, or there is no such silence.
+    /// The engine rejected the change.
     #[error(transparent)]
     Refused(#[from] SilenceError),
-    /// The daemon is stopping; nothing was changed.
+    /// Nothing was changed, because the daemon is shutting down.
     #[error("tocsin is stopping")]
     Stopping,
 }
 
-/// Whether requests find a configured daemon, and what an operator should know.
+/// The content of `/-/ready`.
 #[derive(Debug, Clone)]
 pub struct Readiness {
-    /// Whether the first configuration is applied and the daemon is not stopping.
+    /// True from the first loaded configuration until shutdown.
     pub ready: bool,
-    /// One line a part: its name and how it is.
+    /// The name and state of each component, for `?verbose`.
     pub details: Vec<(String, String)>,
 }
 
-/// How long the page that says how everything is waits for the engine.
-const PATIENCE: Duration = Duration::from_secs(2);
-/// How many alerts the engine takes at a time, so that a request of 100,000 holds up nobody. Prometheus sends 256.
-const PIECE: usize = 1_000;
+/// How long `/-/ready?verbose` waits for the engine.
+const ENGINE_TIMEOUT: Duration = Duration::from_secs(2);
+/// A push is split into chunks of this size, so that a huge request cannot block the engine.
+/// Prometheus sends at most 256 alerts at a time.
+const MAX_CHUNK_ALERTS: usize = 1_000;
 
-/// The alerts in their order, in pieces that the engine takes at a time.
-fn pieces(alerts: Vec<Alert>) -> impl Iterator<Item = Vec<Alert>> {
+fn chunks(alerts: Vec<Alert>) -> impl Iterator<Item = Vec<Alert>> {
     let mut rest = alerts.into_iter();
     std::iter::from_fn(move || {
-        let piece: Vec<Alert> = rest.by_ref().take(PIECE).collect();
-        (!piece.is_empty()).then_some(piece)
+        let chunk: Vec<Alert> = rest.by_ref().take(MAX_CHUNK_ALERTS).collect();
+        (!chunk.is_empty()).then_some(chunk)
     })
 }
 
 impl Handle {
-    /// The id by which we recognise what comes back to us.
+    /// This instance's ID in `Tocsin-Path`, which detects forwarding loops.
     #[must_use]
     pub fn id(&self) -> &Arc<str> {
         &self.id
     }
 
-    /// Through which tocsins, this one first, somebody is reached who notifies people: what whoever sends us alerts has to
-    /// know. `asking` is the tocsin that does. Of two that send each other their alerts one notifies when nobody else
-    /// does.
+    /// The chain of tocsin IDs, starting with this one, that leads to something that notifies.
+    /// `asking` is the tocsin that sends alerts here. If two fallbacks forward to each other, only
+    /// the one with the lower ID claims to notify.
     #[must_use]
     pub fn path_to_people(&self, asking: &str) -> Option<String> {
         let notifies = match self.engine.notifying() {
@@ -129,19 +127,21 @@ impl Handle {
         if notifies { Some(self.id.to_string()) } else { self.manager.path_to_people(asking) }
     }
 
-    /// By what rules alerts are accepted, as the configuration changes.
+    /// The current intake rules. A reload replaces them.
     #[must_use]
     pub fn intake_rules(&self) -> &watch::Receiver<Arc<IntakeRules>> {
         &self.rules
     }
 
-    /// Hands alerts to the engine and waits until they are durable. `path` has the ids of the tocsins that they came
-    /// through, separated by commas; it is empty for a rule engine.
+    /// Passes alerts to the engine and waits until they are durable. `path` is the comma-separated
+    /// list of tocsins that they came through, and is empty for a rule engine.
     pub async fn push(&self, alerts: Vec<Alert>, path: Arc<str>, push: Push) -> Pushed {
-        let (path, push) = ((!path.is_empty()).then_some(path), Arc::new(push));
-        let (mut last, mut refused) = (None, 0);
-        for piece in pieces(alerts) {
-            let Some(result) = self.engine.push(piece, path.clone(), Arc::clone(&push)).await
+        let path = (!path.is_empty()).then_some(path);
+        let push = Arc::new(push);
+        let mut last = None;
+        let mut refused = 0;
+        for chunk in chunks(alerts) {
+            let Some(result) = self.engine.push(chunk, path.clone(), Arc::clone(&push)).await
             else {
                 return Pushed::Stopping;
             };
@@ -152,13 +152,13 @@ impl Handle {
             refused += result.refused;
         }
         if let Some(position) = last {
-            // Synced, or kept in memory and said so: either way the alerts are accepted.
+            // The alerts are accepted even if the disk has failed and they are only in memory.
             self.journal.durable(position).await;
         }
         if refused > 0 { Pushed::Full(refused) } else { Pushed::Accepted }
     }
 
-    /// Records which alerts were not accepted, each with the place of the rule that dropped it.
+    /// Records in the history the alerts that relabelling dropped, each with its rule's index.
     pub fn record_dropped(
         &self,
         dropped: Vec<(LabelSet, usize)>,
@@ -173,34 +173,38 @@ impl Handle {
         }));
     }
 
-    /// All alerts of the store that are not resolved, in no particular order.
+    /// All firing alerts, in no particular order.
     pub async fn alerts(&self) -> Vec<AlertView> {
-        self.engine.alerts().await.unwrap_or_default()
+        self.engine.read(|state| state.engine.firing(state.now)).await.unwrap_or_default()
     }
 
-    /// Local delivery as it is now: where alerts go, what holds them, and the silences; `None` without an
-    /// `alertmanager.yml`. Asking it holds up nobody.
+    /// A copy of the routes, silences and inhibitions that can be queried without blocking the
+    /// engine. `None` without an `alertmanager.yml`.
     pub async fn delivery(&self) -> Option<DeliveryView> {
         self.engine.delivery().await
     }
 
     /// The aggregation groups with their alerts, oldest first.
     pub async fn groups(&self) -> Vec<GroupView> {
-        self.engine.groups().await.unwrap_or_default()
+        self.engine.read(|state| state.engine.delivery().groups()).await.unwrap_or_default()
     }
 
-    /// By which whoever has listed alerts or groups sees that they are still so; `None` when the engine has stopped.
+    /// The version of the state, for validating cached lists of alerts and groups. `None` during
+    /// shutdown.
     pub async fn edition(&self) -> Option<Edition> {
-        self.engine.edition().await
+        // Readers use the wall clock, which may be slightly behind the engine's.
+        self.engine
+            .read(|state| state.engine.edition(clock::now(), state.counters.configurations))
+            .await
     }
 
-    /// What fires, who was notified of it and who will be; the same copy for everybody until something changes. `None`
-    /// when the daemon is stopping.
+    /// The firing alerts with their past and upcoming notifications. All readers share one copy
+    /// until the state changes. `None` during shutdown.
     pub async fn live(&self) -> Option<Arc<Live>> {
         self.live.get(&self.engine).await
     }
 
-    /// The labels of the group's route, rendered for it; one that cannot be rendered is left out.
+    /// Renders the labels of the group's route, leaving out those that fail.
     #[must_use]
     pub fn route_labels(&self, group: &GroupView) -> BTreeMap<String, String> {
         let prepared = Arc::clone(&self.prepared.borrow());
@@ -214,39 +218,43 @@ impl Handle {
         rendered_route_labels(&route, group.alerts.iter().map(|view| &*view.alert), context)
     }
 
-    /// Sets a silence, new or, with an id, in place of another, and waits until it is durable; gives the id of the
-    /// silence that holds what was asked for. A zero start means now.
+    /// Creates a silence, or updates the one with its ID, and waits until the change is durable.
+    /// Returns the ID of the resulting silence. A zero start time means now.
     pub async fn set_silence(&self, silence: Silence) -> Result<SmolStr, SilenceRefusal> {
-        // Compiling its expressions may take a while, and the engine's task has no time for that.
+        // Compiling regexes can be slow, so it must not happen on the engine task.
         static COMPILING: Semaphore = Semaphore::const_new(1);
-        let turn = COMPILING.acquire().await;
+        let permit = COMPILING.acquire().await;
         let compiled = tokio::task::spawn_blocking(move || {
-            let _turn = turn;
+            let _permit = permit;
             silence.matcher_sets.compiled();
             silence
         });
         let silence = compiled.await.map_err(|_stopping| SilenceRefusal::Stopping)?;
-        self.silence_kept(self.engine.set_silence(silence).await).await
+        self.await_durable(self.engine.set_silence(silence).await).await
     }
 
-    /// Ends a silence now, and waits until that is durable. One that has ended already stays as it is. While the
-    /// Alertmanagers notify it would go on there.
+    /// Expires a silence and waits until the change is durable. Expiring it twice is not an error.
+    /// An idle fallback rejects the request, because the silence would stay active at the
+    /// Alertmanagers.
     pub async fn expire_silence(&self, id: SmolStr) -> Result<(), SilenceRefusal> {
-        let holds = |silence: &Arc<Silence>| {
+        let is_active_silence = |silence: &Arc<Silence>| {
             !silence.is_acknowledgement() && silence.state_at(clock::now()) != SilenceState::Expired
         };
         if self.engine.notifying() == Notifying::Nobody
             && let Some(delivery) = self.engine.delivery().await
             && delivery.plan().options().fallback_after.is_some()
-            && delivery.silences().get(&id).is_some_and(holds)
+            && delivery.silences().get(&id).is_some_and(is_active_silence)
         {
             return Err(SilenceError::NotHere.into());
         }
-        self.silence_kept(self.engine.expire_silence(id).await).await.map(|_id| ())
+        self.await_durable(self.engine.expire_silence(id).await).await.map(|_id| ())
     }
 
-    /// Waits until a change of a silence is durable; what it came to.
-    async fn silence_kept(&self, result: Option<SilenceResult>) -> Result<SmolStr, SilenceRefusal> {
+    /// Waits until a silence change is durable, and returns its result.
+    async fn await_durable(
+        &self,
+        result: Option<SilenceResult>,
+    ) -> Result<SmolStr, SilenceRefusal> {
         let result = result.ok_or(SilenceRefusal::Stopping)?;
         if let Some(position) = result.position {
             self.journal.durable(position).await;
@@ -255,23 +263,22 @@ impl Handle {
         Ok(result.id?)
     }
 
-    /// The `alertmanager.yml` in use, for receivers with their labels and for the status page; `None` without one.
+    /// The loaded `alertmanager.yml`, if any.
     #[must_use]
     pub fn alertmanager_config(&self) -> Option<Arc<AlertmanagerFile>> {
         self.prepared.borrow().file.clone()
     }
 
-    /// Reads the configuration again; the error says what was wrong, and nothing was changed.
+    /// Reloads the configuration. After an error the previous one stays active.
     pub async fn reload(&self) -> Result<(), String> {
         self.reloader.reload().await
     }
 
-    /// From now on we are not ready: we are about to stop.
+    /// Makes `/-/ready` fail, because shutdown has begun.
     pub fn set_stopping(&self) {
         self.ready.store(false, Ordering::Release);
     }
 
-    /// How ready the daemon is.
     #[must_use]
     pub fn readiness(&self) -> Readiness {
         let mut journal = match self.journal.status() {
@@ -306,7 +313,7 @@ impl Handle {
         } else if reload.delivers {
             state
         } else {
-            format!("{state}; alerts reach nobody: {NOBODY}")
+            format!("{state}; alerts reach nobody: {NO_DELIVERY_WARNING}")
         };
         let found = self.manager.alertmanagers();
         let nobody = if !self.lacks_alertmanagers() {
@@ -320,7 +327,8 @@ impl Handle {
             0 => String::new(),
             count => format!(" ({count} take nothing)"),
         };
-        let (active, dropped) = (found.active.len(), found.dropped.len());
+        let active = found.active.len();
+        let dropped = found.dropped.len();
         let alertmanagers = format!("{active} active{failing}, {dropped} dropped{nobody}");
         let silent = self.engine.silent_rule_engines();
         let silent: Vec<String> = silent
@@ -358,7 +366,7 @@ impl Handle {
         }
     }
 
-    /// The Alertmanagers' push URLs: active ones and dropped ones.
+    /// The push URLs of the active and the dropped Alertmanagers.
     #[must_use]
     pub fn alertmanagers(&self) -> (Vec<String>, Vec<String>) {
         let found = self.manager.alertmanagers();
@@ -366,61 +374,63 @@ impl Handle {
         (list(&found.active), list(&found.dropped))
     }
 
-    /// What holds an alert back at the Alertmanagers with these push URLs, as far as they say it in a moment.
+    /// Asks the Alertmanagers with these push URLs what mutes an alert. Leaves out those that do
+    /// not respond quickly.
     pub async fn statuses(&self, urls: &[Arc<str>], labels: &LabelSet) -> Vec<StatusThere> {
         self.upstream.statuses(urls, labels).await
     }
 
-    /// Whether alerts wait for an Alertmanager, since none is discovered.
+    /// Returns true if Alertmanagers are configured but none is discovered.
     #[must_use]
     pub fn lacks_alertmanagers(&self) -> bool {
         self.reloader.status().forwards && self.manager.alertmanagers().active.is_empty()
     }
 
-    /// The push URLs of the Alertmanagers that take nothing now.
+    /// The push URLs of the Alertmanagers whose requests currently fail.
     pub async fn failing_alertmanagers(&self) -> Vec<String> {
         let queues = self.manager.queues().await.into_iter();
         queues.filter(|queue| queue.failing).map(|queue| queue.alertmanager).collect()
     }
 
-    /// Whose silences cannot be read, which receivers fail, and of how many alerts nobody heard: a line for each part, as far as the engine says it in a
-    /// moment.
+    /// The lines of `/-/ready?verbose` that need the engine: the fallback's state, unreadable
+    /// silences, failing receivers and missed alerts.
     pub async fn unheard(&self) -> Vec<(String, String)> {
-        let known = tokio::time::timeout(PATIENCE, self.engine.forwarding()).await.ok().flatten();
-        let Some(known) = known else {
+        let view =
+            tokio::time::timeout(ENGINE_TIMEOUT, self.engine.forwarding()).await.ok().flatten();
+        let Some(view) = view else {
             return vec![("alerts".to_owned(), "the engine does not answer".to_owned())];
         };
-        let receivers = known.failing().map(|failing| ("receivers".to_owned(), failing));
+        let receivers = view.failing().map(|failing| ("receivers".to_owned(), failing));
         let silences =
             self.upstream.warnings().into_iter().map(|warning| ("silences".to_owned(), warning));
         let is_active = self.engine.notifying() == Notifying::Fallback;
-        let fallback = known.fallback(is_active).map(|state| ("fallback".to_owned(), state));
-        let alerts = ("alerts".to_owned(), known.unheard.to_string());
+        let fallback = view.fallback(is_active).map(|state| ("fallback".to_owned(), state));
+        let alerts = ("alerts".to_owned(), view.missed.to_string());
         fallback.into_iter().chain(silences).chain(receivers).chain([alerts]).collect()
     }
 
-    /// Whether what is accepted is on disk.
+    /// Returns true while accepted alerts are written to disk.
     #[must_use]
     pub fn is_durable(&self) -> bool {
         self.journal.status().is_durable()
     }
 
-    /// The state of every queue, as `GET /api/v1/queues` shows it.
+    /// The data of `GET /api/v1/queues`.
     pub async fn queues(&self) -> Value {
-        let (queues, known) = tokio::join!(self.manager.queues(), self.engine.forwarding());
-        let known = known.unwrap_or_default();
-        // The last Alertmanager that is gone keeps what is owed to the next.
+        let (queues, view) = tokio::join!(self.manager.queues(), self.engine.forwarding());
+        let view = view.unwrap_or_default();
+        // When an entry loses its last Alertmanager, the changes stay pending for the next one.
         let is_discovered = |url: &str| queues.iter().any(|queue| queue.alertmanager == url);
-        let waiting = known.balances.iter().filter(|(to, _)| !is_discovered(&to.url));
+        let waiting = view.balances.iter().filter(|(to, _)| !is_discovered(&to.url));
         let reload = self.reloader.status();
         json!({
-            "alertmanagers": queues.iter().map(|queue| known.complete(queue)).collect::<Vec<_>>(),
+            "alertmanagers": queues.iter().map(|queue| view.complete(queue)).collect::<Vec<_>>(),
             "forwards": reload.forwards,
             "reloadError": reload.last_error.as_ref().map(ToString::to_string),
-            "unheard": known.unheard,
+            "unheard": view.missed,
             "shadow": self.prepared.borrow().is_shadow(),
             "undiscovered": waiting.map(|(_, balance)| balance.pending).sum::<u64>(),
-            "receivers": known.receivers(),
+            "receivers": view.receivers(),
             "started": self.started.to_rfc3339_millis(),
             "journal": { "durable": self.is_durable(), "bytes": self.journal.stats().disk_bytes },
             "cluster": self.cluster().map(|cluster| json!({
@@ -430,40 +440,40 @@ impl Handle {
         })
     }
 
-    /// The labels of the alerts that Alertmanagers have refused for good.
+    /// The labels of the alerts that an Alertmanager has permanently rejected.
     pub async fn rejected(&self) -> Vec<LabelSet> {
-        let known = self.engine.forwarding().await.unwrap_or_default();
-        known.rejected.into_iter().map(|(alert, _)| alert.labels).collect()
+        let view = self.engine.forwarding().await.unwrap_or_default();
+        view.rejected.into_iter().map(|(alert, _)| alert.labels).collect()
     }
 
-    /// Sends what is true now of such alerts. Gives of how many there is something to say; `None` when the daemon is
-    /// stopping.
+    /// Resends the current state of these rejected alerts. Returns how many were queued, or `None`
+    /// during shutdown.
     pub async fn retry_rejected(&self, wanted: Vec<LabelSet>) -> Option<usize> {
         self.engine.retry_rejected(wanted).await
     }
 
-    /// What people ask about the past; `None` with `--history.enabled=false`.
+    /// `None` with `--history.enabled=false`.
     #[must_use]
     pub fn history(&self) -> Option<&History> {
         self.history.as_ref()
     }
 
-    /// The rules of the `alertmanager.yml` in use, with their lines.
+    /// The file and line of each rule in the loaded `alertmanager.yml`.
     #[must_use]
     pub fn rules(&self) -> Rules {
         self.prepared.borrow().rules.clone()
     }
 
-    /// The configuration as it was read, without secrets.
+    /// The loaded configuration, with secrets redacted.
     #[must_use]
     pub fn configuration(&self) -> String {
         self.configuration.borrow().to_string()
     }
 
-    /// Our part in a cluster; `None` where there is none.
+    /// `None` if clustering is disabled.
     #[must_use]
     pub fn cluster(&self) -> Option<ClusterView> {
-        self.cluster.as_ref().map(ClusterMember::view)
+        self.cluster.as_ref().map(ClusterPeer::view)
     }
 
     /// When the daemon started.
@@ -472,17 +482,17 @@ impl Handle {
         self.started
     }
 
-    /// Brings the instruments up to date before the metrics page is made.
+    /// Updates the metrics before a scrape.
     pub async fn publish(&self) {
         let asked = Instant::now();
-        let _turn = self.publishing.acquire().await;
+        let _permit = self.metrics_lock.acquire().await;
         let began = Instant::now();
-        if *self.published.lock().unwrap_or_else(PoisonError::into_inner) >= Some(asked) {
+        if *self.metrics_updated_at.lock().unwrap_or_else(PoisonError::into_inner) >= Some(asked) {
             return;
         }
-        if let Some(figures) = self.engine.figures().await {
-            self.metrics.set_engine(&figures);
-            self.delivery_metrics.set(&figures.delivery);
+        if let Some(stats) = self.engine.stats().await {
+            self.metrics.set_engine(&stats);
+            self.delivery_metrics.set(&stats);
         }
         self.metrics.set_silent(&self.engine.silent_rule_engines());
         self.metrics.set_unreadable(&self.unreadable.borrow());
@@ -497,6 +507,6 @@ impl Handle {
             reload.hash as f64,
         );
         self.metrics.set_ready(self.ready.load(Ordering::Acquire));
-        *self.published.lock().unwrap_or_else(PoisonError::into_inner) = Some(began);
+        *self.metrics_updated_at.lock().unwrap_or_else(PoisonError::into_inner) = Some(began);
     }
 }

@@ -1,4 +1,4 @@
-//! What the configuration says of alerts that come in: external labels, relabelling, how long one without `endsAt` fires.
+//! The settings for incoming alerts: external labels, relabelling and `resolve_timeout`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,27 +8,27 @@ use tokio::sync::watch;
 use crate::config::{Config, Coordinator, Position};
 use crate::model::{LabelSet, LabelSetBuilder, MatcherMode, RelabelRule, relabel_builder};
 
-/// How long an alert without `endsAt` fires if nobody says otherwise: Alertmanager's `resolve_timeout`.
-const RESOLVE_TIMEOUT: Duration = Duration::from_secs(300);
+/// Alertmanager's default for `resolve_timeout`.
+const DEFAULT_RESOLVE_TIMEOUT: Duration = Duration::from_secs(300);
 
-/// The rules by which pushed alerts are accepted; replaced as a whole by a reload.
+/// The rules for accepting pushed alerts. A reload replaces them as a whole.
 #[derive(Debug, Clone, Default)]
 pub struct IntakeRules {
-    /// `global.external_labels`, expanded; an alert's own label of that name wins unless it is empty.
+    /// `global.external_labels`, expanded. An alert's own non-empty label takes precedence.
     pub external_labels: LabelSet,
     /// `alerting.alert_relabel_configs`.
     pub relabel: Vec<RelabelRule>,
-    /// Where each of these stands.
-    pub places: Vec<Position>,
-    /// How long an alert without `endsAt` is taken to fire.
+    /// The file position of each relabelling rule.
+    pub positions: Vec<Position>,
+    /// How long an alert without `endsAt` keeps firing.
     pub resolve_timeout: Duration,
     /// Which label names are valid.
     pub names: MatcherMode,
 }
 
 impl IntakeRules {
-    /// Adds the external labels, and relabels. Gives the place of the rule that drops the alert, if one does; it keeps
-    /// the labels that it had by then.
+    /// Adds the external labels and applies the relabelling rules. If a rule drops the alert,
+    /// returns its index and leaves `labels` as that rule saw them.
     pub fn relabel(&self, labels: &mut LabelSet) -> Option<usize> {
         if self.external_labels.is_empty() && self.relabel.is_empty() {
             return None;
@@ -44,16 +44,16 @@ impl IntakeRules {
         dropped_by
     }
 
-    /// The rule at this place, as people hear of it: with its file and line.
+    /// Names the rule at this index for users, with its file and line.
     #[must_use]
     pub fn name(&self, rule: usize) -> String {
-        let place =
-            self.places.get(rule).map(|at| format!("{}:{}: ", at.file().display(), at.line()));
-        format!("{}alert_relabel_configs[{rule}]", place.unwrap_or_default())
+        let position =
+            self.positions.get(rule).map(|at| format!("{}:{}: ", at.file().display(), at.line()));
+        format!("{}alert_relabel_configs[{rule}]", position.unwrap_or_default())
     }
 }
 
-/// The rules as the configuration changes. Without `relabels` the labels are those of the Prometheus in front.
+/// Rebuilds the rules at each reload. `relabels` is false if Prometheus has already applied them.
 pub(super) fn subscribe(
     coordinator: &mut Coordinator,
     relabels: bool,
@@ -65,14 +65,14 @@ pub(super) fn subscribe(
             resolve_timeout: config
                 .alertmanager
                 .as_ref()
-                .map_or(RESOLVE_TIMEOUT, |file| file.global.resolve_timeout),
+                .map_or(DEFAULT_RESOLVE_TIMEOUT, |file| file.global.resolve_timeout),
             names,
             ..IntakeRules::default()
         };
         if relabels && let Some(prometheus) = &config.prometheus {
             rules.external_labels = prometheus.external_labels.clone();
             rules.relabel = prometheus.alerting.alert_relabel_configs.rules().to_vec();
-            rules.places = prometheus.alerting.alert_relabel_configs.positions().to_vec();
+            rules.positions = prometheus.alerting.alert_relabel_configs.positions().to_vec();
         }
         let publish = publish.clone();
         Ok(Box::new(move || {

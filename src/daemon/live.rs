@@ -1,4 +1,4 @@
-//! Live state for many readers: one copy of the engine's serves them all until something changes.
+//! Caches one copy of the engine's live state for all readers.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -9,42 +9,43 @@ use tokio::time::Instant;
 use super::mailbox::EngineHandle;
 use crate::engine::Live;
 
-/// How old a copy may be although nothing has happened: texts change with repeats, and silences expire.
-const OLDEST: Duration = Duration::from_secs(10);
+/// The cache also expires without a new revision, because resends change annotations and silences
+/// run out.
+const MAX_AGE: Duration = Duration::from_secs(10);
 
-/// The copy that readers share.
 #[derive(Debug)]
-pub(super) struct LiveState {
-    /// One asks the engine, for all that wait.
-    turn: Semaphore,
-    copy: Mutex<Option<Copied>>,
+pub(super) struct LiveCache {
+    /// Lets one reader refresh the copy while the others wait for it.
+    refresh_lock: Semaphore,
+    copy: Mutex<Option<CacheEntry>>,
 }
 
 #[derive(Debug)]
-struct Copied {
+struct CacheEntry {
     live: Arc<Live>,
-    /// [`EngineHandle::changes`] before it was made.
+    /// [`EngineHandle::changes`] before the copy was made.
     changes: u64,
     at: Instant,
 }
 
-impl LiveState {
+impl LiveCache {
     pub(super) fn new() -> Self {
-        Self { turn: Semaphore::new(1), copy: Mutex::new(None) }
+        Self { refresh_lock: Semaphore::new(1), copy: Mutex::new(None) }
     }
 
-    /// What is so now; `None` when the engine has stopped.
+    /// Returns `None` if the engine has stopped.
     pub(super) async fn get(&self, engine: &EngineHandle) -> Option<Arc<Live>> {
-        let _turn = self.turn.acquire().await.ok()?;
-        let (changes, at) = (engine.changes(), Instant::now());
+        let _permit = self.refresh_lock.acquire().await.ok()?;
+        let changes = engine.changes();
+        let at = Instant::now();
         if let Some(copy) = &*self.copy.lock().unwrap_or_else(PoisonError::into_inner)
             && copy.changes == changes
-            && copy.at.elapsed() < OLDEST
+            && copy.at.elapsed() < MAX_AGE
         {
             return Some(Arc::clone(&copy.live));
         }
-        let live = Arc::new(engine.live().await?);
-        let copy = Copied { live: Arc::clone(&live), changes, at };
+        let live = Arc::new(engine.read(|state| state.engine.live(state.now)).await?);
+        let copy = CacheEntry { live: Arc::clone(&live), changes, at };
         *self.copy.lock().unwrap_or_else(PoisonError::into_inner) = Some(copy);
         Some(live)
     }

@@ -1,5 +1,5 @@
-//! The log on standard error: logfmt or JSON, one line an event, with the field names of Go's slog as
-//! Prometheus and Alertmanager write them (`time`, `level`, `source`, `msg`, then the fields of the event).
+//! Logging to standard error, as logfmt or JSON. The fields are those of Go's slog, as in
+//! Prometheus and Alertmanager: `time`, `level`, `source`, `msg`, then the event's own.
 
 use std::fmt;
 use std::str::FromStr;
@@ -17,7 +17,7 @@ use tracing_subscriber::util::SubscriberInitExt as _;
 use super::clock;
 use crate::model::printable;
 
-/// How a line of the log looks.
+/// `--log.format`
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LogFormat {
     /// `time=… level=INFO msg="…" key=value`
@@ -38,7 +38,7 @@ impl FromStr for LogFormat {
     }
 }
 
-/// The least important level that is written.
+/// `--log.level`
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LogLevel(LevelFilter);
 
@@ -62,23 +62,24 @@ impl FromStr for LogLevel {
     }
 }
 
-/// Sends the events of this process to standard error. Of the libraries below us only errors are heard: what else matters
-/// we say ourselves, and whoever is connected could have them warn thousands of times.
+/// Starts logging to standard error. Dependencies log only errors, because a client could make them
+/// emit thousands of warnings.
 ///
-/// Does nothing if the process logs already (tests run several daemons in one process).
+/// Does nothing if logging has already started: tests run several daemons in one process.
 pub fn start(level: LogLevel, format: LogFormat) {
-    let ours = Targets::new().with_target("tocsin", level.0).with_default(LevelFilter::ERROR);
-    let layer =
-        tracing_subscriber::fmt::layer().with_writer(std::io::stderr).event_format(Line { format });
-    // The error says that a subscriber is set already, which is what the doc promises to ignore.
-    drop(tracing_subscriber::registry().with(ours).with(layer).try_init());
+    let filter = Targets::new().with_target("tocsin", level.0).with_default(LevelFilter::ERROR);
+    let layer = tracing_subscriber::fmt::layer()
+        .with_writer(std::io::stderr)
+        .event_format(EventFormat { format });
+    // Fails only if a subscriber is already set.
+    drop(tracing_subscriber::registry().with(filter).with(layer).try_init());
 }
 
-struct Line {
+struct EventFormat {
     format: LogFormat,
 }
 
-impl<S, N> FormatEvent<S, N> for Line
+impl<S, N> FormatEvent<S, N> for EventFormat
 where
     S: Subscriber + for<'a> LookupSpan<'a>,
     N: for<'a> FormatFields<'a> + 'static,
@@ -196,7 +197,8 @@ impl LineWriter {
     }
 }
 
-/// slog quotes a value that is empty or has blanks, quotes, equals signs or characters that do not print.
+/// slog quotes a value that is empty or contains spaces, quotes, equals signs or unprintable
+/// characters.
 fn needs_quotes(value: &str) -> bool {
     value.is_empty()
         || value.chars().any(|character| {
@@ -223,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn writes_logfmt_that_operators_grep_for() {
+    fn writes_logfmt() {
         assert_eq!(
             line(LogFormat::Logfmt),
             "level=INFO msg=\"Error sending alerts\" alertmanager=http://127.0.0.1:9093/api/v2/alerts \

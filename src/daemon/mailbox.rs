@@ -1,4 +1,4 @@
-//! The mailbox of the engine's task: what others ask of it, and how they wait for the answer.
+//! The commands that the engine task accepts, and the handle that sends them.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -7,42 +7,46 @@ use std::time::Duration;
 use smol_str::SmolStr;
 use tokio::sync::{mpsc, oneshot, watch};
 
-use super::figures::EngineFigures;
+use super::figures::{EngineStats, TaskCounters};
 use super::queues::ForwardingView;
 use super::state_files::SharedState;
-use crate::engine::{
-    AlertView, DeliveryView, Edition, Event, GroupView, Live, Notifying, SilenceError,
-    SilentRuleEngine,
-};
+use crate::engine::{DeliveryView, Engine, Event, Notifying, SilenceError, SilentRuleEngine};
 use crate::history::Push;
 use crate::journal::{Durability, Position};
-use crate::model::{Accepted, Alert, AlertId, Destination, LabelSet, Owed, Silence, Timestamp};
+use crate::model::{Alert, Destination, LabelSet, Owed, Silence, Timestamp};
 
-/// How many commands may wait for the engine. Whoever brings one more waits.
-const MAILBOX: usize = 1024;
+/// Senders wait when this many commands are queued.
+const MAILBOX_CAPACITY: usize = 1024;
+/// How long a scrape waits for the engine before it reports the previous values.
+const STATS_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// What became of a push, before it is durable.
+/// The result of a push that is not durable yet.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct PushResult {
-    /// Where its record is; `None` if nothing was accepted.
+    /// The journal position to wait for; `None` if nothing was accepted.
     pub(super) position: Option<Position>,
-    /// How many unknown alerts did not fit.
+    /// New alerts rejected because the store was full.
     pub(super) refused: usize,
-    /// Nothing was accepted: the alerts may have waited while we were not there, and be out of date.
+    /// Nothing was accepted, because the request may have waited in a socket during a clock gap.
     pub(super) is_stale: bool,
 }
 
-/// What setting or ending a silence did, before it is durable.
+/// The result of a silence change that is not durable yet.
 #[derive(Debug)]
 pub(super) struct SilenceResult {
-    /// Where its record is; `None` if nothing changed.
+    /// The journal position to wait for; `None` if nothing changed.
     pub(super) position: Option<Position>,
-    /// The id of the silence that holds what was asked for.
+    /// The ID of the resulting silence.
     pub(super) id: Result<SmolStr, SilenceError>,
 }
 
-/// What is asked of the engine's task.
-#[derive(Debug)]
+/// What [`EngineHandle::read`] gives access to.
+pub(super) struct ReadState<'a> {
+    pub(super) engine: &'a Engine,
+    pub(super) now: Timestamp,
+    pub(super) counters: &'a TaskCounters,
+}
+
 pub(super) enum Command {
     Push {
         alerts: Vec<Alert>,
@@ -66,24 +70,11 @@ pub(super) enum Command {
         limit: usize,
         reply: oneshot::Sender<Owed>,
     },
-    Batch {
-        destination: Destination,
-        ids: Vec<AlertId>,
-        works_since: Timestamp,
-        reply: oneshot::Sender<Vec<Accepted>>,
-    },
-    Forwarding(oneshot::Sender<ForwardingView>),
+    Read(Box<dyn FnOnce(&ReadState<'_>) + Send>),
     RetryRejected {
         wanted: Vec<LabelSet>,
         reply: oneshot::Sender<usize>,
     },
-    Alerts(oneshot::Sender<Vec<AlertView>>),
-    Delivery(oneshot::Sender<Option<DeliveryView>>),
-    Groups(oneshot::Sender<Vec<GroupView>>),
-    Edition(oneshot::Sender<Edition>),
-    Live(oneshot::Sender<Live>),
-    SharedState(oneshot::Sender<SharedState>),
-    Figures(oneshot::Sender<EngineFigures>),
     Drain {
         reply: oneshot::Sender<()>,
     },
@@ -92,23 +83,8 @@ pub(super) enum Command {
     },
 }
 
-impl Command {
-    /// Whether it only asks, and whoever asked has gone.
-    pub(super) fn is_abandoned(&self) -> bool {
-        match self {
-            Self::Alerts(reply) => reply.is_closed(),
-            Self::Delivery(reply) => reply.is_closed(),
-            Self::Groups(reply) => reply.is_closed(),
-            Self::Edition(reply) => reply.is_closed(),
-            Self::Live(reply) => reply.is_closed(),
-            Self::Figures(reply) => reply.is_closed(),
-            _ => false,
-        }
-    }
-}
-
-/// The mailbox of the engine's task. Every method waits when the mailbox is full, and gives `None` when the task
-/// has ended.
+/// Sends commands to the engine task. Async methods wait while the mailbox is full, and return
+/// `None` once the task has stopped.
 #[derive(Debug, Clone)]
 pub(super) struct EngineHandle {
     mailbox: mpsc::Sender<Command>,
@@ -120,9 +96,9 @@ pub(super) struct EngineHandle {
 }
 
 impl EngineHandle {
-    /// A mailbox, and its other end.
-    pub(super) fn new() -> (Self, Commands) {
-        let (mailbox, commands) = mpsc::channel(MAILBOX);
+    /// Returns the handle and the task's end of the mailbox.
+    pub(super) fn new() -> (Self, Mailbox) {
+        let (mailbox, commands) = mpsc::channel(MAILBOX_CAPACITY);
         let (publish, silent) = watch::channel(Vec::new());
         let (publish_notifying, notifying) = watch::channel(Notifying::default());
         let changes = Arc::<AtomicU64>::default();
@@ -134,59 +110,59 @@ impl EngineHandle {
                 notifying,
                 changes: Arc::clone(&changes),
             },
-            Commands { commands, silent: publish, notifying: publish_notifying, changes },
+            Mailbox { commands, silent: publish, notifying: publish_notifying, changes },
         )
     }
 
-    /// The rule engines that have fallen silent.
+    /// The rule engines that stopped sending while their alerts were firing.
     pub(super) fn silent_rule_engines(&self) -> Vec<SilentRuleEngine> {
         self.silent.borrow().clone()
     }
 
-    /// Whether people are notified from here.
+    /// Whether tocsin currently notifies receivers itself.
     pub(super) fn notifying(&self) -> Notifying {
         *self.notifying.borrow()
     }
 
-    /// Accepts alerts; the record is on its way to the disk.
+    /// Accepts alerts. Their journal record is not durable yet when this returns.
     pub(super) async fn push(
         &self,
         alerts: Vec<Alert>,
         path: Option<Arc<str>>,
         push: Arc<Push>,
     ) -> Option<PushResult> {
-        self.ask(|reply| Command::Push { alerts, path, push, reply }).await
+        self.request(|reply| Command::Push { alerts, path, push, reply }).await
     }
 
-    /// Takes an event for which nobody waits.
-    pub(super) async fn happened(&self, event: Event) {
-        // The task has ended: the process is stopping, and the next start asks again.
+    /// Sends an event without waiting for its result.
+    pub(super) async fn send_event(&self, event: Event) {
+        // Fails only during shutdown. The next startup recomputes what the event was about.
         drop(self.mailbox.send(Command::Happened(event)).await);
     }
 
-    /// Sets a silence; the record is on its way to the disk.
+    /// Creates or updates a silence. The change is not durable yet when this returns.
     pub(super) async fn set_silence(&self, silence: Silence) -> Option<SilenceResult> {
-        self.ask(|reply| Command::SetSilence { silence: Box::new(silence), reply }).await
+        self.request(|reply| Command::SetSilence { silence: Box::new(silence), reply }).await
     }
 
-    /// Ends a silence; the record is on its way to the disk.
+    /// Expires a silence. The change is not durable yet when this returns.
     pub(super) async fn expire_silence(&self, id: SmolStr) -> Option<SilenceResult> {
-        self.ask(|reply| Command::ExpireSilence { id, reply }).await
+        self.request(|reply| Command::ExpireSilence { id, reply }).await
     }
 
-    /// Takes the Alertmanagers that there are.
+    /// Replaces the set of discovered Alertmanagers.
     pub(super) async fn destinations(&self, active: Vec<Destination>) {
-        self.happened(Event::Destinations(active.clone())).await;
+        self.send_event(Event::Destinations(active.clone())).await;
         let active: Vec<_> = active.into_iter().filter(|known| !known.url.is_empty()).collect();
         self.active.send_if_modified(|known| std::mem::replace(known, active) != *known);
     }
 
-    /// The active Alertmanagers, as they change.
+    /// Watches the active Alertmanagers.
     pub(super) fn active(&self) -> watch::Receiver<Vec<Destination>> {
         self.active.subscribe()
     }
 
-    /// What a destination is owed.
+    /// The changes that are pending for an Alertmanager.
     pub(super) async fn owed(
         &self,
         destination: Destination,
@@ -194,93 +170,87 @@ impl EngineHandle {
         has_restarted: bool,
         limit: usize,
     ) -> Option<Owed> {
-        self.ask(|reply| Command::Owed { destination, works_since, has_restarted, limit, reply })
+        self.request(|reply| Command::Owed {
+            destination,
+            works_since,
+            has_restarted,
+            limit,
+            reply,
+        })
+        .await
+    }
+
+    /// Runs `read` on the engine task, which does nothing else meanwhile: copy the state there and
+    /// process it afterwards. Skipped if the caller has gone by then.
+    pub(super) async fn read<T: Send + 'static>(
+        &self,
+        read: impl FnOnce(&ReadState<'_>) -> T + Send + 'static,
+    ) -> Option<T> {
+        self.request(|reply: oneshot::Sender<T>| {
+            Command::Read(Box::new(move |state| {
+                if !reply.is_closed() {
+                    drop(reply.send(read(state)));
+                }
+            }))
+        })
+        .await
+    }
+
+    /// The delivery state of each Alertmanager and integration.
+    pub(super) async fn forwarding(&self) -> Option<ForwardingView> {
+        self.read(|state| ForwardingView::collect(state.engine, state.counters.limited, state.now))
             .await
     }
 
-    /// The newest states of alerts, as far as a destination is still to be sent them.
-    pub(super) async fn batch(
-        &self,
-        destination: Destination,
-        ids: Vec<AlertId>,
-        works_since: Timestamp,
-    ) -> Option<Vec<Accepted>> {
-        self.ask(|reply| Command::Batch { destination, ids, works_since, reply }).await
-    }
-
-    /// What Alertmanagers are owed, what they refused, and how the integrations are doing.
-    pub(super) async fn forwarding(&self) -> Option<ForwardingView> {
-        self.ask(Command::Forwarding).await
-    }
-
-    /// Sends what is true now of these rejected alerts; gives of how many there is something to say.
+    /// Resends the current state of these rejected alerts. Returns how many were queued.
     pub(super) async fn retry_rejected(&self, wanted: Vec<LabelSet>) -> Option<usize> {
-        self.ask(|reply| Command::RetryRejected { wanted, reply }).await
+        self.request(|reply| Command::RetryRejected { wanted, reply }).await
     }
 
-    /// The alerts that are not resolved.
-    pub(super) async fn alerts(&self) -> Option<Vec<AlertView>> {
-        self.ask(Command::Alerts).await
-    }
-
-    /// Plan, silences and inhibition; `None` as well without an `alertmanager.yml`.
+    /// The plan, silences and inhibitions. Also `None` without an `alertmanager.yml`.
     pub(super) async fn delivery(&self) -> Option<DeliveryView> {
-        self.ask(Command::Delivery).await?
+        self.read(|state| state.engine.delivery().view()).await?
     }
 
-    pub(super) async fn groups(&self) -> Option<Vec<GroupView>> {
-        self.ask(Command::Groups).await
-    }
-
-    pub(super) async fn edition(&self) -> Option<Edition> {
-        self.ask(Command::Edition).await
-    }
-
-    /// What fires, and who knows.
-    pub(super) async fn live(&self) -> Option<Live> {
-        self.ask(Command::Live).await
-    }
-
-    /// By which readers see that what they have is old, without a question.
+    /// The engine's revision, for validating a cache without a round trip to the task.
     pub(super) fn changes(&self) -> u64 {
         self.changes.load(Ordering::Acquire)
     }
 
-    /// Silences and notification log.
+    /// The silences and the notification log.
     pub(super) async fn shared_state(&self) -> Option<SharedState> {
-        self.ask(Command::SharedState).await
+        self.read(|state| SharedState::of(state.engine.delivery())).await
     }
 
-    /// The counts, if the task comes to it within a second.
-    pub(super) async fn figures(&self) -> Option<EngineFigures> {
-        tokio::time::timeout(Duration::from_secs(1), self.ask(Command::Figures)).await.ok()?
+    /// Also `None` if the task is too busy to respond in time.
+    pub(super) async fn stats(&self) -> Option<EngineStats> {
+        let stats =
+            self.read(|state| EngineStats::collect(state.engine, *state.counters, state.now));
+        tokio::time::timeout(STATS_TIMEOUT, stats).await.ok()?
     }
 
-    /// Notifies of nothing new, and waits for the notifications that are on their way.
+    /// Stops starting notifications and waits for those in flight.
     pub(super) async fn drain(&self) -> Option<()> {
-        self.ask(|reply| Command::Drain { reply }).await
+        self.request(|reply| Command::Drain { reply }).await
     }
 
-    /// Ends the task after a last snapshot.
+    /// Writes a final snapshot and stops the task.
     pub(super) async fn stop(&self) -> Option<Durability> {
-        self.ask(|reply| Command::Stop { reply }).await
+        self.request(|reply| Command::Stop { reply }).await
     }
 
-    async fn ask<T>(&self, command: impl FnOnce(oneshot::Sender<T>) -> Command) -> Option<T> {
-        let (reply, answer) = oneshot::channel();
+    async fn request<T>(&self, command: impl FnOnce(oneshot::Sender<T>) -> Command) -> Option<T> {
+        let (reply, response) = oneshot::channel();
         self.mailbox.send(command(reply)).await.ok()?;
-        answer.await.ok()
+        response.await.ok()
     }
 }
 
-/// The task's end of the mailbox.
+/// The task's end of the mailbox, and the values that it publishes to every [`EngineHandle`].
 #[derive(Debug)]
-pub(super) struct Commands {
+pub(super) struct Mailbox {
     pub(super) commands: mpsc::Receiver<Command>,
-    /// The rule engines that have fallen silent, for readers.
     pub(super) silent: watch::Sender<Vec<SilentRuleEngine>>,
-    /// Whether people are notified from here, for readers.
     pub(super) notifying: watch::Sender<Notifying>,
-    /// By which readers see that what they have is old.
     pub(super) changes: Arc<AtomicU64>,
 }

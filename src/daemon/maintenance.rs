@@ -1,4 +1,4 @@
-//! Writes Alertmanager's files at a clean stop and every `--data.maintenance-interval`.
+//! Writes `silences` and `nflog` every `--data.maintenance-interval` and at a clean shutdown.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -10,7 +10,6 @@ use super::handle::Handle;
 use super::mailbox::EngineHandle;
 use crate::journal::Journal;
 
-/// Knows where the files are.
 #[derive(Clone)]
 pub(super) struct Maintenance {
     storage: PathBuf,
@@ -30,7 +29,7 @@ impl Maintenance {
         }
     }
 
-    /// Writes the files every `interval`, while there is an `alertmanager.yml`. Never ends.
+    /// Writes the files every `interval`. Never returns.
     pub(super) async fn run(self, interval: Duration) {
         let mut ticks = tokio::time::interval(interval);
         ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
@@ -41,7 +40,7 @@ impl Maintenance {
         }
     }
 
-    /// Writes the files once. Without an `alertmanager.yml` they are left as they are.
+    /// Writes the files once. Without an `alertmanager.yml` they are left untouched.
     pub(super) async fn write(&self) {
         if self.engine.delivery().await.is_none() {
             return;
@@ -55,14 +54,14 @@ impl Maintenance {
         let Ok(written) = written.await else { return };
         for (file, written) in ["silences", "nflog"].into_iter().zip(written) {
             if let Err(error) = &written {
-                let elsewhere = if self.journal.status().is_durable() {
+                let consequence = if self.journal.status().is_durable() {
                     "the journal has it"
                 } else {
                     "it is in memory only"
                 };
-                tracing::error!(component = "state", file, err = %error, "Cannot write Alertmanager's state; {elsewhere}");
+                tracing::error!(component = "state", file, err = %error, "Cannot write Alertmanager's state; {consequence}");
             }
-            self.metrics.maintained(file, written.ok());
+            self.metrics.record_write(file, written.ok());
         }
     }
 }

@@ -1,9 +1,9 @@
-//! How much memory we may use: what the container or the unit is given, or what the machine has.
+//! The memory available to this process: its cgroup limit, or else the machine's memory.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// The least of all limits in force, in bytes; any number where none can be read.
+/// The lowest limit that applies, in bytes, or `usize::MAX` if none can be read.
 pub(super) fn available() -> usize {
     let group = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
     let limits = limit_files(Path::new("/sys/fs/cgroup"), &group);
@@ -13,17 +13,17 @@ pub(super) fn available() -> usize {
     limits.chain(machine).min().unwrap_or(usize::MAX)
 }
 
-/// The files that limit a process whose `/proc/self/cgroup` reads `group`: its own and those of the groups around it. In a
-/// container the outermost is ours. The old hierarchy has a folder and a name of its own.
+/// The limit files of the cgroups in `group` (the content of `/proc/self/cgroup`) and of their
+/// ancestors. A container's own limit is at the root. cgroup v1 uses other paths than v2.
 fn limit_files(root: &Path, group: &str) -> Vec<PathBuf> {
     let lines = group.lines().filter_map(|line| {
         let (controllers, path) = line.split_once(':')?.1.split_once(':')?;
-        let is_old = controllers.split(',').any(|controller| controller == "memory");
-        (is_old || controllers.is_empty()).then_some((is_old, path.trim_start_matches('/')))
+        let is_v1 = controllers.split(',').any(|controller| controller == "memory");
+        (is_v1 || controllers.is_empty()).then_some((is_v1, path.trim_start_matches('/')))
     });
     lines
-        .flat_map(|(is_old, path)| {
-            let (root, name) = if is_old {
+        .flat_map(|(is_v1, path)| {
+            let (root, name) = if is_v1 {
                 (root.join("memory"), "memory.limit_in_bytes")
             } else {
                 (root.to_owned(), "memory.max")
@@ -44,7 +44,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_limit_of_any_group_around_us_holds() {
+    fn limits_of_ancestor_cgroups_apply() {
         let files = |group| -> Vec<String> {
             let files = limit_files(Path::new("/c"), group);
             files.iter().map(|file| file.display().to_string()).collect()

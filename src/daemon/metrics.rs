@@ -1,20 +1,20 @@
-//! The daemon's own instruments: the journal, changes and their outcomes, reloads, the process.
+//! Metrics of the journal, the alert store, reloads and the process.
 
 use prometheus::{Gauge, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Registry};
 
-use super::figures::EngineFigures;
-use super::unreadable::Unreadable;
+use super::figures::EngineStats;
+use super::unreadable::UnreadableFiles;
 use crate::engine::SilentRuleEngine;
 use crate::history::Health;
 use crate::journal::{Stats, Status};
 use crate::metrics::{Instruments, ProcessMetrics};
 use crate::model::{Outcome, Timestamp};
 
-/// The Alertmanager whose API we answer as. Clients ask for it to know what they may use, and some refuse to talk to a
-/// version that they do not know; our own version is beside it.
+/// The Alertmanager version that the API reports. Clients use it to detect features, and some
+/// reject versions that they do not know. tocsin's own version is in `revision`.
 pub const ALERTMANAGER_VERSION: &str = "0.34.0";
 
-/// The instruments that the daemon brings up to date when the metrics page is asked for.
+/// Updated on each scrape.
 #[derive(Debug)]
 pub(super) struct DaemonMetrics {
     journal: JournalMetrics,
@@ -43,11 +43,11 @@ struct JournalMetrics {
 }
 
 impl DaemonMetrics {
-    /// Registers the instruments, and those of the process; fails when one of the names is taken.
+    /// Also registers the process metrics. Fails if a metric name is already registered.
     pub(super) fn new(registry: &Registry) -> Result<Self, prometheus::Error> {
         let instruments = Instruments(registry);
         registry.register(Box::new(ProcessMetrics::new()?))?;
-        show_version(instruments)?;
+        register_build_info(instruments)?;
         let success = "Whether the last configuration reload attempt was successful.";
         let success_time = "Timestamp of the last successful configuration reload.";
         Ok(Self {
@@ -109,7 +109,6 @@ impl DaemonMetrics {
         })
     }
 
-    /// Publishes which rule engines are silent.
     pub(super) fn set_silent(&self, silent: &[SilentRuleEngine]) {
         self.silent.reset();
         for silent in silent {
@@ -118,7 +117,6 @@ impl DaemonMetrics {
         }
     }
 
-    /// Says how the last reload went, and when the last good one was.
     pub(super) fn set_reload(&self, successful: bool, last_success: Option<Timestamp>, hash: f64) {
         for gauge in &self.reload_successful {
             gauge.set(i64::from(successful));
@@ -131,7 +129,6 @@ impl DaemonMetrics {
         self.config_hash.set(hash);
     }
 
-    /// Says whether requests are served by a configured daemon.
     pub(super) fn set_ready(&self, ready: bool) {
         self.ready.set(i64::from(ready));
     }
@@ -140,8 +137,8 @@ impl DaemonMetrics {
         self.journal.set(status, stats);
     }
 
-    pub(super) fn set_unreadable(&self, unreadable: &Unreadable) {
-        let Unreadable { journal, history, state } = unreadable;
+    pub(super) fn set_unreadable(&self, unreadable: &UnreadableFiles) {
+        let UnreadableFiles { journal, history, state } = unreadable;
         for (store, files) in [("journal", journal), ("history", history), ("state", state)] {
             self.unreadable
                 .with_label_values(&[store])
@@ -150,25 +147,23 @@ impl DaemonMetrics {
     }
 
     pub(super) fn set_history(&self, health: &Health) {
-        raise(&self.history_dropped, health.dropped);
+        set_counter(&self.history_dropped, health.dropped);
     }
 
-    /// Publishes the engine's counts.
-    pub(super) fn set_engine(&self, figures: &EngineFigures) {
-        let balance = &figures.balance;
-        raise(&self.changes_accepted, balance.accepted);
+    pub(super) fn set_engine(&self, stats: &EngineStats) {
+        let balance = &stats.balance;
+        set_counter(&self.changes_accepted, balance.accepted);
         self.changes_pending.set(i64::try_from(balance.pending).unwrap_or(i64::MAX));
         for outcome in Outcome::ALL {
-            raise(
+            set_counter(
                 &self.changes.with_label_values(&[outcome.name(), outcome.reason()]),
                 balance.count(outcome),
             );
         }
-        self.alerts.set(i64::try_from(figures.alerts).unwrap_or(i64::MAX));
-        let (bytes, most) = figures.bytes;
-        self.alerts_bytes.set(i64::try_from(bytes).unwrap_or(i64::MAX));
-        self.alerts_bytes_max.set(i64::try_from(most).unwrap_or(i64::MAX));
-        raise(&self.refused, figures.refused);
+        self.alerts.set(i64::try_from(stats.alerts).unwrap_or(i64::MAX));
+        self.alerts_bytes.set(i64::try_from(stats.bytes).unwrap_or(i64::MAX));
+        self.alerts_bytes_max.set(i64::try_from(stats.max_bytes).unwrap_or(i64::MAX));
+        set_counter(&self.refused, stats.counters.refused);
     }
 }
 
@@ -214,17 +209,18 @@ impl JournalMetrics {
             ("written_byte", stats.written_bytes),
         ];
         for (event, total) in totals {
-            raise(&self.totals.with_label_values(&[event]), total);
+            set_counter(&self.totals.with_label_values(&[event]), total);
         }
         self.snapshot_seconds.set(stats.snapshot_duration.as_secs_f64());
     }
 }
 
-/// `alertmanager_build_info`, in Alertmanager's form.
-fn show_version(instruments: Instruments<'_>) -> Result<(), prometheus::Error> {
+/// Registers `alertmanager_build_info` with Alertmanager's labels.
+fn register_build_info(instruments: Instruments<'_>) -> Result<(), prometheus::Error> {
     let labels = ["branch", "goarch", "goos", "goversion", "revision", "tags", "version"];
     let help = "The version of this program, in the form of Alertmanager's metric.";
-    let (arch, os) = (std::env::consts::ARCH, std::env::consts::OS);
+    let arch = std::env::consts::ARCH;
+    let os = std::env::consts::OS;
     let revision = concat!("tocsin-", env!("CARGO_PKG_VERSION"));
     instruments
         .gauges("alertmanager_build_info", help, &labels)?
@@ -233,14 +229,14 @@ fn show_version(instruments: Instruments<'_>) -> Result<(), prometheus::Error> {
     Ok(())
 }
 
-/// Brings a counter up to a total that somebody else counted. A restored total may begin above zero; one that is
-/// smaller than shown (after a lost journal) starts anew, as counters do.
-pub(super) fn raise(counter: &IntCounter, total: u64) {
-    let shown = counter.get();
-    if total < shown {
+/// Sets a counter to a total that is counted elsewhere. A total that has decreased, as after a lost
+/// journal, appears as a counter reset.
+pub(super) fn set_counter(counter: &IntCounter, total: u64) {
+    let current = counter.get();
+    if total < current {
         counter.reset();
         counter.inc_by(total);
     } else {
-        counter.inc_by(total - shown);
+        counter.inc_by(total - current);
     }
 }

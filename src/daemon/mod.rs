@@ -1,29 +1,5 @@
-//! What runs behind the HTTP server: the parts that the configuration describes, wired together, and the handle by which
-//! the server asks them.
-//!
-//! | file | what it owns |
-//! |---|---|
-//! | `start` | what is started, in which order, and why; stopping |
-//! | `handle` | the daemon as the HTTP server sees it |
-//! | `options` | the flags |
-//! | `wiring` | how a configuration reaches the parts |
-//! | `check` | a start that stops before anything runs |
-//! | `engine_task`, `mailbox` | the engine, and the order of its records in the journal; what others ask of it |
-//! | `recovery` | from the journal to the engine |
-//! | `reload` | the coordinator, and when the configuration is read again |
-//! | `intake_rules` | what the configuration says of alerts that come in |
-//! | `delivery` | how an `alertmanager.yml` reaches the engine and the integrations |
-//! | `template_files` | the files of templates that a configuration names |
-//! | `cluster` | local delivery as a member of a cluster |
-//! | `state_files`, `maintenance` | Alertmanager's own files of silences and notification log, and when they are written |
-//! | `live` | who fires and who knows, for many readers at once |
-//! | `store`, `queues` | the engine as the notifier manager needs it, and what it knows of the queues |
-//! | `upstream` | copying the Alertmanagers' silences, and handing tocsin's over to them |
-//! | `page_folder` | the files of the web page on disk, for whoever changes them |
-//! | `figures`, `metrics`, `delivery_metrics` | what is counted, and how it is shown |
-//! | `set_aside`, `unreadable` | recovering set-aside journals; reporting files that cannot be read |
-//! | `open_files` | how many notifications may be on their way at once |
-//! | `notices`, `log` | what the operator should know, and how it is written |
+//! Everything behind the HTTP server: startup and shutdown, the task that owns the engine, and
+//! configuration reloads. The server reaches it through [`Handle`].
 
 mod check;
 pub mod clock;
@@ -61,13 +37,13 @@ mod unreadable;
 mod upstream;
 mod wiring;
 
-pub use check::{Checked, check};
+pub use check::{CheckedConfig, check};
 pub use features::{Features, matcher_mode};
 pub use handle::{Handle, Pushed, SilenceRefusal};
 pub use intake_rules::IntakeRules;
 pub use log::{LogLevel, start as start_logging};
 pub use metrics::ALERTMANAGER_VERSION;
-pub use options::{LocalDelivery, Options, PageMode, SIDECAR, SWITCHES};
+pub use options::{BOOLEAN_FLAGS, DeliveryMode, Options, PageMode, SIDECAR_ADDRESS};
 pub use page_folder::page_folder;
 pub use start::Daemon;
 #[cfg(test)]

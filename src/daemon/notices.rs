@@ -1,11 +1,10 @@
-//! What the engine has to tell the operator, as lines of the log with Alertmanager's words and fields.
+//! Logs the engine's notices, with Alertmanager's messages and fields where it has them.
 
 use std::sync::Arc;
 
 use crate::engine::{LocalDelivery, Notice};
 use crate::model::Silence;
 
-/// Writes a notice of the pipeline.
 pub(super) fn log(notice: &Notice) {
     match notice {
         Notice::GroupLimitReached { groups, limit, alert } => tracing::error!(
@@ -73,12 +72,12 @@ pub(super) fn log_fallback(is_active: bool, delivery: &LocalDelivery) {
     }
 }
 
-/// Writes a line for each new version of a silence (`--log.silences`). A version that only ends the old one, because
-/// another takes its place, is logged as such.
-pub(super) fn log_silences(word: &str, changed: &[Arc<Silence>]) {
+/// Logs each new version of a silence (`--log.silences`). When an update replaces a silence, the
+/// old one is logged as expired.
+pub(super) fn log_silences(message: &str, changed: &[Arc<Silence>]) {
     let last = changed.len().saturating_sub(1);
-    for (place, silence) in changed.iter().enumerate() {
-        let word = if place == last { word } else { "expire silence" };
+    for (index, silence) in changed.iter().enumerate() {
+        let message = if index == last { message } else { "expire silence" };
         let matchers = silence.matcher_sets.iter().flatten();
         let matchers: Vec<String> = matchers
             .map(|matcher| format!("{} {} {}", matcher.name, matcher.kind, matcher.value))
@@ -91,7 +90,7 @@ pub(super) fn log_silences(word: &str, changed: &[Arc<Silence>]) {
             StartsAt = %silence.starts_at.to_rfc3339_millis(),
             EndsAt = %silence.ends_at.to_rfc3339_millis(),
             Matchers = matchers.join(","),
-            "{word}"
+            "{message}"
         );
     }
 }

@@ -1,4 +1,4 @@
-//! The flags of the sidecar itself. Each is written once, here; what a part needs of them it is given as its own options.
+//! The server's flags, and the options of each component that are derived from them.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
@@ -20,11 +20,11 @@ use crate::model::{
 };
 use crate::net::ListenAddress;
 
-/// Where a sidecar listens if nobody says otherwise.
-pub const SIDECAR: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 9095);
+/// The default listen address, unless tocsin replaces an Alertmanager.
+pub const SIDECAR_ADDRESS: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 9095);
 
-/// The flags that take `true` or `false` and may be negated as `--no-…`.
-pub const SWITCHES: [&str; 9] = [
+/// Boolean flags, which can be negated as `--no-FLAG`.
+pub const BOOLEAN_FLAGS: [&str; 9] = [
     "alertmanager.drain-notification-queue-on-shutdown",
     "alerts.relabel",
     "cluster.allow-insecure-public-advertise-address-discovery",
@@ -36,11 +36,11 @@ pub const SWITCHES: [&str; 9] = [
     "web.systemd-socket",
 ];
 
-/// How the sidecar runs. Names and defaults are those of Prometheus and Alertmanager where they have the flag.
+/// The server's flags. Those that Prometheus or Alertmanager also has keep its name and default.
 #[derive(Debug, Clone, Args)]
 pub struct Options {
-    /// A prometheus.yml, whose `alerting` part says where alerts go, or an alertmanager.yml, by which they are notified
-    /// from here. May be given twice: one of each.
+    /// A prometheus.yml, whose `alerting` part says where alerts go, or an alertmanager.yml, by
+    /// which they are notified from here. May be given twice: one of each.
     #[arg(long = "config.file", value_name = "FILE", default_value = "prometheus.yml")]
     pub config_files: Vec<PathBuf>,
 
@@ -48,8 +48,9 @@ pub struct Options {
     #[arg(long = "storage.path", value_name = "DIR", default_value = "data/")]
     pub storage_path: PathBuf,
 
-    /// Where to listen: HOST:PORT, or unix:PATH for a socket file. May be repeated. Default: 127.0.0.1:9095 and,
-    /// where its directory can be written, unix:/run/tocsin/tocsin.sock (in $RUNTIME_DIRECTORY under systemd).
+    /// Where to listen: HOST:PORT, or unix:PATH for a socket file. May be repeated. Default:
+    /// 127.0.0.1:9095 and, where its directory can be written, unix:/run/tocsin/tocsin.sock (in
+    /// $RUNTIME_DIRECTORY under systemd).
     #[arg(long = "web.listen-address", value_name = "ADDRESS")]
     pub listen_addresses: Vec<ListenAddress>,
 
@@ -74,8 +75,8 @@ pub struct Options {
     #[arg(long = "web.external-url", value_name = "URL")]
     pub external_url: Option<String>,
 
-    /// The pages that may use the API from a browser, beside our own: a regular expression for their whole origin, such as
-    /// https?://karma\.example\.org(:\d+)?
+    /// The pages that may use the API from a browser, beside our own: a regular expression for
+    /// their whole origin, such as https?://karma\.example\.org(:\d+)?
     #[arg(long = "web.cors.origin", value_name = "REGEX", value_parser = Regex::matcher)]
     pub cors_origin: Option<Regex>,
 
@@ -85,17 +86,18 @@ pub struct Options {
 
     /// What the web page may do: full, or read-only, which changes nothing.
     #[arg(long = "web.page", value_name = "MODE", default_value = "full")]
-    pub page: PageMode,
+    pub ui_mode: PageMode,
 
     /// Serve the web page from this folder, for whoever changes it.
     #[arg(long = "web.page-folder", value_name = "DIR", hide = true)]
-    pub page_folder: Option<PathBuf>,
+    pub ui_folder: Option<PathBuf>,
 
     /// How many connections may be open at once. Beyond that idle ones make room, and slow ones.
     #[arg(long = "web.max-connections", value_name = "N", default_value_t = 512)]
     pub max_connections: usize,
 
-    /// How many GET requests are answered at once; 0 for as many as there are processors, but at least 8.
+    /// How many GET requests are answered at once; 0 for as many as there are processors, but at
+    /// least 8.
     #[arg(long = "web.get-concurrency", value_name = "N", default_value_t = 0)]
     pub get_concurrency: usize,
 
@@ -111,7 +113,8 @@ pub struct Options {
     #[arg(long = "web.max-body-size", value_name = "BYTES", default_value_t = 32 << 20)]
     pub max_body_size: usize,
 
-    /// How many alerts may wait for one Alertmanager. What does not fit stays in the store and follows.
+    /// How many alerts may wait for one Alertmanager. What does not fit stays in the store and
+    /// follows.
     #[arg(
         long = "alertmanager.notification-queue-capacity",
         value_name = "N",
@@ -128,7 +131,8 @@ pub struct Options {
         default_missing_value = "true", default_value_t = true, action = clap::ArgAction::Set, value_name = "BOOL")]
     pub drain: bool,
 
-    /// How long stopping may take for that. What is left is in the journal and is sent after the next start.
+    /// How long stopping may take for that. What is left is in the journal and is sent after the
+    /// next start.
     #[arg(long = "alertmanager.drain-deadline", value_name = "DURATION", default_value = "10s",
         value_parser = parse_duration)]
     pub drain_deadline: Duration,
@@ -138,18 +142,18 @@ pub struct Options {
         value_parser = parse_duration)]
     pub resolved_retention: Duration,
 
-    /// How many alerts the store holds. Beyond that resolved ones make room; if all fire, a push with an unknown alert is
-    /// answered 503.
+    /// How many alerts the store holds. Beyond that resolved ones make room; if all fire, a push
+    /// with an unknown alert is answered 503.
     #[arg(long = "alerts.max", value_name = "N", default_value_t = 1_000_000)]
     pub alerts_max: usize,
 
-    /// How much memory the store may take, in bytes; beyond that as above. Default: half of what the container or the
-    /// machine has.
+    /// How much memory the store may take, in bytes; beyond that as above. Default: half of what
+    /// the container or the machine has.
     #[arg(long = "alerts.max-bytes", value_name = "BYTES")]
     pub alerts_max_bytes: Option<usize>,
 
-    /// How many alerts of one name may fire at the same time; 0 for any number. Alertmanager's flag: unknown alerts
-    /// beyond that are dropped, and counted.
+    /// How many alerts of one name may fire at the same time; 0 for any number. Alertmanager's
+    /// flag: unknown alerts beyond that are dropped, and counted.
     #[arg(
         long = "alerts.per-alertname-limit",
         value_name = "N",
@@ -158,12 +162,14 @@ pub struct Options {
     )]
     pub per_alertname_limit: i64,
 
-    /// Apply external labels and alert_relabel_configs. Turn off when the Prometheus in front has done it.
+    /// Apply external labels and alert_relabel_configs. Turn off when the Prometheus in front has
+    /// done it.
     #[arg(long = "alerts.relabel", num_args = 0..=1, require_equals = true, default_missing_value = "true",
         default_value_t = true, action = clap::ArgAction::Set, value_name = "BOOL")]
     pub alerts_relabel: bool,
 
-    /// Reload when a configuration file has changed and none of them has been written for two seconds.
+    /// Reload when a configuration file has changed and none of them has been written for two
+    /// seconds.
     #[arg(long = "config.auto-reload", num_args = 0..=1, require_equals = true, default_missing_value = "true",
         default_value_t = true, action = clap::ArgAction::Set, value_name = "BOOL")]
     pub auto_reload: bool,
@@ -193,7 +199,8 @@ pub struct Options {
     #[arg(long = "data.retention", value_name = "DURATION", default_value = "120h", value_parser = parse_positive)]
     pub retention: Duration,
 
-    /// How often what has expired is removed, and Alertmanager's files `silences` and `nflog` are written.
+    /// How often what has expired is removed, and Alertmanager's files `silences` and `nflog` are
+    /// written.
     #[arg(long = "data.maintenance-interval", value_name = "DURATION", default_value = "15m", value_parser = parse_positive)]
     pub maintenance_interval: Duration,
 
@@ -214,14 +221,16 @@ pub struct Options {
         default_value_t = false, action = clap::ArgAction::Set, value_name = "BOOL")]
     pub log_silences: bool,
 
-    /// Alertmanager's features, separated by commas. classic-mode and utf8-strict-mode say how matchers and names of
-    /// labels are read, receiver-name-in-metrics adds the receiver to the metrics of notifications, event-recorder writes
-    /// what event_recorder of the configuration says; the others change nothing here.
+    /// Alertmanager's features, separated by commas. classic-mode and utf8-strict-mode say how
+    /// matchers and names of labels are read, receiver-name-in-metrics adds the receiver to the
+    /// metrics of notifications, event-recorder writes what event_recorder of the configuration
+    /// says; the others change nothing here.
     #[arg(long = "enable-feature", value_name = "FEATURES", default_value = "", hide_default_value = true,
         value_parser = Features::parse)]
     pub features: Features,
 
-    /// Accepted for compatibility with Alertmanager, whose garbage collector it restrains. Here there is none.
+    /// Accepted for compatibility with Alertmanager, whose garbage collector it restrains. Here
+    /// there is none.
     #[arg(long = "auto-gomemlimit.ratio", value_name = "RATIO", default_value_t = 0.9)]
     pub _gomemlimit_ratio: f64,
 
@@ -229,17 +238,19 @@ pub struct Options {
     #[arg(long = "dispatch.start-delay", value_name = "DURATION", default_value = "0s", value_parser = parse_duration)]
     pub start_delay: Duration,
 
-    /// Accepted for compatibility with Alertmanager, where groups that have lost their alerts are removed so often. Here
-    /// they are removed at once: there is nothing left to do.
+    /// Accepted for compatibility with Alertmanager, where groups that have lost their alerts are
+    /// removed so often. Here they are removed at once: there is nothing left to do.
     #[arg(long = "dispatch.maintenance-interval", value_name = "DURATION", default_value = "30s",
         value_parser = parse_positive)]
     pub _dispatch_maintenance_interval: Duration,
 
-    /// How many aggregation groups there may be; 0 for any number. Alerts beyond wait until a group is gone.
+    /// How many aggregation groups there may be; 0 for any number. Alerts beyond wait until a group
+    /// is gone.
     #[arg(long = "dispatch.max-aggregation-groups", value_name = "N", default_value_t = 0)]
     pub max_aggregation_groups: usize,
 
-    /// Notify as resolved whatever was notified as firing, although it is silenced, inhibited or muted by then.
+    /// Notify as resolved whatever was notified as firing, although it is silenced, inhibited or
+    /// muted by then.
     #[arg(long = "notify.resolve-when-muted", num_args = 0..=1, require_equals = true, default_missing_value = "true",
         default_value_t = false, action = clap::ArgAction::Set, value_name = "BOOL")]
     pub resolve_when_muted: bool,
@@ -249,24 +260,25 @@ pub struct Options {
         default_value_t = false, action = clap::ArgAction::Set, value_name = "BOOL")]
     pub allow_exec: bool,
 
-    /// When tocsin notifies receivers itself, given both a prometheus.yml and an alertmanager.yml. fallback: for
-    /// alerts that no Alertmanager takes. always: for all alerts. shadow: never, but `tocsin history` shows what it
-    /// would have sent.
+    /// When tocsin notifies receivers itself, given both a prometheus.yml and an alertmanager.yml.
+    /// fallback: for alerts that no Alertmanager takes. always: for all alerts. shadow: never, but
+    /// `tocsin history` shows what it would have sent.
     #[arg(long = "delivery.local", value_name = "WHEN", default_value = "fallback")]
-    pub local: LocalDelivery,
+    pub local: DeliveryMode,
 
-    /// How long an Alertmanager may accept nothing, or an alert may stay unaccepted, before the fallback notifies.
+    /// How long an Alertmanager may accept nothing, or an alert may stay unaccepted, before the
+    /// fallback notifies.
     #[arg(long = "delivery.fallback-after", value_name = "DURATION", default_value = "2m", value_parser = parse_positive)]
     pub fallback_after: Duration,
 
-    /// The name in the group label tocsin="fallback:NAME" of fallback notifications. Instances with the same name
-    /// share their incidents. Default: the host name and four random characters, kept in --storage.path; in a
-    /// cluster, --cluster.label or else "cluster".
+    /// The name in the group label tocsin="fallback:NAME" of fallback notifications. Instances with
+    /// the same name share their incidents. Default: the host name and four random characters, kept
+    /// in --storage.path; in a cluster, --cluster.label or else "cluster".
     #[arg(long = "delivery.fallback-name", value_name = "NAME", value_parser = fallback_name::parse)]
     pub fallback_name: Option<Arc<str>>,
 
-    /// Notify all alerts by fallback while a matching alert fires, such as AlertmanagerClusterFailedToSendAlerts
-    /// or 'Name{label="value"}'. Repeatable.
+    /// Notify all alerts by fallback while a matching alert fires, such as
+    /// AlertmanagerClusterFailedToSendAlerts or 'Name{label="value"}'. Repeatable.
     #[arg(long = "delivery.fallback-on", value_name = "SELECTOR", value_parser = parse_trigger)]
     pub fallback_on: Vec<Matchers>,
 
@@ -282,7 +294,7 @@ pub struct Options {
     pub log_format: LogFormat,
 }
 
-/// As without any flag.
+/// The default of every flag.
 impl Default for Options {
     fn default() -> Self {
         let none = Self::augment_args(clap::Command::new("tocsin")).get_matches_from(["tocsin"]);
@@ -299,7 +311,7 @@ impl Options {
         }
     }
 
-    /// Where the history is kept; `None` if there is to be none.
+    /// Returns `None` if the history is disabled.
     pub(super) fn history(&self) -> Option<history::Settings> {
         self.history.then(|| history::Settings {
             directory: self.storage_path.clone(),
@@ -338,7 +350,7 @@ impl Options {
             fallback_after: None,
             fallback_name: None,
             fallback_on: Vec::new(),
-            shadow: self.local == LocalDelivery::Shadow,
+            shadow: self.local == DeliveryMode::Shadow,
             max_requests: open_files::max_requests(),
         }
     }
@@ -356,18 +368,18 @@ impl Options {
     }
 }
 
-/// When alerts are notified here although they are forwarded too.
+/// `--delivery.local`: when tocsin notifies receivers itself.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum LocalDelivery {
-    /// Always.
+pub enum DeliveryMode {
+    /// For all alerts.
     Always,
-    /// For alerts that no Alertmanager takes.
+    /// For alerts that no Alertmanager accepts.
     Fallback,
-    /// Never: it is only decided who would be.
+    /// Never, but the history records what would have been sent.
     Shadow,
 }
 
-impl std::str::FromStr for LocalDelivery {
+impl std::str::FromStr for DeliveryMode {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
@@ -382,12 +394,12 @@ impl std::str::FromStr for LocalDelivery {
     }
 }
 
-/// What the web page may do.
+/// `--web.page`: what the web UI may do.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum PageMode {
-    /// Everything that the API lets it do.
+    /// Everything that the API allows.
     Full,
-    /// It changes nothing.
+    /// View only.
     ReadOnly,
 }
 

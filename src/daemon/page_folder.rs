@@ -1,10 +1,11 @@
-//! The files of the web page on disk (`--web.page-folder`), for whoever changes them.
+//! Reads the web UI from disk (`--web.page-folder`), for development.
 
 use std::path::Path;
 
 use bytes::Bytes;
 
-/// The files of the folder with their names; none where it cannot be read, which the log says.
+/// Returns each file's name and content. Logs an error and returns none if the folder is
+/// unreadable.
 #[must_use]
 pub fn page_folder(folder: &Path) -> Vec<(String, Bytes)> {
     let read = || -> std::io::Result<Vec<(String, Bytes)>> {

@@ -1,5 +1,5 @@
-//! What `GET /api/v1/queues` says of an Alertmanager: its queue, and what the store knows of it; and how the receivers
-//! are doing.
+//! The delivery state of Alertmanagers and receivers, for `GET /api/v1/queues` and
+//! `/-/ready?verbose`.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -7,41 +7,42 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
-use crate::engine::{IntegrationCounts, Plan, Trouble};
+use crate::engine::{Engine, IntegrationCounts, Plan, Trouble};
 use crate::forward::QueueView;
 use crate::model::{Balance, Destination, IntegrationId, Outcome, RejectedAlert, Timestamp};
 
-/// What the engine knows of where alerts go.
+/// A copy of the engine's delivery state.
 #[derive(Debug, Default)]
 pub(super) struct ForwardingView {
-    /// What became of the changes, by Alertmanager; without a URL where an entry has none.
+    /// The outcomes of changes per Alertmanager. The URL is empty for an entry with none
+    /// discovered.
     pub(super) balances: Vec<(Destination, Balance)>,
-    /// The alerts that were refused for good, the oldest first, and whether they fire.
+    /// Permanently rejected alerts, oldest first, each with whether it is still firing.
     pub(super) rejected: Vec<(RejectedAlert, bool)>,
-    /// The receivers, if there are any.
+    /// `None` without an `alertmanager.yml`.
     pub(super) plan: Option<Arc<Plan>>,
-    /// What became of requests to them since the start.
+    /// Request counts since startup.
     pub(super) integrations: BTreeMap<IntegrationId, IntegrationCounts>,
-    pub(super) unheard: Unheard,
+    pub(super) missed: MissedAlerts,
     /// How many alerts are stranded.
     pub(super) stranded: usize,
     /// Whether an alert that matches `--delivery.fallback-on` fires.
     pub(super) is_fallback_forced: bool,
 }
 
-/// Alerts that people could not hear of.
+/// Alerts that were not delivered anywhere. The field names are part of the JSON API.
 #[derive(Debug, Clone, Copy, Default, Serialize)]
-pub(super) struct Unheard {
-    /// How often one was resolved before an Alertmanager or an integration could be notified that it fires.
+pub(super) struct MissedAlerts {
+    /// Alerts that resolved before they could be forwarded or notified.
     pub(super) unnoticed: u64,
-    /// How many fire that all Alertmanagers refuse.
+    /// Firing alerts that every Alertmanager rejects.
     pub(super) refused: u64,
-    /// `--alerts.per-alertname-limit`, and how many it has dropped since the start.
+    /// `--alerts.per-alertname-limit`, and how many alerts it has dropped since startup.
     pub(super) limit: usize,
     pub(super) limited: u64,
 }
 
-impl fmt::Display for Unheard {
+impl fmt::Display for MissedAlerts {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.unnoticed {
             0 => f.write_str("none was resolved before anybody could be notified")?,
@@ -67,11 +68,11 @@ impl fmt::Display for Unheard {
 pub(super) struct AlertmanagerView<'a> {
     #[serde(flatten)]
     queue: &'a QueueView,
-    /// How many changes it had to be sent.
+    /// Changes accepted for this Alertmanager.
     accepted: u64,
-    /// What became of them.
+    /// Those changes by outcome.
     outcomes: BTreeMap<&'static str, u64>,
-    /// The alerts that it refused for good, the oldest first.
+    /// The alerts that it rejected permanently, oldest first.
     rejected: Vec<RejectedView<'a>>,
     /// Deprecated name of `rejected`.
     #[serde(rename = "deadLetters")]
@@ -89,7 +90,7 @@ struct RejectedView<'a> {
     times: u64,
 }
 
-/// A receiver: all its integrations together, since the start.
+/// The totals of a receiver's integrations since startup.
 #[derive(Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct ReceiverView<'a> {
@@ -97,19 +98,45 @@ pub(super) struct ReceiverView<'a> {
     integrations: Vec<&'a str>,
     /// Requests that succeeded.
     notified: u64,
-    /// Notifications that nobody got, whatever was tried: the history has them as failed.
+    /// Notifications that failed after all retries.
     failed: u64,
-    /// When the last one succeeded.
+    /// The time of the last successful request.
     last_at: Option<String>,
-    /// Since when all requests of one integration fail, the one that has failed for the longest time.
+    /// The start of the longest current failure streak among the integrations.
     failing_since: Option<String>,
-    /// How many there were.
+    /// The requests in that streak.
     attempts: u64,
-    /// What went wrong last.
+    /// Its latest error.
     error: &'a str,
 }
 
 impl ForwardingView {
+    /// `limited` is the number of alerts dropped by `--alerts.per-alertname-limit`.
+    pub(super) fn collect(engine: &Engine, limited: u64, now: Timestamp) -> Self {
+        let ledger = engine.ledger();
+        let delivery = engine.delivery();
+        let fires =
+            |labels| engine.alerts().get(labels).is_some_and(|known| known.is_firing_at(now));
+        let undelivered = engine.unheard(now);
+        Self {
+            balances: ledger.balances().map(|(to, balance)| (to.clone(), *balance)).collect(),
+            rejected: ledger
+                .rejected()
+                .map(|alert| (alert.clone(), fires(&alert.labels)))
+                .collect(),
+            plan: delivery.plan().cloned(),
+            stranded: delivery.stranded(),
+            is_fallback_forced: delivery.is_fallback_forced(),
+            integrations: delivery.counts().integrations.clone(),
+            missed: MissedAlerts {
+                unnoticed: undelivered.unnoticed,
+                refused: undelivered.refused,
+                limit: engine.limits().per_alertname,
+                limited,
+            },
+        }
+    }
+
     /// The state of the fallback for `/-/ready?verbose`; `None` unless tocsin is one.
     pub(super) fn fallback(&self, is_active: bool) -> Option<String> {
         let name = self.plan.as_ref()?.options().fallback_name.as_ref()?;
@@ -157,7 +184,7 @@ impl ForwardingView {
             .collect()
     }
 
-    /// The receivers that fail, in a line; `None` if there are no receivers.
+    /// One line about the failing receivers; `None` if there are no receivers.
     pub(super) fn failing(&self) -> Option<String> {
         let receivers = self.receivers();
         let failing = receivers.iter().filter_map(|receiver| {
@@ -170,16 +197,19 @@ impl ForwardingView {
             .then(|| if failing.is_empty() { none() } else { failing.join("; ") })
     }
 
-    /// Adds what the store knows to a queue.
+    /// Combines a queue with the engine's counts for its Alertmanager.
     pub(super) fn complete<'a>(&'a self, queue: &'a QueueView) -> AlertmanagerView<'a> {
         let mut sum = Balance::default();
-        let its = |to: &Destination| *to.url == *queue.alertmanager;
-        self.balances.iter().filter(|(to, _)| its(to)).for_each(|(_, balance)| sum.add(balance));
+        let is_this_one = |to: &Destination| *to.url == *queue.alertmanager;
+        self.balances
+            .iter()
+            .filter(|(to, _)| is_this_one(to))
+            .for_each(|(_, balance)| sum.add(balance));
         let mut outcomes = BTreeMap::from([("pending", sum.pending)]);
         for outcome in Outcome::ALL {
             *outcomes.entry(outcome.name()).or_default() += sum.count(outcome);
         }
-        let rejected = self.rejected.iter().filter(|(alert, _)| its(&alert.destination));
+        let rejected = self.rejected.iter().filter(|(alert, _)| is_this_one(&alert.destination));
         let rejected = rejected.map(|(alert, firing)| RejectedView {
             labels: alert.labels.iter().collect(),
             firing: *firing,

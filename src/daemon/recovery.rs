@@ -1,4 +1,4 @@
-//! From the journal to the engine that it describes.
+//! Rebuilds the engine from the journal at startup.
 
 use std::io::BufReader;
 
@@ -8,20 +8,24 @@ use crate::engine::{DecodeError, Detail, Engine, Loader, StoreLimits};
 use crate::journal::{Files, Journal, Options, Recovery};
 use crate::model::Timestamp;
 
-/// How many records that cannot be read are named in the log.
-const NAMED: u64 = 10;
+/// How many unreadable records are logged individually.
+const MAX_LOGGED_RECORDS: u64 = 10;
 
-/// What the last run has left.
+/// The state that the last run left.
 pub struct Recovered {
     pub engine: Engine,
     pub journal: Journal,
-    /// The history ends before the snapshot: it has to read what it lacks from older parts of the journal.
+    /// The history ends before the snapshot, so it has to catch up from older journal segments.
     pub(super) history_is_behind: bool,
 }
 
-/// Restores the engine from the last good snapshot and replays the records since. What is damaged is skipped,
-/// logged and counted; a journal of which nothing can be read is set aside. Neither prevents a start. What was decided
-/// after `recorded_until` waits in the engine as reports, if the records have all of it: the history lacks it.
+/// Restores the engine from the last good snapshot and replays the records after it.
+///
+/// Damage never prevents startup. Damaged records are skipped, logged and counted, and a journal
+/// with nothing readable is set aside.
+///
+/// The history ends at `recorded_until`. If the replayed records reach back that far, the later
+/// decisions are left in the engine as reports.
 pub fn recover(
     files: impl Files,
     options: Options,
@@ -58,7 +62,7 @@ pub fn recover(
     Ok(Recovered { engine, journal, history_is_behind: replay.recorded_until.is_none() })
 }
 
-/// Counts what was lost on the way.
+/// Counts what recovery had to skip.
 #[derive(Default)]
 struct Replay {
     recorded_until: Option<Timestamp>,
@@ -67,8 +71,7 @@ struct Replay {
 }
 
 impl Replay {
-    /// The engine that the journal describes, or why it cannot be read: a newer version wrote it, or nothing in it is
-    /// good.
+    /// Replays the journal. Fails if a newer release wrote it or none of it is readable.
     fn load(&mut self, recovery: &mut Recovery, limits: &StoreLimits) -> Result<Loader, String> {
         let mut first_error = None;
         let restored = restore(recovery, limits, &mut first_error)?;
@@ -92,7 +95,7 @@ impl Replay {
                 Err(error) => {
                     recovery.reject_record();
                     self.unreadable += 1;
-                    if self.unreadable <= NAMED {
+                    if self.unreadable <= MAX_LOGGED_RECORDS {
                         tracing::error!(component = "journal", %position, err = %error, "Cannot read a record of the journal");
                     }
                     first_error.get_or_insert_with(|| format!("record {position} {error}"));
@@ -103,7 +106,7 @@ impl Replay {
     }
 }
 
-/// The engine of the newest snapshot that can be read.
+/// Loads the newest readable snapshot.
 fn restore(
     recovery: &mut Recovery,
     limits: &StoreLimits,

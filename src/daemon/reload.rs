@@ -1,5 +1,5 @@
-//! Reloading: one task owns the coordinator and reads the configuration again on SIGHUP, on `POST /-/reload`, and
-//! when a file changes.
+//! The task that owns the coordinator. It reloads the configuration on SIGHUP, on `POST /-/reload`
+//! and when a file changes.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -11,14 +11,13 @@ use tokio::sync::{mpsc, oneshot, watch};
 use super::{clock, systemd};
 use crate::config::{ConfigError, Coordinator, FileWatcher, ReloadStatus};
 
-/// How many requests to reload may wait.
-const WAITING: usize = 16;
-/// How often the files are compared where the system does not report changes.
-const INTERVAL: Duration = Duration::from_secs(30);
+const MAX_QUEUED_RELOADS: usize = 16;
+/// How often the files are polled, for file systems that do not report changes.
+const FILE_POLL_INTERVAL: Duration = Duration::from_secs(30);
 
 type Request = oneshot::Sender<Result<(), String>>;
 
-/// Asks the task that reloads, and sees how the last reload went.
+/// Requests reloads and reports the status of the last one.
 #[derive(Debug, Clone)]
 pub(super) struct Reloader {
     requests: mpsc::Sender<Request>,
@@ -26,35 +25,34 @@ pub(super) struct Reloader {
 }
 
 impl Reloader {
-    /// Applies the configuration for the first time, and starts the task. Fails if the configuration is bad. The web
-    /// configuration is watched too: while it is broken no reload succeeds.
+    /// Loads the first configuration and starts the task. Fails if the configuration is invalid.
+    /// The web configuration is watched too, because no reload succeeds while it is broken.
     pub(super) fn start(
         mut coordinator: Coordinator,
         auto_reload: bool,
         web_config_file: Option<&PathBuf>,
     ) -> Result<Self, ConfigError> {
         let watched = coordinator.paths().iter().chain(web_config_file).cloned().collect();
-        let watcher = auto_reload.then(|| FileWatcher::new(watched, INTERVAL));
+        let watcher = auto_reload.then(|| FileWatcher::new(watched, FILE_POLL_INTERVAL));
         coordinator.reload(clock::now())?;
-        warn_if_nobody_hears(coordinator.status());
-        let (requests, receiver) = mpsc::channel(WAITING);
+        warn_if_undeliverable(coordinator.status());
+        let (requests, receiver) = mpsc::channel(MAX_QUEUED_RELOADS);
         let (publish, status) = watch::channel(Arc::new(coordinator.status().clone()));
-        // On a thread of its own: a file may hang.
-        let (runtime, task) =
-            (tokio::runtime::Handle::current(), run(coordinator, watcher, receiver, publish));
+        // Reading a file can hang, so the task gets its own thread.
+        let runtime = tokio::runtime::Handle::current();
+        let task = run(coordinator, watcher, receiver, publish);
         tokio::task::spawn_blocking(move || runtime.block_on(task));
         Ok(Self { requests, status })
     }
 
-    /// Reloads, after the reloads that were asked for before.
+    /// Reloads after any earlier requests, and returns the result.
     pub(super) async fn reload(&self) -> Result<(), String> {
         let stopping = || "tocsin is stopping".to_owned();
-        let (reply, answer) = oneshot::channel();
+        let (reply, response) = oneshot::channel();
         self.requests.send(reply).await.map_err(|_stopped| stopping())?;
-        answer.await.unwrap_or_else(|_stopped| Err(stopping()))
+        response.await.unwrap_or_else(|_stopped| Err(stopping()))
     }
 
-    /// How the last reloads went.
     pub(super) fn status(&self) -> Arc<ReloadStatus> {
         Arc::clone(&self.status.borrow())
     }
@@ -73,7 +71,7 @@ async fn run(
                 Some(request) => (Some(request), Vec::new()),
                 None => return,
             },
-            () = hung_up(&mut hangups) => (None, Vec::new()),
+            () = next_sighup(&mut hangups) => (None, Vec::new()),
             changed = changed(&mut watcher) => (None, changed),
         };
         if let Some(watcher) = &mut watcher {
@@ -82,7 +80,7 @@ async fn run(
         let result = reload(&mut coordinator, &changed);
         publish.send_replace(Arc::new(coordinator.status().clone()));
         if let Some(request) = request {
-            // Whoever asked may have gone.
+            // The client may have gone.
             drop(request.send(result));
         }
     }
@@ -95,7 +93,7 @@ fn reload(coordinator: &mut Coordinator, changed: &[PathBuf]) -> Result<(), Stri
     match &result {
         Ok(()) => {
             tracing::info!(component = "configuration", "Completed loading of configuration file");
-            warn_if_nobody_hears(coordinator.status());
+            warn_if_undeliverable(coordinator.status());
         }
         Err(error) => {
             tracing::error!(component = "configuration", err = %error, "Loading configuration file failed; nothing was changed");
@@ -105,17 +103,17 @@ fn reload(coordinator: &mut Coordinator, changed: &[PathBuf]) -> Result<(), Stri
     result.map_err(|error| error.to_string())
 }
 
-/// What a configuration lacks by which alerts reach nobody.
-pub(super) const NOBODY: &str = "there is neither an Alertmanager in alerting.alertmanagers nor a route to a receiver \
+/// The warning for a configuration that neither forwards nor notifies.
+pub(super) const NO_DELIVERY_WARNING: &str = "there is neither an Alertmanager in alerting.alertmanagers nor a route to a receiver \
                                  with an integration";
 
-fn warn_if_nobody_hears(status: &ReloadStatus) {
+fn warn_if_undeliverable(status: &ReloadStatus) {
     if !status.delivers {
-        tracing::warn!(component = "configuration", "alerts reach nobody: {NOBODY}");
+        tracing::warn!(component = "configuration", "alerts reach nobody: {NO_DELIVERY_WARNING}");
     }
 }
 
-async fn hung_up(hangups: &mut Option<tokio::signal::unix::Signal>) {
+async fn next_sighup(hangups: &mut Option<tokio::signal::unix::Signal>) {
     if let Some(hangups) = hangups
         && hangups.recv().await.is_some()
     {

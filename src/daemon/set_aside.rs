@@ -10,8 +10,8 @@ use crate::model::Timestamp;
 
 const SNAPSHOT_POLL: Duration = Duration::from_millis(100);
 
-/// Merges each readable set-aside journal in `storage` into the engine, and returns those. `retention` is
-/// `--data.retention`.
+/// Merges each readable set-aside journal in `storage` into the engine, and returns those that were
+/// merged. `retention` is `--data.retention`.
 pub fn merge_set_aside(
     engine: &mut Engine,
     storage: &Path,

@@ -1,4 +1,4 @@
-//! Start and stop of everything behind the HTTP server.
+//! Startup and shutdown of everything behind the HTTP server.
 
 use std::net::SocketAddr;
 use std::sync::atomic::AtomicBool;
@@ -12,22 +12,22 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::cluster::ClusterMember;
+use super::cluster::ClusterPeer;
 use super::delivery::PreparedDelivery;
 use super::delivery_metrics::DeliveryMetrics;
 use super::engine_task;
 use super::handle::Handle;
-use super::live::LiveState;
-use super::mailbox::{Commands, EngineHandle};
+use super::live::LiveCache;
+use super::mailbox::{EngineHandle, Mailbox};
 use super::maintenance::Maintenance;
 use super::metrics::DaemonMetrics;
 use super::recovery::{self, Recovered};
 use super::reload::Reloader;
 use super::set_aside::{mark_recovered, merge_set_aside};
 use super::state_files::SharedState;
-use super::unreadable::Unreadable;
+use super::unreadable::UnreadableFiles;
 use super::wiring::Wiring;
-use super::{LocalDelivery, Options, clock, undiscovered};
+use super::{DeliveryMode, Options, clock, undiscovered};
 use crate::engine::{Cluster, Engine, Shares};
 use crate::events::Recorder;
 use crate::history::{self, History};
@@ -35,33 +35,34 @@ use crate::journal::{Durability, Files, Journal, SetAside, ask_disk};
 use crate::net::host_name;
 use crate::notify::{Metrics as NotifyMetrics, Runner};
 
-/// How long the last snapshot may take when we stop. Without it the next start replays the log.
+/// The time allowed for the final snapshot. Without one, the next startup replays the log.
 const SNAPSHOT_DEADLINE: Duration = Duration::from_secs(20);
-/// How long Alertmanager's files may take to read or write. They are small, and a disk that hangs holds nobody up.
-const DISK_LIMIT: Duration = Duration::from_secs(10);
-/// How much longer than its own deadline the manager may take to stop.
+/// The time allowed to read or write `silences` and `nflog`. They are small, so this only guards
+/// against a hung disk.
+const STATE_FILE_TIMEOUT: Duration = Duration::from_secs(10);
+/// Extra time for the forwarding manager to stop after its own drain deadline.
 const MANAGER_GRACE: Duration = Duration::from_secs(5);
-/// How often old journal is looked for.
+/// How often journal retention is applied.
 const EXPIRY_INTERVAL: Duration = Duration::from_secs(3600);
 
-/// The running parts.
+/// The running daemon.
 pub struct Daemon {
     handle: Arc<Handle>,
     maintenance: Maintenance,
     forwarding: JoinHandle<()>,
     discovering: CancellationToken,
-    /// What ends with the daemon, whatever it is doing.
+    /// Tasks that are aborted at shutdown.
     background: Vec<AbortOnDropHandle<()>>,
 }
 
 impl Daemon {
-    /// Starts the parts, each after those that it needs. `listeners` are our own addresses, `external_url` is what links
-    /// in notifications begin with.
+    /// Starts the components in dependency order. `listeners` are the server's own addresses, and
+    /// `external_url` is the base of links in notifications.
     ///
     /// # Errors
     ///
-    /// A bad configuration, a socket of the cluster that cannot be bound, a storage directory that another process uses.
-    /// Nobody was sent anything then.
+    /// The configuration is invalid, a cluster socket cannot be bound, or another process uses the
+    /// data directory. Nothing has been sent in that case.
     pub async fn start(
         options: &Options,
         files: impl Files,
@@ -71,7 +72,7 @@ impl Daemon {
     ) -> anyhow::Result<Self> {
         let started = clock::now();
 
-        // First the configuration: a bad one ends the start before anything is read or sent.
+        // The configuration comes first, so that a bad one fails before any state is touched.
         let (engine, commands) = EngineHandle::new();
         let wiring = Wiring::new(options, &engine, listeners, external_url, registry)?;
         let reloader = Reloader::start(
@@ -80,10 +81,10 @@ impl Daemon {
             options.web_config_file.as_ref(),
         )?;
 
-        // Then what the last run has left, and our place in the cluster.
+        // Recover the last run's state and open the cluster sockets.
         let (Recovered { engine: recovered, journal, history_is_behind }, state_files, merged) =
             recover(options, files).await?;
-        if options.local == LocalDelivery::Fallback {
+        if options.local == DeliveryMode::Fallback {
             wiring
                 .upstream
                 .edits
@@ -91,42 +92,47 @@ impl Daemon {
                 .await;
         }
         let comes_last = wiring.delivery.borrow().comes_last();
-        let cluster = ClusterMember::start(options, comes_last, registry).await?;
+        let cluster = ClusterPeer::start(options, comes_last, registry).await?;
         let history = start_history(options, &wiring.delivery.borrow(), history_is_behind);
         let handle = Arc::new(Handle {
             id: wiring.id,
             rules: wiring.rules,
-            configuration: wiring.shown,
+            configuration: wiring.status_text,
             prepared: wiring.delivery,
             manager: wiring.manager,
             upstream: wiring.upstream,
             metrics: DaemonMetrics::new(registry)?,
             delivery_metrics: Arc::new(DeliveryMetrics::new(registry, options.features.series)?),
             ready: AtomicBool::new(true),
-            publishing: Semaphore::new(1),
-            published: Mutex::default(),
+            metrics_lock: Semaphore::new(1),
+            metrics_updated_at: Mutex::default(),
             engine,
-            live: LiveState::new(),
-            unreadable: Unreadable::watch(&options.storage_path)?,
+            live: LiveCache::new(),
+            unreadable: UnreadableFiles::watch(&options.storage_path)?,
             journal,
             history,
-            events: options.features.event_recorder.then(|| start_events(registry)).transpose()?,
+            events: options
+                .features
+                .event_recorder
+                .then(|| start_event_recorder(registry))
+                .transpose()?,
             reloader,
             cluster,
             started,
         });
 
-        // The engine decides by all of that whom it notifies first. The peers are joined with what it knows by now.
+        // The engine needs all of the above for its first decisions, and the cluster is joined with
+        // the engine's state.
         let runner =
             Runner::new(Arc::new(NotifyMetrics::registered(registry, options.features.series)?));
-        let standing =
+        let position_task =
             start_engine(&handle, recovered, state_files, runner, options.log_silences, commands);
-        let mut background = Vec::from_iter(standing);
-        if let Some(member) = &handle.cluster {
+        let mut background = Vec::from_iter(position_task);
+        if let Some(peer) = &handle.cluster {
             background
-                .push(member.join(handle.engine.clone(), options.cluster.settle_timeout).await?);
+                .push(peer.join(handle.engine.clone(), options.cluster.settle_timeout).await?);
         }
-        if wiring.asks_silences {
+        if wiring.copies_silences {
             background.push(spawn(
                 Arc::clone(&handle.upstream).run(handle.manager.clone(), options.retention),
             ));
@@ -134,38 +140,38 @@ impl Daemon {
         let maintenance = Maintenance::new(&options.storage_path, &handle);
         background.push(spawn(maintenance.clone().run(options.maintenance_interval)));
         background.push(spawn(mark_recovered(merged, handle.journal.clone())));
-        background.push(spawn(expire(handle.journal.clone())));
-        let start = undiscovered::Start {
+        background.push(spawn(expire_journal(handle.journal.clone())));
+        let summary = undiscovered::Summary {
             files: options.config_files.clone(),
             storage: options.storage_path.clone(),
         };
         background.push(spawn(undiscovered::watch(
-            start,
+            summary,
             handle.reloader.clone(),
             handle.engine.active(),
         )));
 
-        // Last those who send: discovery finds the Alertmanagers, the manager gives them what they are owed.
+        // Forwarding starts last.
         let discovering = CancellationToken::new();
         tokio::spawn(wiring.discovery.run(discovering.clone()));
-        let (manager, targets) = (handle.manager.clone(), wiring.targets);
+        let manager = handle.manager.clone();
+        let targets = wiring.targets;
         let forwarding = tokio::spawn(async move { manager.run(targets).await });
         Ok(Self { handle, maintenance, forwarding, discovering, background })
     }
 
-    /// What the HTTP server asks.
     #[must_use]
     pub fn handle(&self) -> &Arc<Handle> {
         &self.handle
     }
 
-    /// Ends everything once no request comes any more: queues are drained and notifications in flight finish within
-    /// `drain_deadline`, peers hear that we leave, and the journal gets its last snapshot.
+    /// Shuts down after the HTTP server has stopped. Drains the queues and the notifications in
+    /// flight within `drain_deadline`, leaves the cluster and writes a final snapshot.
     pub async fn stop(mut self, drain_deadline: Duration) {
         let Handle { engine, manager, cluster, .. } = &*self.handle;
         self.discovering.cancel();
         manager.stop();
-        // The manager keeps its own deadline; this one is for a manager that does not.
+        // The manager enforces the deadline itself. This timeout guards against a stuck one.
         let forwarded = tokio::time::timeout(drain_deadline + MANAGER_GRACE, &mut self.forwarding);
         let notified = tokio::time::timeout(drain_deadline, engine.drain());
         let (forwarded, notified) = tokio::join!(forwarded, notified);
@@ -178,11 +184,11 @@ impl Daemon {
                 "Notifications without an answer are sent again at the next start"
             );
         }
-        if let Some(member) = cluster {
-            member.leave().await;
+        if let Some(peer) = cluster {
+            peer.leave().await;
         }
         self.background.clear();
-        if tokio::time::timeout(DISK_LIMIT, self.maintenance.write()).await.is_err() {
+        if tokio::time::timeout(STATE_FILE_TIMEOUT, self.maintenance.write()).await.is_err() {
             tracing::error!(component = "state", "Alertmanager's state was not written in time");
         }
         match tokio::time::timeout(SNAPSHOT_DEADLINE, engine.stop()).await {
@@ -198,7 +204,7 @@ impl Daemon {
             }
         }
         if let Some(history) = self.handle.history.clone() {
-            // It ends by itself: at the latest after a few seconds, whatever the disk does.
+            // `stop` returns within a few seconds, even if the disk hangs.
             drop(tokio::task::spawn_blocking(move || history.stop()).await);
         }
         if let Some(events) = self.handle.events.clone() {
@@ -207,7 +213,7 @@ impl Daemon {
     }
 }
 
-/// Starts to write the history. Paging goes on without it.
+/// Starts the history writer. A failure is not fatal: notifications do not depend on it.
 fn start_history(
     options: &Options,
     prepared: &PreparedDelivery,
@@ -218,27 +224,27 @@ fn start_history(
         .ok()
 }
 
-/// Starts Alertmanager's event recorder, which names this machine in each event.
-fn start_events(registry: &Registry) -> anyhow::Result<Recorder> {
+/// Starts Alertmanager's event recorder, which puts the host name into each event.
+fn start_event_recorder(registry: &Registry) -> anyhow::Result<Recorder> {
     Recorder::start(host_name().unwrap_or_default(), registry)
 }
 
-/// Starts the engine's task on the state that was recovered. Gives the task that keeps it informed of our place in the
-/// cluster.
+/// Starts the engine task with the recovered state. Returns the task that tracks this peer's
+/// position in the cluster.
 fn start_engine(
     handle: &Handle,
     mut engine: Engine,
     files: SharedState,
     runner: Runner,
     log_silences: bool,
-    commands: Commands,
+    commands: Mailbox,
 ) -> Option<AbortOnDropHandle<()>> {
     let metrics = &handle.delivery_metrics;
     engine.measure_queries(metrics.nflog_queries(), metrics.silence_queries());
     let began = Instant::now();
     engine.work_in(Shares::timed(move || began.elapsed()));
-    let (cluster, standing) = handle.cluster.as_ref().map(ClusterMember::standing).unzip();
-    let parts = engine_task::Parts {
+    let (cluster, position_task) = handle.cluster.as_ref().map(ClusterPeer::watch_position).unzip();
+    let deps = engine_task::Dependencies {
         engine,
         journal: handle.journal.clone(),
         rules: handle.rules.clone(),
@@ -247,25 +253,27 @@ fn start_engine(
         runner,
         prepared: handle.prepared.clone(),
         files,
-        announcer: handle.cluster.as_ref().map(ClusterMember::announcer),
+        broadcaster: handle.cluster.as_ref().map(ClusterPeer::broadcaster),
         cluster: cluster.unwrap_or_else(|| watch::channel(Cluster::default()).1),
         log_silences,
         history: handle.history.clone(),
         events: handle.events.clone(),
     };
-    engine_task::start(parts, commands);
-    standing
+    engine_task::start(deps, commands);
+    position_task
 }
 
-/// The state of the last run: the engine out of the journal, Alertmanager's own files, and the set-aside
-/// journals that were merged into the engine.
+/// Loads the last run's state: the engine, the contents of `silences` and `nflog`, and the
+/// set-aside journals that were merged into the engine.
 async fn recover(
     options: &Options,
     files: impl Files,
 ) -> anyhow::Result<(Recovered, SharedState, Vec<SetAside>)> {
-    let (journal, limits, storage) =
-        (options.journal(), options.store(), options.storage_path.clone());
-    let (has_history, retention) = (options.history, options.retention);
+    let journal = options.journal();
+    let limits = options.store();
+    let storage = options.storage_path.clone();
+    let has_history = options.history;
+    let retention = options.retention;
     let recovered = tokio::task::spawn_blocking(move || {
         let recorded_until = history::recorded_until(&storage).filter(|_| has_history);
         let mut recovered = recovery::recover(files, journal, &limits, recorded_until)?;
@@ -277,7 +285,7 @@ async fn recover(
         if !merged.is_empty() {
             recovered.journal.want_snapshot();
         }
-        let files = ask_disk(DISK_LIMIT, move || SharedState::read(&storage))?;
+        let files = ask_disk(STATE_FILE_TIMEOUT, move || SharedState::read(&storage))?;
         anyhow::Ok((recovered, files.unwrap_or_default(), merged))
     });
     recovered.await?
@@ -287,8 +295,8 @@ fn spawn(task: impl Future<Output = ()> + Send + 'static) -> AbortOnDropHandle<(
     AbortOnDropHandle::new(tokio::spawn(task))
 }
 
-/// Removes old journal, over and over.
-async fn expire(journal: Journal) {
+/// Applies journal retention periodically. Never returns.
+async fn expire_journal(journal: Journal) {
     let mut ticks = tokio::time::interval(EXPIRY_INTERVAL);
     loop {
         ticks.tick().await;

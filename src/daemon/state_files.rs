@@ -1,9 +1,9 @@
-//! Alertmanager's own files in the storage directory, `silences` and `nflog`: merged in at every start, the newer
-//! version of each entry winning, and written at a clean stop and every `--data.maintenance-interval`, so that people
-//! can come from Alertmanager and go back.
+//! Alertmanager's `silences` and `nflog` files, which let users migrate from Alertmanager and back.
+//! They are merged in at every startup, and the newer version of each entry wins.
 //!
-//! A file is a run of protobuf messages, each with its length in front. A damaged one does not prevent a start, as it
-//! does with Alertmanager: what can be read of it is taken, and it is kept as `*.damaged`.
+//! A file is a sequence of length-prefixed protobuf messages. Unlike in Alertmanager, a damaged
+//! file does not prevent startup: its readable entries are loaded, and a copy is kept as
+//! `*.damaged`.
 
 use std::fs;
 use std::io::{self, ErrorKind, Write as _};
@@ -19,29 +19,28 @@ use crate::engine::{DeliveryEvent, LocalDelivery};
 use crate::model::statepb::{self, StateError};
 use crate::model::{LogEntry, LogKey, NotifiedBy, Silence, Timestamp};
 
-const SILENCES: &str = "silences";
-const LOG: &str = "nflog";
-const DAMAGED: &str = "damaged";
+const SILENCES_FILE: &str = "silences";
+const NFLOG_FILE: &str = "nflog";
+const DAMAGED_SUFFIX: &str = "damaged";
 
-/// What peers and files share: all silences and the notification log.
+/// The state that is shared with peers and written to the files: silences and the notification log.
 #[derive(Debug, Clone, Default)]
 pub(super) struct SharedState {
     silences: Vec<(Arc<Silence>, Timestamp)>,
     log: Vec<(LogKey, LogEntry)>,
 }
 
-/// How writing one of the files went.
+/// The size and duration of a successful write.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Written {
-    /// Its size in bytes.
+    /// In bytes.
     pub(super) size: usize,
-    /// How long it took.
-    pub(super) took: Duration,
+    pub(super) duration: Duration,
 }
 
 impl SharedState {
-    /// The state as it is now, without what a shadow would have sent: nobody was notified of that. Contents are shared, not
-    /// copied.
+    /// A cheap copy of the current state. It omits a shadow's log entries, because those
+    /// notifications were never sent.
     pub(super) fn of(delivery: &LocalDelivery) -> Self {
         let silences = delivery.silences().iter();
         let log = delivery
@@ -57,18 +56,19 @@ impl SharedState {
         }
     }
 
-    /// Reads both files of `storage`; one that is not there is empty.
+    /// Reads both files from `storage`. A missing file counts as empty.
     pub(super) fn read(storage: &Path) -> Self {
-        let silences = read(&storage.join(SILENCES), |entry| {
+        let silences = read(&storage.join(SILENCES_FILE), |entry| {
             statepb::decode_silence(entry)
                 .map(|(silence, expires_at)| (Arc::new(silence), expires_at))
         });
-        let log =
-            read(&storage.join(LOG), |entry| statepb::decode_log_entry(entry, NotifiedBy::Us));
+        let log = read(&storage.join(NFLOG_FILE), |entry| {
+            statepb::decode_log_entry(entry, NotifiedBy::Us)
+        });
         Self { silences, log }
     }
 
-    /// The events by which the engine takes it in.
+    /// The events that merge this state into the engine.
     pub(super) fn into_events(self) -> impl Iterator<Item = DeliveryEvent> {
         let silences =
             self.silences.into_iter().map(|(silence, expires_at)| DeliveryEvent::PeerSilence {
@@ -79,20 +79,20 @@ impl SharedState {
         silences.chain(log)
     }
 
-    /// The silences as peers exchange them.
+    /// The silences in gossip encoding.
     pub(super) fn encoded_silences(&self) -> impl Iterator<Item = Bytes> {
         self.silences
             .iter()
             .map(|(silence, expires_at)| statepb::encode_silence(silence, *expires_at))
     }
 
-    /// The log entries in the same way.
+    /// The log entries in gossip encoding.
     pub(super) fn encoded_log(&self) -> impl Iterator<Item = Bytes> {
         self.log.iter().map(|(key, entry)| statepb::encode_log_entry(key, entry))
     }
 
-    /// Writes the file of the silences that are kept beyond `now`. Acknowledgements are not in it: an Alertmanager that
-    /// reads the file would silence new alerts by them.
+    /// Writes the silences that are still within retention. Acknowledgements are left out, because
+    /// an Alertmanager would load them as silences.
     pub(super) fn write_silences(&self, storage: &Path, now: Timestamp) -> io::Result<Written> {
         let is_kept =
             |silence: &Silence, expires_at| expires_at > now && !silence.is_acknowledgement();
@@ -100,13 +100,16 @@ impl SharedState {
             self.silences.iter().filter(|(silence, expires_at)| is_kept(silence, *expires_at));
         let entries =
             kept.map(|(silence, expires_at)| statepb::encode_silence(silence, *expires_at));
-        write(&storage.join(SILENCES), entries)
+        write(&storage.join(SILENCES_FILE), entries)
     }
 
-    /// Writes the file of the log entries that count beyond `now`.
+    /// Writes the log entries that have not expired.
     pub(super) fn write_log(&self, storage: &Path, now: Timestamp) -> io::Result<Written> {
         let kept = self.log.iter().filter(|(_, entry)| entry.expires_at > now);
-        write(&storage.join(LOG), kept.map(|(key, entry)| statepb::encode_log_entry(key, entry)))
+        write(
+            &storage.join(NFLOG_FILE),
+            kept.map(|(key, entry)| statepb::encode_log_entry(key, entry)),
+        )
     }
 }
 
@@ -143,12 +146,13 @@ fn read<T>(path: &Path, decode: impl Fn(&Bytes) -> Result<T, StateError>) -> Vec
     read
 }
 
-/// Where to keep a copy of a damaged file: under a name that is free, or that already has this content.
+/// The name for a copy of a damaged file: the first that is unused or already has this content.
 fn damaged_name(path: &Path, data: &[u8]) -> PathBuf {
-    let (mut name, mut number) = (with_suffix(path, DAMAGED), 1);
+    let mut name = with_suffix(path, DAMAGED_SUFFIX);
+    let mut number = 1;
     while fs::read(&name).is_ok_and(|kept| kept != data) {
         number += 1;
-        name = with_suffix(path, &format!("{number}.{DAMAGED}"));
+        name = with_suffix(path, &format!("{number}.{DAMAGED_SUFFIX}"));
     }
     name
 }
@@ -156,7 +160,8 @@ fn damaged_name(path: &Path, data: &[u8]) -> PathBuf {
 /// The copies of damaged files in `storage`.
 pub(super) fn unreadable_files(storage: &Path) -> Vec<PathBuf> {
     let is_copy = |name: &str| {
-        (name.starts_with(SILENCES) || name.starts_with(LOG)) && name.ends_with(DAMAGED)
+        (name.starts_with(SILENCES_FILE) || name.starts_with(NFLOG_FILE))
+            && name.ends_with(DAMAGED_SUFFIX)
     };
     let entries = fs::read_dir(storage).into_iter().flatten().flatten();
     entries
@@ -165,7 +170,7 @@ pub(super) fn unreadable_files(storage: &Path) -> Vec<PathBuf> {
         .collect()
 }
 
-/// Replaces the file by an atomic rename, once the new one is on disk.
+/// Replaces the file atomically: write, sync, rename.
 fn write(path: &Path, entries: impl Iterator<Item = Bytes>) -> io::Result<Written> {
     let began = Instant::now();
     let mut data = BytesMut::new();
@@ -176,14 +181,15 @@ fn write(path: &Path, entries: impl Iterator<Item = Bytes>) -> io::Result<Writte
         file.sync_all()
     });
     if let Err(error) = written.and_then(|()| fs::rename(&partial, path)) {
-        // It may never have been there.
+        // The file may not have been created.
         drop(fs::remove_file(&partial));
         return Err(error);
     }
-    Ok(Written { size: data.len(), took: began.elapsed() })
+    Ok(Written { size: data.len(), duration: began.elapsed() })
 }
 
-/// A new, empty file that only we can read: silences tell who does what, and the log whom we page.
+/// Creates a file that only the owner can read. Silences and the log reveal who does what and who
+/// is paged.
 pub(super) fn private_file(path: &Path) -> io::Result<fs::File> {
     fs::OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(path)
 }
@@ -237,7 +243,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_written_is_read_and_what_has_expired_is_left_out() {
+    fn files_round_trip_without_expired_entries() {
         let directory = tempfile::tempdir().unwrap();
         let state = state();
         state.write_silences(directory.path(), at(99)).unwrap();
@@ -250,15 +256,11 @@ mod tests {
         assert_eq!(written.size, 0);
         let read = SharedState::read(directory.path());
         assert_eq!((read.silences.len(), read.log.len()), (1, 0));
-        assert_eq!(
-            fs::read_dir(directory.path()).unwrap().count(),
-            2,
-            "nothing is left of the writing"
-        );
+        assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 2, "no temporary file is left");
     }
 
     #[test]
-    fn an_acknowledgement_is_no_silence_of_an_alertmanager() {
+    fn acknowledgements_are_not_written() {
         let directory = tempfile::tempdir().unwrap();
         let mut state = state();
         let annotations = [(ACKNOWLEDGEMENT.to_owned(), "true".to_owned())].into();
@@ -270,10 +272,10 @@ mod tests {
     }
 
     #[test]
-    fn of_a_damaged_file_what_can_be_read_is_taken_and_the_file_is_kept() {
+    fn a_damaged_file_is_read_in_part_and_kept() {
         let directory = tempfile::tempdir().unwrap();
         state().write_silences(directory.path(), at(0)).unwrap();
-        let path = directory.path().join(SILENCES);
+        let path = directory.path().join(SILENCES_FILE);
         let whole = fs::read(&path).unwrap();
         fs::write(&path, &whole[..whole.len() - 3]).unwrap();
         assert_eq!(SharedState::read(directory.path()).silences.len(), 1);

@@ -1,6 +1,7 @@
-//! The store of alerts as the notifier manager needs it: the engine's mailbox.
+//! Implements the forwarding manager's [`Store`] on top of the engine task.
 //!
-//! Where an answer is missing the engine's task has ended: the process is stopping, and the next start asks again.
+//! The task fails to respond only during shutdown. Empty results are safe then, because pending
+//! changes are in the journal.
 
 use std::sync::Arc;
 
@@ -10,13 +11,12 @@ use crate::engine::Event;
 use crate::forward::{BoxFuture, Store};
 use crate::model::{Accepted, AlertId, Destination, ForwardOutcome, Owed, Timestamp};
 
-/// The engine's alerts, and what an Alertmanager must have before it is sent them.
-pub(super) struct ForwardedAlerts {
+pub(super) struct ForwardStore {
     pub(super) engine: EngineHandle,
     pub(super) upstream: Arc<Upstream>,
 }
 
-impl Store for ForwardedAlerts {
+impl Store for ForwardStore {
     fn meet(&self, destination: Destination) -> BoxFuture<()> {
         let upstream = Arc::clone(&self.upstream);
         Box::pin(async move { upstream.hand_over_before_alerts(&destination).await })
@@ -47,9 +47,11 @@ impl Store for ForwardedAlerts {
         works_since: Timestamp,
     ) -> BoxFuture<Vec<Accepted>> {
         let engine = self.engine.clone();
-        Box::pin(
-            async move { engine.batch(destination, ids, works_since).await.unwrap_or_default() },
-        )
+        Box::pin(async move {
+            let batch = engine
+                .read(move |state| state.engine.batch(state.now, &destination, &ids, works_since));
+            batch.await.unwrap_or_default()
+        })
     }
 
     fn report(
@@ -60,17 +62,19 @@ impl Store for ForwardedAlerts {
     ) -> BoxFuture<()> {
         let engine = self.engine.clone();
         Box::pin(async move {
-            engine.happened(Event::Outcomes { destination, outcomes, notifies }).await
+            engine.send_event(Event::Outcomes { destination, outcomes, notifies }).await
         })
     }
 
     fn attempted(&self, destination: Destination, accepted: bool) -> BoxFuture<()> {
         let engine = self.engine.clone();
-        Box::pin(async move { engine.happened(Event::Attempted { destination, accepted }).await })
+        Box::pin(async move { engine.send_event(Event::Attempted { destination, accepted }).await })
     }
 
     fn reject(&self, destination: Destination, id: AlertId, reason: String) -> BoxFuture<()> {
         let engine = self.engine.clone();
-        Box::pin(async move { engine.happened(Event::Rejected { destination, id, reason }).await })
+        Box::pin(
+            async move { engine.send_event(Event::Rejected { destination, id, reason }).await },
+        )
     }
 }

@@ -1,26 +1,27 @@
-//! Messages to systemd (sd_notify(3)) when it started us with `Type=notify`. Without it nothing happens.
+//! Status notifications to systemd (sd_notify(3)). They do nothing unless the unit has
+//! `Type=notify`.
 
 use sd_notify::NotifyState;
 
-/// The first configuration is applied and requests are served.
+/// Reports that startup or a reload has finished.
 pub fn ready() {
-    tell(&[NotifyState::Ready]);
+    send(&[NotifyState::Ready]);
 }
 
-/// A reload begins; [`ready`] ends it.
+/// Reports that a reload has begun. Call [`ready`] when it ends.
 pub fn reloading() {
     match NotifyState::monotonic_usec_now() {
-        Ok(now) => tell(&[NotifyState::Reloading, now]),
-        Err(_) => tell(&[NotifyState::Reloading]),
+        Ok(now) => send(&[NotifyState::Reloading, now]),
+        Err(_) => send(&[NotifyState::Reloading]),
     }
 }
 
-/// We are on the way out.
+/// Reports that shutdown has begun.
 pub fn stopping() {
-    tell(&[NotifyState::Stopping]);
+    send(&[NotifyState::Stopping]);
 }
 
-fn tell(state: &[NotifyState<'_>]) {
+fn send(state: &[NotifyState<'_>]) {
     if let Err(error) = sd_notify::notify(state) {
         tracing::warn!(err = %error, "Cannot tell systemd how we are");
     }

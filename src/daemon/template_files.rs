@@ -1,4 +1,4 @@
-//! The files of templates that an `alertmanager.yml` or a command line names.
+//! Loads the template files named in an `alertmanager.yml` or on the command line.
 
 use std::path::{Path, PathBuf};
 
@@ -8,27 +8,23 @@ use crate::template::{self, TemplateSet};
 /// Why the templates cannot be loaded.
 #[derive(Debug, thiserror::Error)]
 pub enum TemplateFileError {
-    /// A pattern of file names is broken.
+    /// A glob pattern is invalid.
     #[error("{}: syntax error in pattern", .0.display())]
     Pattern(PathBuf),
     /// A file cannot be read.
     #[error("{}: {source}", path.display())]
     Read { path: PathBuf, source: std::io::Error },
-    /// A file is no template.
+    /// A file has a syntax error.
     #[error("{}: {source}", path.display())]
-    Parse {
-        path: PathBuf,
-        /// What is wrong, with its line.
-        source: template::Error,
-    },
-    /// The default templates: ours to mend.
+    Parse { path: PathBuf, source: template::Error },
+    /// The built-in templates do not parse, which is a bug in tocsin.
     #[error("the default templates: {0}")]
     Defaults(template::Error),
 }
 
-/// The default templates, and over them those of all files that match one of the patterns, each under its base name,
-/// in the order of the patterns and then of their paths. A pattern without files is fine. Bytes that are not UTF-8
-/// become U+FFFD, as they would in the JSON that Alertmanager sends.
+/// Loads the built-in templates, then the files that match `patterns`, each under its base name.
+/// Later definitions win: files are loaded by pattern, then by path. A pattern may match nothing.
+/// Invalid UTF-8 becomes U+FFFD, as it does in the JSON that Alertmanager sends.
 pub fn load_templates(patterns: &[impl AsRef<Path>]) -> Result<TemplateSet, TemplateFileError> {
     let mut set = TemplateSet::with_defaults().map_err(TemplateFileError::Defaults)?;
     for pattern in patterns.iter().map(AsRef::as_ref) {

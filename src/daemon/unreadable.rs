@@ -10,21 +10,22 @@ use tokio::sync::watch;
 use super::state_files;
 use crate::{history, journal};
 
-const INTERVAL: Duration = Duration::from_secs(5);
+const SCAN_INTERVAL: Duration = Duration::from_secs(5);
 /// How many files `/-/ready?verbose` names.
-const NAMED: usize = 10;
+const MAX_LISTED_FILES: usize = 10;
 
 /// The unreadable files of each store.
 #[derive(Debug, Default)]
-pub(super) struct Unreadable {
+pub(super) struct UnreadableFiles {
     pub(super) journal: Vec<PathBuf>,
     pub(super) history: Vec<PathBuf>,
     /// Alertmanager's `silences` and `nflog`.
     pub(super) state: Vec<PathBuf>,
 }
 
-impl Unreadable {
-    /// Lists the files periodically, until the receiver is dropped. It has a thread of its own because a disk can hang.
+impl UnreadableFiles {
+    /// Lists the files periodically, until the receiver is dropped. It has a thread of its own
+    /// because a disk can hang.
     pub(super) fn watch(storage: &Path) -> io::Result<watch::Receiver<Self>> {
         let (sender, receiver) = watch::channel(Self::default());
         let storage = storage.to_owned();
@@ -35,7 +36,7 @@ impl Unreadable {
         };
         thread::Builder::new().name("unreadable".to_owned()).spawn(move || {
             while sender.send(list()).is_ok() {
-                thread::sleep(INTERVAL);
+                thread::sleep(SCAN_INTERVAL);
             }
         })?;
         Ok(receiver)
@@ -44,7 +45,8 @@ impl Unreadable {
     /// The line for `/-/ready?verbose`; `None` if every file is readable.
     pub(super) fn describe(&self) -> Option<String> {
         let files = self.journal.iter().chain(&self.history).chain(&self.state);
-        let (count, named) = (files.clone().count(), files.take(NAMED));
+        let count = files.clone().count();
+        let named = files.take(MAX_LISTED_FILES);
         let named: Vec<String> = named.map(|path| path.display().to_string()).collect();
         (count > 0).then(|| format!("{count}, kept until you delete them: {}", named.join(", ")))
     }

@@ -1,7 +1,7 @@
-//! How a configuration reaches the parts: each subscribes to the coordinator, prepares what can fail, and commits.
+//! Subscribes each component to the configuration coordinator. A subscriber first prepares whatever
+//! can fail, and commits only if all others succeeded too.
 //!
-//! A start runs these parts afterwards; a reload and `check-config` go the same way from the files to them, so that all
-//! three say the same of a file.
+//! Startup, reload and `check-config` share this path, so they agree on whether a file is valid.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -12,8 +12,8 @@ use tokio::sync::{mpsc, watch};
 use super::delivery::{self, PreparedDelivery};
 use super::intake_rules::{self, IntakeRules};
 use super::mailbox::EngineHandle;
-use super::options::LocalDelivery;
-use super::store::ForwardedAlerts;
+use super::options::DeliveryMode;
+use super::store::ForwardStore;
 use super::upstream::Upstream;
 use super::{Options, clock};
 use crate::config::{AlertmanagerConfig, Config, ConfigError, Coordinator, SdConfig};
@@ -22,28 +22,29 @@ use crate::forward::{self, HttpPost, Post, SetConfig, alertmanagers_from_group, 
 use crate::model::LabelSet;
 use crate::net::{NetError, WebSettings};
 
-/// What we call ourselves in requests.
 const USER_AGENT: &str = concat!("tocsin/", env!("CARGO_PKG_VERSION"));
 
-/// The parts that take the configuration, subscribed to the coordinator. None of them runs yet.
+/// The components that depend on the configuration, subscribed but not running yet.
 pub(super) struct Wiring {
-    /// Ours alone, new with every start whatever directory was copied: it recognises what comes back to us.
+    /// This instance's ID in `Tocsin-Path`. It is random at each startup, so that instances with a
+    /// copied data directory still differ.
     pub(super) id: Arc<str>,
     pub(super) coordinator: Coordinator,
     pub(super) rules: watch::Receiver<Arc<IntakeRules>>,
-    /// What the API shows of the configuration.
-    pub(super) shown: watch::Receiver<Arc<str>>,
+    /// The configuration text for the status API.
+    pub(super) status_text: watch::Receiver<Arc<str>>,
     pub(super) delivery: watch::Receiver<Arc<PreparedDelivery>>,
     pub(super) upstream: Arc<Upstream>,
-    /// Whether the Alertmanagers' silences apply: for the fallback and the shadow.
-    pub(super) asks_silences: bool,
+    /// Whether to copy the Alertmanagers' silences, as a fallback and a shadow do.
+    pub(super) copies_silences: bool,
     pub(super) manager: forward::Manager,
     pub(super) discovery: discovery::ManagerTask,
     pub(super) targets: mpsc::Receiver<TargetSets>,
 }
 
 impl Wiring {
-    /// `listeners` are our own addresses, `external_url` is what links in notifications begin with.
+    /// `listeners` are the server's own addresses, and `external_url` is the base of links in
+    /// notifications.
     pub(super) fn new(
         options: &Options,
         engine: &EngineHandle,
@@ -57,7 +58,7 @@ impl Wiring {
         )
         .with_matcher_mode(options.features.matcher_mode);
         if let Some(file) = options.web_config_file.clone() {
-            // The server reads it by itself; a reload says whether it can.
+            // The server reads this file itself. Reading it here makes a reload report its errors.
             coordinator.subscribe(move |_config| {
                 WebSettings::read(Some(&file))?;
                 Ok(Box::new(|| {}))
@@ -69,27 +70,27 @@ impl Wiring {
             options.alerts_relabel,
             options.features.matcher_mode,
         );
-        let shown = subscribe_status(&mut coordinator);
-        let asks_silences = options.local != LocalDelivery::Always;
+        let status_text = subscribe_status(&mut coordinator);
+        let copies_silences = options.local != DeliveryMode::Always;
         let upstream =
             Arc::new(Upstream::new(options, engine.clone(), Arc::clone(&id), &mut coordinator));
         let delivery = delivery::subscribe(&mut coordinator, options.clone(), external_url.into());
         let manager = forward::Manager::new(
             forward_options(options, Arc::clone(&id), listeners.clone()),
-            Arc::new(ForwardedAlerts { engine: engine.clone(), upstream: Arc::clone(&upstream) }),
+            Arc::new(ForwardStore { engine: engine.clone(), upstream: Arc::clone(&upstream) }),
             forward::Metrics::new(registry)?,
         );
-        let (finder, discovery, targets) =
+        let (discovery_manager, discovery, targets) =
             discovery::Manager::new(discovery::Metrics::new(registry)?, USER_AGENT.to_owned());
-        subscribe_forwarding(&mut coordinator, &manager, &finder, listeners);
+        subscribe_forwarding(&mut coordinator, &manager, &discovery_manager, listeners);
         Ok(Self {
             id,
             coordinator,
             rules,
-            shown,
+            status_text,
             delivery,
             upstream,
-            asks_silences,
+            copies_silences,
             manager,
             discovery,
             targets,
@@ -114,8 +115,8 @@ fn forward_options(
     }
 }
 
-/// Forwarding and discovery take the `alerting` part. Clients and providers are built before anything changes.
-/// `listeners` are our own addresses.
+/// Subscribes forwarding and discovery to the `alerting` section. Clients and providers are built
+/// before the commit. `listeners` are the server's own addresses.
 fn subscribe_forwarding(
     coordinator: &mut Coordinator,
     manager: &forward::Manager,
@@ -125,16 +126,19 @@ fn subscribe_forwarding(
     let notifier = manager.clone();
     coordinator.subscribe(move |config: &Arc<Config>| {
         check_static_targets(alertmanagers(config), &listeners)?;
-        let sets = alertmanagers(config).iter().map(set).collect::<Result<Vec<_>, NetError>>()?;
+        let sets = alertmanagers(config)
+            .iter()
+            .map(forwarding_set)
+            .collect::<Result<Vec<_>, NetError>>()?;
         let notifier = notifier.clone();
         Ok(Box::new(move || notifier.apply_config(forward::Prepared { sets })))
     });
     let discovery = discovery.clone();
     coordinator.subscribe(move |config: &Arc<Config>| {
         let sets =
-            alertmanagers(config).iter().enumerate().map(|(place, alertmanager)| DiscoverySet {
+            alertmanagers(config).iter().enumerate().map(|(index, alertmanager)| DiscoverySet {
                 id: alertmanager.hash().to_string(),
-                config: format!("config-{place}"),
+                config: format!("config-{index}"),
                 service_discovery: alertmanager.service_discovery.clone(),
             });
         let prepared = discovery.prepare(sets.collect())?;
@@ -147,13 +151,15 @@ fn alertmanagers(config: &Config) -> &[AlertmanagerConfig] {
     config.prometheus.as_ref().map_or(&[], |prometheus| &prometheus.alerting.alertmanagers)
 }
 
-/// Refuses a static target that is none, and a `prometheus.yml` that leads to tocsin itself and to nobody else: one that
-/// Prometheus reads, too. Only what the file itself says can be known here.
+/// Rejects invalid static targets, and a `prometheus.yml` whose only Alertmanager is tocsin itself.
+/// That happens when tocsin is given Prometheus's own file. Dynamically discovered targets cannot
+/// be checked here.
 fn check_static_targets(
     alertmanagers: &[AlertmanagerConfig],
     listeners: &[SocketAddr],
 ) -> Result<(), ConfigError> {
-    let (mut own, mut has_others) = (None, false);
+    let mut own = None;
+    let mut has_others = false;
     for alertmanager in alertmanagers {
         let set = SetConfig::from(alertmanager);
         for source in &alertmanager.service_discovery {
@@ -186,15 +192,15 @@ fn check_static_targets(
     })
 }
 
-fn set(config: &AlertmanagerConfig) -> Result<(SetConfig, Arc<dyn Post>), NetError> {
+fn forwarding_set(config: &AlertmanagerConfig) -> Result<(SetConfig, Arc<dyn Post>), NetError> {
     Ok((SetConfig::from(config), Arc::new(HttpPost::new(config, clock::now)?)))
 }
 
-/// What `GET /api/v2/status` shows of the configuration: no secret can be in it.
+/// The configuration text for `GET /api/v2/status`, with secrets redacted.
 fn subscribe_status(coordinator: &mut Coordinator) -> watch::Receiver<Arc<str>> {
     let (publish, text) = watch::channel(Arc::from(""));
     coordinator.subscribe(move |config: &Arc<Config>| {
-        let shown: Arc<str> = match (&config.alertmanager, &config.prometheus) {
+        let status_text: Arc<str> = match (&config.alertmanager, &config.prometheus) {
             (Some(alertmanager), _) => Arc::from(alertmanager.to_yaml()),
             (None, None) => Arc::from(""),
             (None, Some(prometheus)) => {
@@ -209,7 +215,7 @@ fn subscribe_status(coordinator: &mut Coordinator) -> watch::Receiver<Arc<str>> 
         };
         let publish = publish.clone();
         Ok(Box::new(move || {
-            publish.send_replace(shown);
+            publish.send_replace(status_text);
         }))
     });
     text

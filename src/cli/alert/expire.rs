@@ -1,4 +1,4 @@
-//! `tocsin alert expire`: the way out for alerts that nobody will ever resolve.
+//! `tocsin alert expire`: resolves alerts that their rule engine will never resolve.
 
 use std::process::ExitCode;
 
@@ -9,8 +9,7 @@ use crate::cli::amtool::{Amtool, imply_alert_name};
 use crate::client::{AlertQuery, ApiTime, PostableAlert};
 use crate::net::now;
 
-/// How many alerts a request carries.
-const BATCH: usize = 1_000;
+const MAX_BATCH_ALERTS: usize = 1_000;
 
 #[derive(Debug, Args)]
 pub(in crate::cli) struct Expire {
@@ -44,7 +43,7 @@ impl Expire {
                 .map(|alert| PostableAlert {
                     labels: alert.labels,
                     annotations: alert.annotations,
-                    // One that was pushed with an end only begins with it.
+                    // An alert that was pushed with only `endsAt` has that as its `startsAt`.
                     starts_at: Some(if alert.starts_at.at > now.at {
                         now
                     } else {
@@ -54,7 +53,7 @@ impl Expire {
                     generator_url: alert.generator_url,
                 })
                 .collect();
-            for alerts in resolved.chunks(BATCH) {
+            for alerts in resolved.chunks(MAX_BATCH_ALERTS) {
                 client.post_alerts(alerts).await?;
             }
             println!("{} alerts resolved", resolved.len());

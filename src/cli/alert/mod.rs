@@ -1,4 +1,4 @@
-//! `tocsin alert`: amtool's command of that name, and `expire`.
+//! `tocsin alert`: amtool's subcommands, and `expire`.
 
 mod add;
 mod expire;
@@ -14,7 +14,8 @@ pub(super) enum Alert {
     Query(query::Query),
     /// Add an alert.
     Add(add::Add),
-    /// Resolve alerts, as their rule engine would. One that still fires there is back with its next repeat.
+    /// Resolve alerts, as their rule engine would. One that still fires there is back with its next
+    /// repeat.
     Expire(expire::Expire),
 }
 

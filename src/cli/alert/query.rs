@@ -35,9 +35,9 @@ pub(in crate::cli) struct Query {
 impl Query {
     pub(super) fn run(mut self) -> anyhow::Result<ExitCode> {
         imply_alert_name(&mut self.matchers, self.amtool.mode);
-        let one = self.inhibited || self.silenced || self.active || self.unprocessed;
+        let has_state_flag = self.inhibited || self.silenced || self.active || self.unprocessed;
         let query = AlertQuery {
-            active: self.active || !one,
+            active: self.active || !has_state_flag,
             inhibited: self.inhibited,
             silenced: self.silenced,
             unprocessed: self.unprocessed,
@@ -46,26 +46,26 @@ impl Query {
         };
         let amtool = &self.amtool;
         amtool.run(async |client| {
-            print!("{}", printable(&shown(client.alerts(&query).await?, amtool)?));
+            print!("{}", printable(&render(client.alerts(&query).await?, amtool)?));
             Ok(ExitCode::SUCCESS)
         })
     }
 }
 
-fn shown(mut alerts: Vec<GettableAlert>, amtool: &Amtool) -> anyhow::Result<String> {
+fn render(mut alerts: Vec<GettableAlert>, amtool: &Amtool) -> anyhow::Result<String> {
     if amtool.output == Output::Json {
         return Ok(json_line(&alerts)? + "\n");
     }
     alerts.sort_by_key(|alert| alert.starts_at.at);
-    let of = |labels: &ApiLabelSet, name: &str| labels.get(name).cloned().unwrap_or_default();
+    let value_of = |labels: &ApiLabelSet, name: &str| labels.get(name).cloned().unwrap_or_default();
     let mut table;
     if amtool.output == Output::Simple {
         table = Table::new(&["Alertname", "Starts At", "Summary", "State"]);
         for alert in alerts {
             table.row([
-                of(&alert.labels, "alertname"),
+                value_of(&alert.labels, "alertname"),
                 amtool.date(alert.starts_at),
-                of(&alert.annotations, "summary"),
+                value_of(&alert.annotations, "summary"),
                 alert.status.state,
             ]);
         }
@@ -80,8 +80,8 @@ fn shown(mut alerts: Vec<GettableAlert>, amtool: &Amtool) -> anyhow::Result<Stri
         ]);
         for alert in alerts {
             table.row([
-                joined(&alert.labels),
-                joined(&alert.annotations),
+                format_labels(&alert.labels),
+                format_labels(&alert.annotations),
                 amtool.date(alert.starts_at),
                 amtool.date(alert.ends_at),
                 alert.generator_url,
@@ -92,8 +92,8 @@ fn shown(mut alerts: Vec<GettableAlert>, amtool: &Amtool) -> anyhow::Result<Stri
     Ok(table.text())
 }
 
-/// The pairs by name, with quotes and blanks between them; nothing is escaped.
-fn joined(labels: &ApiLabelSet) -> String {
+/// Formats labels as `a="1" b="2"`, without escaping, as amtool does.
+fn format_labels(labels: &ApiLabelSet) -> String {
     let pairs: Vec<String> =
         labels.iter().map(|(name, value)| format!("{name}=\"{value}\"")).collect();
     pairs.join(" ")

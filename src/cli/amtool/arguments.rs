@@ -1,9 +1,9 @@
-//! Command lines as amtool takes them: flags may stand before the command, a command may be left out where there is a
-//! usual one (`alert` means `alert query`), and what a configuration file says is there for those flags that are not
-//! given.
+//! Rewrites an amtool-style command line into one that clap can parse. amtool allows flags before
+//! the command, has default subcommands (`alert` means `alert query`), and reads flag defaults from
+//! a configuration file.
 //!
-//! The files are `$HOME/.config/amtool/config.yml` and `/etc/amtool/config.yml`: a mapping of the names of flags to
-//! their values; of two values the first file's counts.
+//! The files are `$HOME/.config/amtool/config.yml` and `/etc/amtool/config.yml`. Each maps flag
+//! names to values, and the first takes precedence.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -14,40 +14,44 @@ use clap::Command;
 use crate::config::ConfigError;
 use crate::config::yaml::{Decode as _, read};
 
-/// A command, the usual one below it, and all below it.
+/// A command with its subcommands.
 struct Node {
     name: &'static str,
-    usual: Option<&'static str>,
-    below: &'static [Self],
+    default_child: Option<&'static str>,
+    children: &'static [Self],
 }
 
 const fn leaf(name: &'static str) -> Node {
-    Node { name, usual: None, below: &[] }
+    Node { name, default_child: None, children: &[] }
 }
 
 const COMMANDS: &[Node] = &[
     Node {
         name: "alert",
-        usual: Some("query"),
-        below: &[leaf("query"), leaf("add"), leaf("expire")],
+        default_child: Some("query"),
+        children: &[leaf("query"), leaf("add"), leaf("expire")],
     },
     Node {
         name: "silence",
-        usual: Some("query"),
-        below: &[leaf("query"), leaf("add"), leaf("expire"), leaf("update"), leaf("import")],
+        default_child: Some("query"),
+        children: &[leaf("query"), leaf("add"), leaf("expire"), leaf("update"), leaf("import")],
     },
     Node {
         name: "config",
-        usual: Some("show"),
-        below: &[
+        default_child: Some("show"),
+        children: &[
             leaf("show"),
-            Node { name: "routes", usual: Some("show"), below: &[leaf("show"), leaf("test")] },
+            Node {
+                name: "routes",
+                default_child: Some("show"),
+                children: &[leaf("show"), leaf("test")],
+            },
         ],
     },
-    Node { name: "cluster", usual: Some("show"), below: &[leaf("show")] },
+    Node { name: "cluster", default_child: Some("show"), children: &[leaf("show")] },
 ];
 
-/// The flags of [`super::Amtool`] that take a value, and those that take none.
+/// The flags of [`super::Amtool`], which may precede the command.
 const WITH_VALUE: [&str; 7] = [
     "--date.format",
     "--alertmanager.url",
@@ -59,8 +63,8 @@ const WITH_VALUE: [&str; 7] = [
 ];
 const WITHOUT_VALUE: [&str; 4] = ["--verbose", "-v", "--version-check", "--no-version-check"];
 
-/// A command line with its command first and whole, and with what the configuration files say. One that is not about
-/// these commands stays as it is.
+/// Moves the command to the front, adds default subcommands and adds the flags from the
+/// configuration files. Other commands are returned unchanged.
 pub(in crate::cli) fn normalise(
     arguments: Vec<OsString>,
     program: fn() -> Command,
@@ -69,28 +73,31 @@ pub(in crate::cli) fn normalise(
     let program = program();
     let mut command = &program;
     for name in &path {
-        let Some(below) = command.find_subcommand(name) else { return Ok(arguments) };
-        command = below;
+        let Some(child) = command.find_subcommand(name) else { return Ok(arguments) };
+        command = child;
     }
     let defaults = from_files(&files())?;
-    let mut whole: Vec<OsString> = arguments.first().cloned().into_iter().collect();
-    whole.extend(path.iter().map(OsString::from));
-    whole.extend(absent(&defaults, command, &rest));
-    whole.extend(rest);
-    Ok(whole)
+    let mut normalised: Vec<OsString> = arguments.first().cloned().into_iter().collect();
+    normalised.extend(path.iter().map(OsString::from));
+    normalised.extend(missing_flags(&defaults, command, &rest));
+    normalised.extend(rest);
+    Ok(normalised)
 }
 
-/// Whether a command line, made whole, is a command that amtool has as well.
+/// Returns true if a normalised command line runs a command that amtool also has.
 pub(in crate::cli) fn is_command(arguments: &[OsString]) -> bool {
     let is_ours =
         |word: &OsString| word == "template" || COMMANDS.iter().any(|node| word == node.name);
     arguments.get(1).is_some_and(is_ours)
 }
 
-/// The command's words and everything else; `None` if it is none of ours or asks for help.
+/// Splits a command line into the command's path and the other arguments. Returns `None` if it is
+/// not an amtool command, or asks for the help of a command group.
 fn command_first(arguments: &[OsString]) -> Option<(Vec<&'static str>, Vec<OsString>)> {
-    let (mut path, mut rest) = (Vec::new(), Vec::new());
-    let (mut below, mut usual) = (COMMANDS, None);
+    let mut path = Vec::new();
+    let mut rest = Vec::new();
+    let mut children = COMMANDS;
+    let mut default_child = None;
     let mut words = arguments.get(1..)?.iter().peekable();
     while let Some(word) = words.peek().and_then(|word| word.to_str()) {
         if WITH_VALUE.contains(&word) {
@@ -102,26 +109,27 @@ fn command_first(arguments: &[OsString]) -> Option<(Vec<&'static str>, Vec<OsStr
             rest.extend(words.next().cloned());
             continue;
         }
-        let Some(node) = below.iter().find(|node| node.name == word) else { break };
+        let Some(node) = children.iter().find(|node| node.name == word) else { break };
         path.push(node.name);
-        (below, usual) = (node.below, node.usual);
+        (children, default_child) = (node.children, node.default_child);
         words.next();
     }
     let left: Vec<OsString> = words.cloned().collect();
     let help = left.first().is_some_and(|word| word == "-h" || word == "--help");
-    if path.is_empty() || (help && usual.is_some()) {
+    if path.is_empty() || (help && default_child.is_some()) {
         return None;
     }
-    while let Some(name) = usual {
+    while let Some(name) = default_child {
         path.push(name);
-        usual = below.iter().find(|node| node.name == name).and_then(|node| node.usual);
+        default_child =
+            children.iter().find(|node| node.name == name).and_then(|node| node.default_child);
     }
     rest.extend(left);
     Some((path, rest))
 }
 
-/// The flags of `command` that `defaults` know and `given` does not have.
-fn absent(
+/// The flags of `command` that are in `defaults` but not in `given`.
+fn missing_flags(
     defaults: &BTreeMap<String, String>,
     command: &Command,
     given: &[OsString],
@@ -139,8 +147,8 @@ fn absent(
                         && word.strip_prefix('-').is_some_and(|word| word.starts_with(short))
                 })
         });
-        let is_flag = argument.get_action().takes_values();
-        match (is_given, is_flag, value.as_str()) {
+        let takes_value = argument.get_action().takes_values();
+        match (is_given, takes_value, value.as_str()) {
             (true, ..) => None,
             (false, true, value) => Some(OsString::from(format!("--{long}={value}"))),
             (false, false, "true") => Some(OsString::from(format!("--{long}"))),
@@ -156,7 +164,7 @@ fn files() -> Vec<PathBuf> {
     home.into_iter().chain([PathBuf::from("/etc/amtool/config.yml")]).collect()
 }
 
-/// What the files that exist say; the first one's word counts.
+/// Merges the files that exist. The first takes precedence.
 fn from_files(files: &[PathBuf]) -> Result<BTreeMap<String, String>, ConfigError> {
     let mut all = BTreeMap::new();
     for file in files.iter().filter(|file| file.exists()) {
@@ -193,7 +201,7 @@ mod tests {
     }
 
     #[test]
-    fn the_command_comes_first_and_whole() {
+    fn the_command_is_moved_first_and_completed() {
         let cases: [(&[&str], &str); 7] = [
             (&["alert"], "alert query | "),
             (&["alert", "foo"], "alert query | foo"),
@@ -215,7 +223,7 @@ mod tests {
     }
 
     #[test]
-    fn files_speak_for_flags_that_are_not_given() {
+    fn config_files_supply_missing_flags() {
         let directory = tempfile::tempdir().unwrap();
         let file = |name: &str, text: &str| {
             let path = directory.path().join(name);
@@ -231,10 +239,10 @@ mod tests {
         let program = CommandLine::command();
         let command = program.find_subcommand("silence").unwrap().find_subcommand("add").unwrap();
         let given = ["-ojson", "foo"].map(OsString::from);
-        let mut absent = absent(&defaults, command, &given);
-        absent.sort();
+        let mut flags = missing_flags(&defaults, command, &given);
+        flags.sort();
         assert_eq!(
-            absent,
+            flags,
             ["--alertmanager.url=http://mine", "--author=me", "--require-comment=false"]
         );
         assert!(from_files(&[file("bad", "- a\n")]).is_err());

@@ -5,7 +5,7 @@ use anyhow::bail;
 use crate::client::ApiLabelSet;
 use crate::model::{MatchType, MatcherMode, quote};
 
-/// A first argument that is no matcher is the name of an alert.
+/// Treats a first argument that is not a matcher as an alert name.
 pub(in crate::cli) fn imply_alert_name(arguments: &mut [String], mode: MatcherMode) {
     if let Some(first) = arguments.first_mut()
         && mode.parse_one(first).is_err()
@@ -14,7 +14,7 @@ pub(in crate::cli) fn imply_alert_name(arguments: &mut [String], mode: MatcherMo
     }
 }
 
-/// Texts of the form `name=value` as pairs; `what` they are.
+/// Parses `name=value` arguments. `what` names them in the error.
 pub(in crate::cli) fn pairs(
     texts: &[String],
     what: &str,

@@ -1,5 +1,4 @@
-//! What the commands share that do what `amtool` does: its flags and configuration file, its way of reading labels,
-//! and its tables.
+//! Shared by the amtool-compatible commands: flags, configuration file, label parsing and tables.
 
 mod arguments;
 mod labels;
@@ -25,13 +24,13 @@ use crate::model::{MatcherMode, parse_duration, printable};
 use crate::net::{ClientOptions, HttpClient};
 use crate::template::{Time, Zone};
 
-/// The switches among the flags, which take `true` or `false` and may be negated as `--no-…`.
-pub(super) const SWITCHES: [&str; 3] = ["verbose", "version-check", "require-comment"];
+/// Boolean flags, which can be negated as `--no-FLAG`.
+pub(super) const BOOLEAN_FLAGS: [&str; 3] = ["verbose", "version-check", "require-comment"];
 
-/// The first Alertmanager whose silences have negative matchers.
-const NEGATIVE_MATCHERS: [u32; 2] = [0, 22];
+/// The first Alertmanager version that supports negative matchers in silences.
+const NEGATIVE_MATCHERS_VERSION: [u32; 2] = [0, 22];
 
-/// How much is printed, and in which form.
+/// `--output`
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(super) enum Output {
     /// A table of what matters most.
@@ -42,7 +41,7 @@ pub(super) enum Output {
     Json,
 }
 
-/// The flags that all these commands have.
+/// The flags of every amtool-compatible command.
 #[derive(Debug, Args)]
 pub(super) struct Amtool {
     /// How times are printed, as Go's layouts say it.
@@ -52,7 +51,8 @@ pub(super) struct Amtool {
     #[arg(short, long, num_args = 0..=1, require_equals = true, default_missing_value = "true",
         default_value_t = false, action = clap::ArgAction::Set, value_name = "BOOL")]
     verbose: bool,
-    /// Where the tocsin or the Alertmanager is: http://HOST:PORT, also with USER:PASSWORD@ before the host, or unix:PATH.
+    /// Where the tocsin or the Alertmanager is: http://HOST:PORT, also with USER:PASSWORD@ before
+    /// the host, or unix:PATH.
     #[arg(long = "alertmanager.url", alias = "tocsin.url", value_name = "URL")]
     pub(super) url: Option<String>,
     /// What is printed.
@@ -74,7 +74,7 @@ pub(super) struct Amtool {
 }
 
 impl Amtool {
-    /// Runs a command that asks the server.
+    /// Runs `command` with a client for the server.
     pub(super) fn run<F>(&self, command: impl FnOnce(ApiV2) -> F) -> anyhow::Result<ExitCode>
     where
         F: Future<Output = anyhow::Result<ExitCode>>,
@@ -93,7 +93,7 @@ impl Amtool {
             Some(path) => HttpClientConfig::load(path)?,
             None => HttpClientConfig::default(),
         };
-        let (text, login) = without_login(text);
+        let (text, login) = split_credentials(text);
         if let Some(login) = login {
             if self.http_config.is_some() {
                 bail!("basic authentication and http.config.file are mutually exclusive");
@@ -112,14 +112,15 @@ impl Amtool {
         Ok(ApiV2::new(client::HttpClient(http), endpoint, Instant::now() + self.timeout))
     }
 
-    /// Warns of a server that would hold a silence for another one. If it cannot be reached, the command itself says so.
+    /// Warns about a server that would misread negative matchers. Connection errors are left for
+    /// the command to report.
     async fn check_version(&self, client: &ApiV2) {
         if !self.version_check {
             return;
         }
         let Ok(status) = client.status().await else { return };
         let version = status.version_info.version;
-        if is_older(&version, NEGATIVE_MATCHERS) {
+        if is_older(&version, NEGATIVE_MATCHERS_VERSION) {
             eprintln!(
                 "Warning: this is Alertmanager {}. Before 0.22 the matchers != and !~ of a silence are taken for = and =~.",
                 printable(&version)
@@ -127,7 +128,7 @@ impl Amtool {
         }
     }
 
-    /// A time as it is printed, in the zone in which the server sent it.
+    /// Formats a time in the zone that the server sent it in.
     pub(super) fn date(&self, time: ApiTime) -> String {
         let zone = match time.offset {
             None | Some(0) => Zone::Utc,
@@ -144,31 +145,31 @@ fn is_older(version: &str, than: [u32; 2]) -> bool {
     numbers.is_ok_and(|numbers| numbers[..] < than[..])
 }
 
-/// A URL's user and password, and the URL without them; `localhost:9093` where it names no host.
-fn without_login(text: &str) -> (String, Option<BasicAuth>) {
+/// Splits the credentials off a URL. An empty URL means `localhost:9093`, as in amtool.
+fn split_credentials(text: &str) -> (String, Option<BasicAuth>) {
     let text = match text {
         "" => "http://localhost:9093",
         text => text,
     };
     let url = Url::parse(text).ok().filter(|_| !text.starts_with("unix:"));
     let Some(mut url) = url else { return (text.to_owned(), None) };
-    let user = decoded(url.username());
+    let user = percent_decode(url.username());
     if user.is_empty() && url.password().is_none() {
         return (text.to_owned(), None);
     }
-    let password = Secret::new(&decoded(url.password().unwrap_or_default()));
+    let password = Secret::new(&percent_decode(url.password().unwrap_or_default()));
     let login = BasicAuth {
         username: Source::Inline(user),
         password: Source::Inline(password),
         position: Position::default(),
     };
-    // They fail for URLs without a host only, which have no credentials.
+    // These fail only for URLs without a host, which have no credentials.
     let _ = url.set_username("").and_then(|()| url.set_password(None));
     (url.to_string(), Some(login))
 }
 
-/// A part of a URL without its percent signs.
-fn decoded(text: &str) -> String {
+/// Percent-decodes a part of a URL.
+fn percent_decode(text: &str) -> String {
     let mut bytes = Vec::with_capacity(text.len());
     let mut rest = text.as_bytes();
     while let Some((first, after)) = rest.split_first() {
@@ -188,7 +189,7 @@ mod tests {
 
     #[test]
     fn versions_are_compared_as_numbers() {
-        let is_old = |version| is_older(version, NEGATIVE_MATCHERS);
+        let is_old = |version| is_older(version, NEGATIVE_MATCHERS_VERSION);
         assert!(is_old("0.21.0") && is_old("0.9.1"));
         assert!(
             !is_old("0.22.0-rc.1")
@@ -201,13 +202,13 @@ mod tests {
 
     #[test]
     fn a_login_in_the_url_becomes_basic_authentication() {
-        let (url, login) = without_login("http://me:p%40ss@am:9093/x");
+        let (url, login) = split_credentials("http://me:p%40ss@am:9093/x");
         assert_eq!(url, "http://am:9093/x");
         let login = login.unwrap();
         assert_eq!(login.username, Source::Inline("me".to_owned()));
         assert!(matches!(login.password, Source::Inline(secret) if secret.expose() == "p@ss"));
-        assert_eq!(without_login("http://am").0, "http://am");
-        assert_eq!(without_login("unix:/x").0, "unix:/x");
-        assert_eq!(without_login("").0, "http://localhost:9093");
+        assert_eq!(split_credentials("http://am").0, "http://am");
+        assert_eq!(split_credentials("unix:/x").0, "unix:/x");
+        assert_eq!(split_credentials("").0, "http://localhost:9093");
     }
 }

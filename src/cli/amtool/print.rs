@@ -2,22 +2,19 @@
 
 use serde::Serialize;
 
-/// Rows of cells, each as wide as the widest of its column and two blanks more, the last one too.
+/// A text table. Every cell, including the last, is padded to its column's width plus two spaces.
 #[derive(Debug)]
 pub(in crate::cli) struct Table(Vec<Vec<String>>);
 
 impl Table {
-    /// A table with these headings.
     pub(in crate::cli) fn new(headings: &[&str]) -> Self {
         Self(vec![headings.iter().map(|&heading| heading.to_owned()).collect()])
     }
 
-    /// Adds a row.
     pub(in crate::cli) fn row(&mut self, cells: impl IntoIterator<Item = String>) {
         self.0.push(cells.into_iter().collect());
     }
 
-    /// The lines.
     pub(in crate::cli) fn text(&self) -> String {
         let columns = self.0.iter().map(Vec::len).max().unwrap_or_default();
         let width = |column: usize| {
@@ -41,9 +38,9 @@ impl Table {
     }
 }
 
-/// A value as one line of JSON with Go's escapes.
+/// Serializes a value as one line of JSON, with Go's HTML escapes.
 pub(in crate::cli) fn json_line(value: &impl Serialize) -> anyhow::Result<String> {
-    // These stand in texts only.
+    // These characters can only occur inside strings, so replacing them everywhere is safe.
     let escapes = [('<', "\\u003c"), ('>', "\\u003e"), ('&', "\\u0026")];
     let escapes = escapes.into_iter().chain([('\u{2028}', "\\u2028"), ('\u{2029}', "\\u2029")]);
     let json = serde_json::to_string(value)?;

@@ -1,4 +1,4 @@
-//! `tocsin config`: amtool's command of that name.
+//! `tocsin config`, compatible with amtool.
 
 mod routes;
 mod routes_show;

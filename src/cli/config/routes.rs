@@ -1,4 +1,4 @@
-//! The routing tree of a file or of a server's configuration, and how it is drawn.
+//! Loads the routing tree from a file or a server, and draws it.
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -20,7 +20,7 @@ pub(super) struct Source {
 }
 
 impl Source {
-    /// Hands the routes to a command.
+    /// Loads the routes and runs `command` on them.
     pub(super) fn run(
         &self,
         command: impl FnOnce(&RouteTree) -> anyhow::Result<ExitCode>,
@@ -44,7 +44,7 @@ fn tree(file: &AlertmanagerFile) -> anyhow::Result<RouteTree> {
     Ok(RouteTree::new(&PlanDefinition::from_config(file, Options::default()).routes)?)
 }
 
-/// Draws the nodes for which `text` gives a text, below the node at `place`.
+/// Draws the tree. A route for which `text` returns `None` is left out, with its children.
 pub(super) fn draw(routes: &RouteTree, text: &dyn Fn(usize, &Route) -> Option<String>) -> String {
     let mut drawing = ".\n".to_owned();
     draw_nodes(routes, &[0], "", text, &mut drawing);
@@ -53,16 +53,16 @@ pub(super) fn draw(routes: &RouteTree, text: &dyn Fn(usize, &Route) -> Option<St
 
 fn draw_nodes(
     routes: &RouteTree,
-    places: &[usize],
+    indexes: &[usize],
     indent: &str,
     text: &dyn Fn(usize, &Route) -> Option<String>,
     drawing: &mut String,
 ) {
-    let nodes: Vec<(&Route, String)> = places
+    let nodes: Vec<(&Route, String)> = indexes
         .iter()
-        .filter_map(|place| {
-            let route = routes.get(*place)?;
-            Some((route, text(*place, route)?))
+        .filter_map(|index| {
+            let route = routes.get(*index)?;
+            Some((route, text(*index, route)?))
         })
         .collect();
     let last = nodes.len().saturating_sub(1);
@@ -74,7 +74,7 @@ fn draw_nodes(
     }
 }
 
-/// What a node is called: its matchers.
+/// A route's label in the drawing: its matchers.
 pub(super) fn name(route: &Route) -> String {
     if route.matchers.is_empty() { "default-route".to_owned() } else { route.matchers.to_string() }
 }

@@ -17,13 +17,13 @@ pub(in crate::cli) struct Show {
 impl Show {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
         self.source.run(|routes| {
-            println!("Routing tree:\n{}", printable(&drawn(routes)));
+            println!("Routing tree:\n{}", printable(&render(routes)));
             Ok(ExitCode::SUCCESS)
         })
     }
 }
 
-fn drawn(routes: &RouteTree) -> String {
+fn render(routes: &RouteTree) -> String {
     draw(routes, &|_, route| {
         let continues = if route.continues { "  continue: true" } else { "" };
         Some(format!("{}{continues}  receiver: {}", name(route), route.options.receiver))
@@ -54,7 +54,7 @@ receivers: [{name: ops}, {name: a}]
         let routes =
             RouteTree::new(&PlanDefinition::from_config(&file, Options::default()).routes).unwrap();
         assert_eq!(
-            drawn(&routes),
+            render(&routes),
             ".\n\
              └── default-route  receiver: ops\n\
             \x20   ├── {team=\"a\"}  continue: true  receiver: a\n\

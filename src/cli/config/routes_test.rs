@@ -35,15 +35,15 @@ impl Test {
         if let Some(file) = self.tests {
             return test::Test::of(file, self.source.file).run();
         }
-        let labels = read(&self.labels, self.source.amtool.mode)?;
+        let labels = parse_labels(&self.labels, self.source.amtool.mode)?;
         self.source.run(|routes| {
             let ends = routes.matching(&labels);
             if self.tree {
-                println!("Matching routes:\n{}\n", printable(&drawn(routes, &ends)));
+                println!("Matching routes:\n{}\n", printable(&render(routes, &ends)));
             }
             let receivers: Vec<&str> = ends
                 .iter()
-                .filter_map(|place| routes.get(*place))
+                .filter_map(|index| routes.get(*index))
                 .map(|route| route.options.receiver.as_ref())
                 .collect();
             println!("{}", printable(&receivers.join(",")));
@@ -56,7 +56,7 @@ impl Test {
     }
 }
 
-fn read(texts: &[String], mode: MatcherMode) -> anyhow::Result<LabelSet> {
+fn parse_labels(texts: &[String], mode: MatcherMode) -> anyhow::Result<LabelSet> {
     let mut labels = Vec::with_capacity(texts.len());
     for text in texts {
         let matcher = mode.parse_one(text);
@@ -70,18 +70,18 @@ fn read(texts: &[String], mode: MatcherMode) -> anyhow::Result<LabelSet> {
     Ok(labels.into_iter().collect())
 }
 
-/// The nodes on the way to `ends`; only those name their receiver.
-fn drawn(routes: &RouteTree, ends: &[usize]) -> String {
-    let mut on_the_way: BTreeSet<usize> = ends.iter().copied().collect();
-    // Parents stand before their children.
-    for (place, route) in routes.iter().enumerate().collect::<Vec<_>>().into_iter().rev() {
-        if route.children.iter().any(|child| on_the_way.contains(child)) {
-            on_the_way.insert(place);
+/// Draws the paths to the matching routes `ends`. Only those show their receiver.
+fn render(routes: &RouteTree, ends: &[usize]) -> String {
+    let mut on_path: BTreeSet<usize> = ends.iter().copied().collect();
+    // Parents precede their children, so one reverse pass finds all ancestors.
+    for (index, route) in routes.iter().enumerate().collect::<Vec<_>>().into_iter().rev() {
+        if route.children.iter().any(|child| on_path.contains(child)) {
+            on_path.insert(index);
         }
     }
-    draw(routes, &|place, route| {
-        on_the_way.contains(&place).then(|| {
-            if ends.contains(&place) {
+    draw(routes, &|index, route| {
+        on_path.contains(&index).then(|| {
+            if ends.contains(&index) {
                 format!("{}  receiver: {}", name(route), route.options.receiver)
             } else {
                 name(route)

@@ -1,4 +1,4 @@
-//! The stand-in rule engine: a small shop's day, in which an hour takes twelve seconds.
+//! The demo's rule engine. It plays one day at a small online shop, at twelve seconds per hour.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -8,8 +8,8 @@ use crate::model::{LabelSet, Timestamp};
 
 /// How often the rules are evaluated.
 pub(super) const INTERVAL: Duration = Duration::from_secs(1);
-/// An evaluation comes five minutes of the day after the one before.
-const EVALUATIONS_A_DAY: u32 = 24 * 60 / 5;
+/// Each evaluation advances the simulated day by five minutes.
+const EVALUATIONS_PER_DAY: u32 = 24 * 60 / 5;
 const HOUR: Duration = Duration::from_secs(3600);
 
 /// An alert, and when it fires.
@@ -19,14 +19,15 @@ struct Incident {
     labels: &'static [(&'static str, &'static str)],
     expression: &'static str,
     summary: &'static str,
-    /// The hours of the day. What fires since before midnight did so when the demo was started.
+    /// The hours of the day during which it fires. With a negative start, it is already firing when
+    /// the demo begins.
     hours: Range<f32>,
 }
 
-const DAY: [Incident; 14] = [
+const INCIDENTS: [Incident; 14] = [
     Incident {
         name: "Watchdog",
-        // The configuration drops it: it is not for people.
+        // The demo's configuration drops this severity.
         severity: "none",
         labels: &[],
         expression: "vector(1)",
@@ -49,7 +50,7 @@ const DAY: [Incident; 14] = [
         summary: "db-1 has 4 % of /var/lib/postgresql left",
         hours: -2.5..9.0,
     },
-    // A bad release that is taken back at once.
+    // A bad release that is rolled back at once.
     payments_fail(0.1..0.4),
     Incident {
         name: "NodeDown",
@@ -133,7 +134,7 @@ impl Incident {
         own.into_iter().chain(self.labels.iter().copied()).collect()
     }
 
-    /// The alert as it begins to fire at `now`.
+    /// Creates the firing alert.
     fn fire(&self, now: Timestamp) -> Alert {
         let since = now - HOUR.mul_f32((-self.hours.start).max(0.0));
         let annotations = LabelSet::from_iter([("summary", self.summary)]);
@@ -143,11 +144,10 @@ impl Incident {
     }
 }
 
-/// The rules, with their alerts.
 pub(super) struct RuleEngine {
     client: Client,
     evaluations: u32,
-    alerts: [Option<Alert>; DAY.len()],
+    alerts: [Option<Alert>; INCIDENTS.len()],
 }
 
 impl RuleEngine {
@@ -155,11 +155,11 @@ impl RuleEngine {
         Self { client, evaluations: 0, alerts: Default::default() }
     }
 
-    /// Evaluates all rules, and sends what is due.
+    /// Evaluates all rules and sends the alerts that are due.
     pub(super) async fn evaluate(&mut self, now: Timestamp) -> Result<(), PushError> {
-        let hour = (self.evaluations % EVALUATIONS_A_DAY) as f32 / 12.0;
+        let hour = (self.evaluations % EVALUATIONS_PER_DAY) as f32 / 12.0;
         self.evaluations += 1;
-        for (incident, alert) in DAY.iter().zip(&mut self.alerts) {
+        for (incident, alert) in INCIDENTS.iter().zip(&mut self.alerts) {
             let fires = incident.hours.contains(&hour);
             match alert {
                 Some(alert) if !fires && alert.state == AlertState::Firing => alert.resolve(now),
@@ -168,7 +168,7 @@ impl RuleEngine {
                 _ => {}
             }
         }
-        for (incident, alert) in DAY.iter().zip(&mut self.alerts) {
+        for (incident, alert) in INCIDENTS.iter().zip(&mut self.alerts) {
             let url = generator_url("http://prometheus.example.org", incident.expression);
             let alert = alert.as_mut_slice();
             self.client.send_alerts(now, INTERVAL, &url, alert).await?;
@@ -182,9 +182,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_alert_fires_once_at_a_time() {
-        for (number, one) in DAY.iter().enumerate() {
-            for other in DAY[number + 1..].iter().filter(|other| other.labels() == one.labels()) {
+    fn incidents_with_equal_labels_do_not_overlap() {
+        for (number, one) in INCIDENTS.iter().enumerate() {
+            for other in
+                INCIDENTS[number + 1..].iter().filter(|other| other.labels() == one.labels())
+            {
                 assert!(one.hours.end < other.hours.start, "{} fires twice at once", one.name);
             }
         }

@@ -1,4 +1,4 @@
-//! The configuration that the demo runs on, as files.
+//! The demo's configuration files.
 
 use std::fs::DirBuilder;
 use std::net::SocketAddr;
@@ -9,14 +9,14 @@ use anyhow::Context as _;
 
 use super::STAND_INS;
 
-/// By their paths in the directory. Each is valid as it stands, and names the address [`STAND_INS`].
+/// Relative paths and contents. Each file is valid as it is, and refers to [`STAND_INS`].
 const FILES: [(&str, &str); 3] = [
     ("prometheus.yml", include_str!("../../../prometheus.yml.example")),
     ("examples/alertmanagers.yml", include_str!("../../../examples/alertmanagers.yml")),
     ("alertmanager.yml", include_str!("alertmanager.yml")),
 ];
 
-/// Writes the files into `directory`, where none of them may be.
+/// Writes the files into `directory`. Fails instead of overwriting one.
 pub(super) fn write(directory: &Path, stand_ins: SocketAddr) -> anyhow::Result<()> {
     for (name, text) in FILES {
         let path = directory.join(name);
@@ -31,7 +31,7 @@ pub(super) fn write(directory: &Path, stand_ins: SocketAddr) -> anyhow::Result<(
     Ok(())
 }
 
-/// A directory that goes with this value.
+/// A directory that is deleted on drop.
 pub(super) struct TemporaryDirectory(PathBuf);
 
 impl TemporaryDirectory {

@@ -1,4 +1,4 @@
-//! `tocsin demo`: the real daemon, and everybody around it played by this process.
+//! `tocsin demo`: the real daemon with a simulated rule engine, Alertmanager and receivers.
 
 mod day;
 mod files;
@@ -25,15 +25,15 @@ use super::listen::bind;
 use super::serve::{serve_on, until_signalled};
 use crate::client::{Client, Endpoint, PushOptions};
 use crate::config::HttpClientConfig;
-use crate::daemon::{LocalDelivery, LogLevel, Options, clock, start_logging};
+use crate::daemon::{DeliveryMode, LogLevel, Options, clock, start_logging};
 use crate::journal::Disk;
 use crate::net::{ClientOptions, HttpClient, ListenAddress, Listener, Request};
 
-/// Where the stand-ins are, if nobody else is there.
+/// The preferred address of the mock Alertmanager and receivers.
 const STAND_INS: SocketAddr = loopback(19093);
-/// Where tocsin is, if nobody else is there.
+/// The preferred address of tocsin.
 const TOCSIN: SocketAddr = loopback(19095);
-/// How long it may take until an alert has been notified as firing and as resolved.
+/// Without a terminal, the time allowed for one firing and one resolved notification.
 const DEADLINE: Duration = Duration::from_secs(120);
 
 const fn loopback(port: u16) -> SocketAddr {
@@ -54,25 +54,25 @@ impl Demo {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
         if let Some(directory) = self.write {
             files::write(&directory, STAND_INS)?;
-            say(&how_to_start(&directory));
+            print_line(&how_to_start(&directory));
             return Ok(ExitCode::SUCCESS);
         }
-        until_signalled(
-            async |stop| if self.stand_ins { play_others(stop).await } else { play(stop).await },
-        )
+        until_signalled(async |stop| {
+            if self.stand_ins { run_stand_ins(stop).await } else { run_all(stop).await }
+        })
     }
 }
 
-/// Plays the others around a tocsin that somebody else has started.
-async fn play_others(stop: CancellationToken) -> anyhow::Result<ExitCode> {
+/// Runs the simulation against a tocsin that the user has started.
+async fn run_stand_ins(stop: CancellationToken) -> anyhow::Result<ExitCode> {
     let listener = TcpListener::bind(STAND_INS).await.with_context(|| STAND_INS.to_string())?;
     let stand_ins = StandIns::new();
     tokio::spawn(Arc::clone(&stand_ins).serve(listener));
-    show(TOCSIN, &stand_ins, &stop).await
+    simulate(TOCSIN, &stand_ins, &stop).await
 }
 
-/// Plays the others, and runs tocsin between them.
-async fn play(stop: CancellationToken) -> anyhow::Result<ExitCode> {
+/// Runs the simulation and tocsin.
+async fn run_all(stop: CancellationToken) -> anyhow::Result<ExitCode> {
     let listener = match TcpListener::bind(STAND_INS).await {
         Ok(listener) => listener,
         Err(_taken) => TcpListener::bind(loopback(0)).await?,
@@ -86,7 +86,7 @@ async fn play(stop: CancellationToken) -> anyhow::Result<ExitCode> {
     let mut options = options(directory.path());
     start_logging(options.log_level, options.log_format);
     let (listeners, tocsin) = listen(&mut options).await?;
-    say(&what_to_try(tocsin, address, directory.path()));
+    print_line(&what_to_try(tocsin, address, directory.path()));
 
     let files = Disk::in_storage(&options.storage_path);
     let serving = async {
@@ -94,13 +94,13 @@ async fn play(stop: CancellationToken) -> anyhow::Result<ExitCode> {
         stop.cancel();
         served
     };
-    let showing = async {
-        let shown = show(tocsin, &stand_ins, &stop).await;
+    let simulating = async {
+        let simulated = simulate(tocsin, &stand_ins, &stop).await;
         stop.cancel();
-        shown
+        simulated
     };
-    let (served, shown) = tokio::join!(serving, showing);
-    served.and(shown)
+    let (served, simulated) = tokio::join!(serving, simulating);
+    served.and(simulated)
 }
 
 fn options(directory: &Path) -> Options {
@@ -109,15 +109,15 @@ fn options(directory: &Path) -> Options {
             .map(|name| directory.join(name))
             .into(),
         storage_path: directory.join("data"),
-        // The Alertmanager that we play notifies nobody.
-        local: LocalDelivery::Always,
-        // What fails here is to be seen in what the others print.
+        // The mock Alertmanager sends no notifications.
+        local: DeliveryMode::Always,
+        // Failures already show in the mocks' output.
         log_level: LogLevel::ERROR,
         ..Options::default()
     }
 }
 
-/// Binds tocsin's sockets; gives its address.
+/// Binds tocsin's socket, on a random port if the preferred one is taken.
 async fn listen(options: &mut Options) -> anyhow::Result<(Vec<Listener>, SocketAddr)> {
     let at = |port| ListenAddress::Tcp { host: TOCSIN.ip().to_string(), port };
     options.listen_addresses = vec![at(TOCSIN.port())];
@@ -133,60 +133,62 @@ async fn listen(options: &mut Options) -> anyhow::Result<(Vec<Listener>, SocketA
     Ok((listeners, address))
 }
 
-/// Lets the day pass: until `stop` if somebody watches, else until an alert has come and gone.
-async fn show(
+/// Plays the day. On a terminal it runs until `stop`; otherwise until an alert has been notified as
+/// firing and as resolved.
+async fn simulate(
     tocsin: SocketAddr,
     stand_ins: &StandIns,
     stop: &CancellationToken,
 ) -> anyhow::Result<ExitCode> {
-    let is_watched = std::io::stdin().is_terminal();
+    let is_interactive = std::io::stdin().is_terminal();
     let seen = async {
         stand_ins.notified().await;
-        answers(tocsin).await
+        check_ui(tocsin).await
     };
     tokio::select! {
-        never = rules(tocsin) => never,
-        () = stop.cancelled() => Ok(if is_watched { ExitCode::SUCCESS } else { ExitCode::FAILURE }),
-        seen = tokio::time::timeout(DEADLINE, seen), if !is_watched => {
+        never = rule_engine(tocsin) => never,
+        () = stop.cancelled() => Ok(if is_interactive { ExitCode::SUCCESS } else { ExitCode::FAILURE }),
+        seen = tokio::time::timeout(DEADLINE, seen), if !is_interactive => {
             seen.context("no alert was notified as firing and as resolved in time")??;
-            say("An alert has been notified as firing and as resolved. In a terminal the day goes on until Ctrl-C.");
+            print_line("An alert has been notified as firing and as resolved. In a terminal the day goes on until Ctrl-C.");
             Ok(ExitCode::SUCCESS)
         }
     }
 }
 
-/// Evaluates the rules, over and over.
-async fn rules(tocsin: SocketAddr) -> anyhow::Result<ExitCode> {
+/// Evaluates the rules periodically. Returns only if the client cannot be built.
+async fn rule_engine(tocsin: SocketAddr) -> anyhow::Result<ExitCode> {
     let options = PushOptions { give_up_after: Duration::from_secs(5), ..PushOptions::default() };
     let client = Client::new(&Endpoint::parse(&format!("http://{tocsin}"))?, options)?;
-    let mut rules = RuleEngine::new(client);
+    let mut rule_engine = RuleEngine::new(client);
     let mut ticks = tokio::time::interval(day::INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         ticks.tick().await;
-        if let Err(error) = rules.evaluate(clock::now()).await {
-            say(&format!("The rule engine cannot send its alerts: {error}"));
+        if let Err(error) = rule_engine.evaluate(clock::now()).await {
+            print_line(&format!("The rule engine cannot send its alerts: {error}"));
         }
     }
 }
 
-/// Whether the page is there.
-async fn answers(tocsin: SocketAddr) -> anyhow::Result<()> {
+/// Checks that the web UI is served.
+async fn check_ui(tocsin: SocketAddr) -> anyhow::Result<()> {
     let client = HttpClient::new(&HttpClientConfig::default(), ClientOptions::default())?;
     let url = Endpoint::parse(&format!("http://{tocsin}"))?.url("/");
-    let answer =
+    let response =
         client.send(Request::new(Method::GET, url.clone(), Duration::from_secs(10))).await?;
-    anyhow::ensure!(answer.status.is_success(), "{url} answered {}", answer.status_text());
+    anyhow::ensure!(response.status.is_success(), "{url} answered {}", response.status_text());
     Ok(())
 }
 
-/// As it was called: `tocsin`, or `target/debug/tocsin`.
+/// The name that the program was run as, such as `target/debug/tocsin`.
 fn program() -> String {
     std::env::args().next().unwrap_or_else(|| "tocsin".to_owned())
 }
 
 fn what_to_try(tocsin: SocketAddr, stand_ins: SocketAddr, directory: &Path) -> String {
-    let (program, directory) = (program(), directory.display());
+    let program = program();
+    let directory = directory.display();
     format!(
         "\
 tocsin runs between a rule engine, an Alertmanager and two receivers, the pager and the chat. An hour of their day takes
@@ -217,7 +219,8 @@ What arrives where:
 }
 
 fn how_to_start(directory: &Path) -> String {
-    let (program, directory) = (program(), directory.display());
+    let program = program();
+    let directory = directory.display();
     format!(
         "\
 The configuration of the demo is in {directory}. This plays everybody but tocsin:
@@ -233,7 +236,7 @@ For your own: your Alertmanagers are listed in examples/alertmanagers.yml, your 
     )
 }
 
-/// Prints a line. That nobody reads it any more ends nothing.
-fn say(line: &str) {
+/// Prints a line. A closed standard output does not end the demo.
+fn print_line(line: &str) {
     drop(writeln!(std::io::stdout(), "{line}"));
 }

@@ -1,5 +1,5 @@
-//! Those who hear of alerts, behind one port: an Alertmanager, and the receivers `pager` and `chat`. Each prints what it
-//! takes, and each can be made to fail.
+//! A mock Alertmanager and the mock receivers `pager` and `chat`, all on one port. Each prints what
+//! it receives and can be told to fail.
 
 use std::collections::{HashMap, HashSet};
 use std::convert::Infallible;
@@ -16,32 +16,30 @@ use serde_json::{Value, json};
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 
-use super::say;
+use super::print_line;
 use crate::daemon::clock;
 use crate::model::{Timestamp, printable};
 
 pub(super) const ALERTMANAGER: &str = "alertmanager";
 const NAMES: [&str; 3] = [ALERTMANAGER, "pager", "chat"];
-/// Larger bodies are refused.
-const MAX_BODY: usize = 16 << 20;
+const MAX_BODY_BYTES: usize = 16 << 20;
 
-/// What has arrived.
 pub(super) struct StandIns {
     started: Timestamp,
     state: Mutex<State>,
-    /// Whether a receiver was notified that an alert fires, and later that it is resolved.
+    /// Whether a receiver has been notified of an alert as firing and then as resolved.
     has_notified: watch::Sender<bool>,
 }
 
 #[derive(Default)]
 struct State {
     failing: HashSet<&'static str>,
-    /// Whether an alert fires, by who was sent it and its labels.
+    /// Whether each alert is firing, by mock and labels.
     known: HashMap<(&'static str, String), bool>,
 }
 
-/// One alert as it was sent.
-struct Arrival {
+/// An alert in a received request.
+struct ReceivedAlert {
     labels: Value,
     summary: String,
     fires: bool,
@@ -56,13 +54,13 @@ impl StandIns {
         })
     }
 
-    /// Waits until a receiver was notified of an alert as firing and as resolved.
+    /// Waits until a receiver has been notified of an alert as firing and as resolved.
     pub(super) async fn notified(&self) {
-        // The sender lives as long as we do.
+        // Cannot fail: `self` owns the sender.
         drop(self.has_notified.subscribe().wait_for(|notified| *notified).await);
     }
 
-    /// Answers whoever comes. Never ends.
+    /// Serves requests. Never returns.
     pub(super) async fn serve(self: Arc<Self>, listener: TcpListener) {
         let mut connections = tokio::task::JoinSet::new();
         loop {
@@ -70,9 +68,9 @@ impl StandIns {
                 Ok((stream, _)) = listener.accept() => {
                     let all = Arc::clone(&self);
                     connections.spawn(async move {
-                        let service = service_fn(move |request| Arc::clone(&all).answer(request));
+                        let service = service_fn(move |request| Arc::clone(&all).respond(request));
                         let connection = auto::Builder::new(TokioExecutor::new());
-                        // A broken connection is the client's business.
+                        // Connection errors are the client's to report.
                         drop(connection.serve_connection(TokioIo::new(stream), service).await);
                     });
                 }
@@ -81,7 +79,7 @@ impl StandIns {
         }
     }
 
-    async fn answer(
+    async fn respond(
         self: Arc<Self>,
         request: Request<Incoming>,
     ) -> Result<Response<Full<Bytes>>, Infallible> {
@@ -91,13 +89,15 @@ impl StandIns {
                 (StatusCode::OK, json!({ "uptime": self.started.to_string() }).to_string())
             }
             (&Method::GET, "/api/v2/silences") => (StatusCode::OK, "[]".to_owned()),
-            (&Method::POST, "/api/v2/alerts") => self.take(ALERTMANAGER, request.into_body()).await,
+            (&Method::POST, "/api/v2/alerts") => {
+                self.receive(ALERTMANAGER, request.into_body()).await
+            }
             (&Method::POST, path) => match name_and_action(path) {
                 Some((name, "")) if name != ALERTMANAGER => {
-                    self.take(name, request.into_body()).await
+                    self.receive(name, request.into_body()).await
                 }
                 Some((name, action @ ("fail" | "work"))) => {
-                    (StatusCode::OK, self.set(name, action == "fail"))
+                    (StatusCode::OK, self.set_failing(name, action == "fail"))
                 }
                 _ => not_found(),
             },
@@ -108,7 +108,7 @@ impl StandIns {
         Ok(response)
     }
 
-    fn set(&self, name: &'static str, fails: bool) -> String {
+    fn set_failing(&self, name: &'static str, fails: bool) -> String {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         if fails {
             state.failing.insert(name);
@@ -119,23 +119,23 @@ impl StandIns {
         }
     }
 
-    async fn take(&self, name: &'static str, body: Incoming) -> (StatusCode, String) {
-        let body = Limited::new(body, MAX_BODY).collect().await.map(|body| body.to_bytes());
-        let Some(arrivals) = body.ok().and_then(|body| arrivals(&body, clock::now())) else {
+    async fn receive(&self, name: &'static str, body: Incoming) -> (StatusCode, String) {
+        let body = Limited::new(body, MAX_BODY_BYTES).collect().await.map(|body| body.to_bytes());
+        let Some(alerts) = body.ok().and_then(|body| parse_alerts(&body, clock::now())) else {
             return (StatusCode::BAD_REQUEST, "no alerts".to_owned());
         };
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         let fails = state.failing.contains(name);
-        for arrival in arrivals {
-            let key = (name, arrival.labels.to_string());
+        for received in alerts {
+            let key = (name, received.labels.to_string());
             let before = state.known.get(&key).copied();
-            // An Alertmanager is sent every alert once a minute.
-            if before == Some(arrival.fires) {
+            // Skip resends, which an Alertmanager receives every minute.
+            if before == Some(received.fires) {
                 continue;
             }
-            say(&arrival.line(name, fails));
+            print_line(&received.line(name, fails));
             if !fails {
-                state.known.insert(key, arrival.fires);
+                state.known.insert(key, received.fires);
                 if name != ALERTMANAGER && before == Some(true) {
                     self.has_notified.send_replace(true);
                 }
@@ -156,18 +156,18 @@ fn not_found() -> (StatusCode, String) {
     )
 }
 
-/// `/pager/fail` is `pager` and `fail`, `/pager` has no action.
+/// Splits `/pager/fail` into `pager` and `fail`. The action of `/pager` is empty.
 fn name_and_action(path: &str) -> Option<(&'static str, &str)> {
     let path = path.strip_prefix('/')?;
     let (name, action) = path.split_once('/').unwrap_or((path, ""));
     NAMES.into_iter().find(|known| *known == name).map(|name| (name, action))
 }
 
-/// The alerts of a push to an Alertmanager, or of a webhook's notification.
-fn arrivals(body: &[u8], now: Timestamp) -> Option<Vec<Arrival>> {
+/// Parses the alerts of an API v2 push or a webhook notification.
+fn parse_alerts(body: &[u8], now: Timestamp) -> Option<Vec<ReceivedAlert>> {
     let body: Value = serde_json::from_slice(body).ok()?;
     let alerts = body.as_array().or_else(|| body["alerts"].as_array())?;
-    let arrival = |alert: &Value| Arrival {
+    let received = |alert: &Value| ReceivedAlert {
         labels: alert["labels"].clone(),
         summary: alert["annotations"]["summary"].as_str().unwrap_or_default().to_owned(),
         fires: match alert["status"].as_str() {
@@ -178,14 +178,14 @@ fn arrivals(body: &[u8], now: Timestamp) -> Option<Vec<Arrival>> {
                 .is_none_or(|end| end.is_zero() || end > now),
         },
     };
-    Some(alerts.iter().map(arrival).collect())
+    Some(alerts.iter().map(received).collect())
 }
 
-impl Arrival {
-    /// `12:00:01  pager         firing    PaymentsFail  7 % of all payments fail`
-    fn line(&self, name: &str, is_refused: bool) -> String {
+impl ReceivedAlert {
+    /// `12:00:01  pager         firing    PaymentsFailing  7% of payments are failing`
+    fn line(&self, name: &str, has_failed: bool) -> String {
         let time = clock::now().to_rfc3339_millis();
-        let state = match (is_refused, self.fires) {
+        let state = match (has_failed, self.fires) {
             (true, _) => "refused",
             (false, true) => "firing",
             (false, false) => "resolved",

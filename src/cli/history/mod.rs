@@ -1,4 +1,4 @@
-//! `tocsin history`: who was notified of what, when, and with what result.
+//! `tocsin history`: lists past notifications and their results.
 
 mod show;
 
@@ -13,25 +13,25 @@ use http::StatusCode;
 use serde_json::Value;
 
 use crate::cli::amtool::Table;
-use crate::cli::running::Running;
+use crate::cli::running::Connection;
 use crate::cli::selector::selector;
-use crate::cli::when::{back, local, parse_ago, parse_moment, zone};
+use crate::cli::when::{back, format_local, parse_ago, parse_time, zone};
 use crate::history;
 use crate::model::{printable, printable_line};
 
-/// How often [`History::follow`] looks for something new.
-const PAUSE: Duration = Duration::from_secs(1);
-/// After how long an event does not change any more.
-const RECENT: Duration = Duration::from_mins(15);
-/// How many events are looked at there.
-const MOST: usize = 1000;
+/// How often `--follow` polls.
+const FOLLOW_INTERVAL: Duration = Duration::from_secs(1);
+/// How far back `--follow` looks. Older events are final.
+const FOLLOW_WINDOW: Duration = Duration::from_mins(15);
+/// The most events that `--follow` requests per poll.
+const MAX_FOLLOW_EVENTS: usize = 1000;
 
 /// Show who was notified of what, when, and with what result.
 #[derive(Debug, Args)]
 #[command(mut_arg("url", |url| url.global(true)), mut_arg("timeout", |timeout| timeout.global(true)))]
 pub(super) struct History {
     #[command(flatten)]
-    running: Running,
+    connection: Connection,
     /// Only these alerts: their name, matchers of their labels, or both as in PromQL.
     #[arg(value_name = "ALERT")]
     matchers: Vec<String>,
@@ -40,7 +40,7 @@ pub(super) struct History {
         allow_hyphen_values = true)]
     since: Duration,
     /// Not after this time: 03:12, -3h or 2026-12-17T03:12:00Z.
-    #[arg(long, value_name = "TIME", value_parser = parse_moment, allow_hyphen_values = true,
+    #[arg(long, value_name = "TIME", value_parser = parse_time, allow_hyphen_values = true,
         conflicts_with = "follow")]
     until: Option<jiff::Timestamp>,
     /// How many lines at most; the newest are shown.
@@ -76,20 +76,20 @@ struct Export {
     #[arg(value_name = "FILE")]
     file: PathBuf,
     #[command(flatten)]
-    running: Running,
+    connection: Connection,
 }
 
 impl Export {
     fn run(&self) -> anyhow::Result<ExitCode> {
-        let unwritten = || format!("{} was not written", self.file.display());
-        let mut copied = history::Copied::create(&self.file).with_context(unwritten)?;
-        self.running
-            .stream("/api/v1/history/copy", |piece| copied.take(piece).with_context(unwritten))?;
-        copied.finish().with_context(unwritten)?;
-        // The copy is made, whatever comes of this.
+        let write_error = || format!("{} was not written", self.file.display());
+        let mut copied = history::Copied::create(&self.file).with_context(write_error)?;
+        self.connection
+            .stream("/api/v1/history/copy", |chunk| copied.take(chunk).with_context(write_error))?;
+        copied.finish().with_context(write_error)?;
+        // The export has succeeded even if this request for notes fails.
         let now = [("since", jiff::Timestamp::now().to_string()), ("limit", "0".to_owned())];
-        if let Ok((_, answer)) = self.running.get("/api/v1/history", &now) {
-            say_notes(&answer);
+        if let Ok((_, response)) = self.connection.get("/api/v1/history", &now) {
+            print_notes(&response);
         }
         Ok(ExitCode::SUCCESS)
     }
@@ -108,19 +108,23 @@ impl History {
         }
         query.extend(self.receiver.clone().map(|receiver| ("receiver", receiver)));
         query.extend(self.failed.then(|| ("outcome", "failed".to_owned())));
-        // What happened before the first line that is shown is not new either.
-        let before = self.follow.then(|| self.ask(&query, RECENT, MOST)).transpose()?;
-        let answer = self.ask(&query, self.since, self.limit)?;
-        let shown = if self.json { format!("{answer}\n") } else { page(&answer, self.failed) };
+        // Events older than the first printed line must not be printed as new later.
+        let before = self
+            .follow
+            .then(|| self.fetch(&query, FOLLOW_WINDOW, MAX_FOLLOW_EVENTS))
+            .transpose()?;
+        let response = self.fetch(&query, self.since, self.limit)?;
+        let shown =
+            if self.json { format!("{response}\n") } else { render(&response, self.failed) };
         print!("{}", printable(&shown));
-        say_notes(&answer);
+        print_notes(&response);
         if let Some(before) = before {
-            self.follow(&query, events(&before).chain(events(&answer)));
+            self.follow(&query, events(&before).chain(events(&response)));
         }
         Ok(ExitCode::SUCCESS)
     }
 
-    fn ask(
+    fn fetch(
         &self,
         query: &[(&'static str, String)],
         since: Duration,
@@ -131,36 +135,40 @@ impl History {
         query.extend(back(end, since).map(|since| ("since", since.to_string())));
         query.extend(self.until.map(|until| ("at", until.to_string())));
         query.push(("limit", limit.to_string()));
-        let (status, answer) = self.running.get("/api/v1/history", &query)?;
+        let (status, response) = self.connection.get("/api/v1/history", &query)?;
         if status != StatusCode::OK {
-            bail!("{} answered {status}: {}", self.running.shown(), text(&answer["error"]));
+            bail!(
+                "{} answered {status}: {}",
+                self.connection.display_url(),
+                text(&response["error"])
+            );
         }
-        Ok(answer)
+        Ok(response)
     }
 
-    /// Shows every event that is new or has changed: a notification that failed may still arrive.
+    /// Prints each new or changed event. A failed notification changes if a retry succeeds.
     fn follow<'a>(
         &self,
         query: &[(&'static str, String)],
         known: impl Iterator<Item = &'a Value>,
     ) -> ! {
-        let mut is_away = false;
+        let mut is_down = false;
         let mut shown: HashSet<String> = known.map(Value::to_string).collect();
         loop {
-            std::thread::sleep(PAUSE);
-            let answer = match self.ask(query, RECENT, MOST) {
-                Ok(answer) => answer,
+            std::thread::sleep(FOLLOW_INTERVAL);
+            let response = match self.fetch(query, FOLLOW_WINDOW, MAX_FOLLOW_EVENTS) {
+                Ok(response) => response,
                 Err(error) => {
-                    if !std::mem::replace(&mut is_away, true) {
+                    if !std::mem::replace(&mut is_down, true) {
                         eprintln!("tocsin: {}", printable(&format!("{error:#}")));
                     }
                     continue;
                 }
             };
-            is_away = false;
+            is_down = false;
             let mut lines = Vec::new();
             let mut known = HashSet::new();
-            for event in events(&answer).filter(|event| event["outcome"] != "pending") {
+            for event in events(&response).filter(|event| event["outcome"] != "pending") {
                 let key = event.to_string();
                 if !shown.contains(&key) {
                     lines.push(row(event).join("  "));
@@ -175,14 +183,14 @@ impl History {
     }
 }
 
-/// The oldest first.
-fn events(answer: &Value) -> impl Iterator<Item = &Value> {
-    answer["events"].as_array().into_iter().flatten().rev()
+/// The events of a response, oldest first.
+fn events(response: &Value) -> impl Iterator<Item = &Value> {
+    response["events"].as_array().into_iter().flatten().rev()
 }
 
 fn row(event: &Value) -> [String; 6] {
     let outcome = text(&event["outcome"]);
-    // Others of the same receiver may have been notified.
+    // Name the failed integration, because the receiver's others may have succeeded.
     let to = if outcome == "failed" { "integrations" } else { "receivers" };
     let receivers = event[to].as_array().into_iter().flatten().map(text);
     let result = match (outcome, event["attempts"].as_u64().unwrap_or_default()) {
@@ -192,7 +200,7 @@ fn row(event: &Value) -> [String; 6] {
     };
     let cells = [
         event["id"].to_string(),
-        local(text(&event["at"])),
+        format_local(text(&event["at"])),
         receivers.collect::<Vec<_>>().join(", "),
         match text(&event["alertname"]) {
             "" => format!("(no name) ×{}", event["count"]),
@@ -208,28 +216,29 @@ fn row(event: &Value) -> [String; 6] {
     cells.map(|cell| printable_line(&cell))
 }
 
-/// What the history lacks. Beside the list, which programs read.
-fn say_notes(answer: &Value) {
-    for note in answer["notes"].as_array().into_iter().flatten() {
+/// Prints the notes about gaps in the history. They go to standard error, because programs parse
+/// the list.
+fn print_notes(response: &Value) {
+    for note in response["notes"].as_array().into_iter().flatten() {
         eprintln!("Note: {}", printable_line(text(note)));
     }
 }
 
-fn page(answer: &Value, only_failed: bool) -> String {
+fn render(response: &Value, only_failed: bool) -> String {
     let mut table =
         Table::new(&["ID", &format!("Time ({})", zone()), "To", "Alerts", "Why", "Result"]);
-    for event in events(answer) {
+    for event in events(response) {
         table.row(row(event));
     }
-    let counts = answer["counts"].as_object().into_iter().flatten();
+    let counts = response["counts"].as_object().into_iter().flatten();
     let counts = counts.filter(|(outcome, _)| !only_failed || *outcome == "failed");
     let counts: Vec<String> = counts.map(|(outcome, count)| format!("{count} {outcome}")).collect();
-    let counts = match text(&answer["notifies"]) {
+    let counts = match text(&response["notifies"]) {
         _ if !counts.is_empty() => counts.join(", "),
         "alertmanagers" | "fallback" => "nothing from here: the Alertmanagers notify".to_owned(),
         _ => "nothing".to_owned(),
     };
-    let more = match answer["more"].as_u64().unwrap_or_default() {
+    let more = match response["more"].as_u64().unwrap_or_default() {
         0 => String::new(),
         more => format!(" {more} older ones are not shown (--limit)."),
     };
@@ -248,9 +257,9 @@ mod tests {
 
     #[test]
     fn only_what_is_listed_is_counted() {
-        assert!(page(&json!({ "counts": { "notified": 2 } }), true).ends_with("\nnothing.\n"));
+        assert!(render(&json!({ "counts": { "notified": 2 } }), true).ends_with("\nnothing.\n"));
         assert!(
-            page(&json!({ "counts": { "notified": 2, "failed": 1 } }), true)
+            render(&json!({ "counts": { "notified": 2, "failed": 1 } }), true)
                 .ends_with("\n1 failed.\n")
         );
     }

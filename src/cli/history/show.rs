@@ -1,4 +1,4 @@
-//! `tocsin history show`: one notification with its alerts, also as a test for `tocsin test`.
+//! `tocsin history show`: prints one notification with its alerts, or as a case for `tocsin test`.
 
 use std::process::ExitCode;
 use std::time::Duration;
@@ -10,18 +10,18 @@ use serde_json::{Value, json};
 
 use super::text;
 use crate::cli::explain;
-use crate::cli::running::Running;
-use crate::cli::test::{line, written};
-use crate::cli::when::local;
+use crate::cli::running::Connection;
+use crate::cli::test::{format_labels, format_notification};
+use crate::cli::when::format_local;
 use crate::model::{LabelSet, Timestamp, format_duration, printable, printable_line, quote};
 
-/// An alert that comes so much after its `startsAt` may be notified without a `group_wait`.
-const LATE: Duration = Duration::from_secs(1);
+/// An alert that arrives this long after its `startsAt` may skip part of `group_wait`.
+const MIN_LATE_ARRIVAL: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Args)]
 pub(super) struct Show {
     #[command(flatten)]
-    running: Running,
+    connection: Connection,
     /// The number that tocsin history shows.
     #[arg(value_name = "ID")]
     id: i64,
@@ -32,64 +32,72 @@ pub(super) struct Show {
 
 impl Show {
     pub(super) fn run(&self) -> anyhow::Result<ExitCode> {
-        let (status, answer) = self.running.get(&format!("/api/v1/history/{}", self.id), &[])?;
+        let (status, response) =
+            self.connection.get(&format!("/api/v1/history/{}", self.id), &[])?;
         if status != StatusCode::OK {
-            bail!("{} answered {status}: {}", self.running.shown(), text(&answer["error"]));
+            bail!(
+                "{} answered {status}: {}",
+                self.connection.display_url(),
+                text(&response["error"])
+            );
         }
-        let story = Story::read(&answer).context("the answer is none that this tocsin knows")?;
+        let report = NotificationReport::read(&response)
+            .context("the answer is none that this tocsin knows")?;
         print!(
             "{}",
-            if self.as_test { printable(&story.as_test()).into_owned() } else { story.page() }
+            if self.as_test { printable(&report.as_test()).into_owned() } else { report.render() }
         );
         Ok(ExitCode::SUCCESS)
     }
 }
 
-/// A notification, and what is known of its alerts.
-struct Story<'a> {
-    asked: &'a Value,
-    /// All notifications since the first alert fires, with the times.
+/// A notification with the history of its alerts.
+struct NotificationReport<'a> {
+    requested: &'a Value,
+    /// Every notification since the first alert fired.
     notifications: Vec<(Timestamp, &'a Value)>,
-    /// Since when each alert fires, or fired, until when, and for how long it had when it came; the oldest first.
+    /// Each alert's labels, arrival, end, and how long it had been firing on arrival. Oldest first.
     alerts: Vec<(LabelSet, Timestamp, Option<Timestamp>, Duration)>,
-    /// Those that held one of them back: the matchers, from when and until when.
+    /// The matchers, start and end of each silence that muted one of the alerts.
     silences: Vec<(Vec<&'a str>, Timestamp, Timestamp)>,
 }
 
-impl<'a> Story<'a> {
-    /// Reads the answer of `GET /api/v1/history/{id}`.
-    fn read(answer: &'a Value) -> Option<Self> {
-        let notifications: Option<Vec<_>> = list(&answer["notifications"])
+impl<'a> NotificationReport<'a> {
+    /// Parses the response of `GET /api/v1/history/{id}`.
+    fn read(response: &'a Value) -> Option<Self> {
+        let notifications: Option<Vec<_>> = list(&response["notifications"])
             .map(|notification| Some((time(&notification["at"])?, notification)))
             .collect();
-        let alerts = list(&answer["alerts"]).map(|alert| {
+        let alerts = list(&response["alerts"]).map(|alert| {
             let labels =
                 alert["labels"].as_object()?.iter().map(|(name, value)| (name, text(value)));
             let from = time(&alert["from"])?;
             let fired_for = from.since(time(&alert["startsAt"]).unwrap_or(from));
             Some((labels.collect(), from, time(&alert["to"]), fired_for))
         });
-        let silences = list(&answer["silences"]).map(|silence| {
+        let silences = list(&response["silences"]).map(|silence| {
             let matchers = list(&silence["matchers"]).map(text).collect();
             Some((matchers, time(&silence["from"])?, time(&silence["to"])?))
         });
-        let (alerts, silences) = (alerts.collect::<Option<_>>()?, silences.collect::<Option<_>>()?);
+        let alerts = alerts.collect::<Option<_>>()?;
+        let silences = silences.collect::<Option<_>>()?;
         let notifications = notifications?;
-        Some(Self { asked: notifications.last()?.1, notifications, alerts, silences })
+        Some(Self { requested: notifications.last()?.1, notifications, alerts, silences })
     }
 
-    /// The notification in a line, and its alerts.
-    fn page(&self) -> String {
+    /// Renders one line for the notification and one for each alert.
+    fn render(&self) -> String {
         let [at, receiver, integration, why, reason] =
-            ["at", "receiver", "integration", "why", "reason"].map(|name| text(&self.asked[name]));
-        let what = if is_sent(self.asked) {
+            ["at", "receiver", "integration", "why", "reason"]
+                .map(|name| text(&self.requested[name]));
+        let what = if is_sent(self.requested) {
             format!("/{integration}  {why}")
         } else {
             "  not notified".to_owned()
         };
-        let mut lines = vec![format!("{}  {receiver}{what}: {reason}", local(at))];
+        let mut lines = vec![format!("{}  {receiver}{what}: {reason}", format_local(at))];
         for state in ["firing", "resolved"] {
-            for labels in self.alerts_of(self.asked, state) {
+            for labels in self.alerts_of(self.requested, state) {
                 lines.push(format!("  {state:<8}  {}", explain::labels(&json!(labels))));
             }
         }
@@ -98,12 +106,12 @@ impl<'a> Story<'a> {
 
     /// The alerts that are `firing` or `resolved` in a notification.
     fn alerts_of(&self, notification: &Value, state: &str) -> Vec<LabelSet> {
-        let places =
-            list(&notification[state]).filter_map(|place| usize::try_from(place.as_u64()?).ok());
-        places.filter_map(|place| Some(self.alerts.get(place)?.0.clone())).collect()
+        let indexes =
+            list(&notification[state]).filter_map(|index| usize::try_from(index.as_u64()?).ok());
+        indexes.filter_map(|index| Some(self.alerts.get(index)?.0.clone())).collect()
     }
 
-    /// What `tocsin test` reads. Its times count from when the first alert began to fire.
+    /// Renders a test file for `tocsin test`. Its times are relative to the first alert.
     fn as_test(&self) -> String {
         let at = self.notifications.last().map_or(Timestamp::ZERO, |(at, _)| *at);
         let first = self.alerts.first().map_or(at, |(_, from, ..)| *from);
@@ -116,24 +124,30 @@ impl<'a> Story<'a> {
             .first()
             .and_then(|(labels, ..)| labels.get("alertname"))
             .unwrap_or_default();
-        let not = if is_sent(self.asked) { "" } else { " not" };
-        let name = quote(format!("{} is{not} notified of {name}", text(&self.asked["receiver"])));
+        let not = if is_sent(self.requested) { "" } else { " not" };
+        let name =
+            quote(format!("{} is{not} notified of {name}", text(&self.requested["receiver"])));
         let mut lines = vec!["tests:".to_owned(), format!("  - name: {name}")];
         lines.push(format!("    start_timestamp: {}", first.to_rfc3339_millis()));
         lines.push("    alerts:".to_owned());
         for (labels, from, to, fired_for) in &self.alerts {
-            let (from, end) = (since(*from), to.map(until).unwrap_or_default());
-            let late = (*fired_for >= LATE)
+            let from = since(*from);
+            let end = to.map(until).unwrap_or_default();
+            let late = (*fired_for >= MIN_LATE_ARRIVAL)
                 .then(|| format!(", fired_for: {}", format_duration(*fired_for)));
             let late = late.unwrap_or_default();
-            lines.push(format!("      - {{labels: {}, from: {from}{end}{late}}}", written(labels)));
+            lines.push(format!(
+                "      - {{labels: {}, from: {from}{end}{late}}}",
+                format_labels(labels)
+            ));
         }
         if !self.silences.is_empty() {
             lines.push("    silences:".to_owned());
         }
         for (matchers, from, to) in &self.silences {
             let matchers: Vec<String> = matchers.iter().map(quote).collect();
-            let (from, end) = (since(*from), until(*to));
+            let from = since(*from);
+            let end = until(*to);
             lines.push(format!(
                 "      - {{matchers: [{}], from: {from}{end}}}",
                 matchers.join(", ")
@@ -144,9 +158,10 @@ impl<'a> Story<'a> {
         for (at, other) in self.notifications.iter().filter(|(_, other)| is_sent(other)) {
             let [firing, resolved] =
                 ["firing", "resolved"].map(|state| self.alerts_of(other, state));
-            let line = line(at.since(first), text(&other["receiver"]), &firing, &resolved);
+            let line =
+                format_notification(at.since(first), text(&other["receiver"]), &firing, &resolved);
             let line = format!("      - {line}");
-            // The integrations of a receiver are notified of the same.
+            // A receiver's integrations all get the same notification, so list it once.
             let is_of_others = firing.is_empty() && resolved.is_empty();
             if !is_of_others && !lines.contains(&line) {
                 lines.push(line);
@@ -156,7 +171,7 @@ impl<'a> Story<'a> {
     }
 }
 
-/// Otherwise it is a decision not to notify.
+/// Returns false for a recorded decision not to notify.
 fn is_sent(notification: &Value) -> bool {
     notification["integration"] != ""
 }
@@ -174,13 +189,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_test_says_that_an_alert_came_late() {
+    fn a_late_alert_gets_fired_for() {
         let at = "2026-01-01T00:00:10Z";
-        let answer = json!({
+        let response = json!({
             "alerts": [{ "labels": { "alertname": "A" }, "startsAt": "2026-01-01T00:00:00Z", "from": at }],
             "notifications": [{ "at": at, "receiver": "a", "integration": "webhook[0]", "firing": [0] }],
         });
-        let test = Story::read(&answer).unwrap().as_test();
+        let test = NotificationReport::read(&response).unwrap().as_test();
         assert!(test.contains(r#"{labels: {alertname: "A"}, from: 0s, fired_for: 10s}"#), "{test}");
     }
 }

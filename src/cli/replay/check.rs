@@ -1,38 +1,43 @@
-//! The self-check. The journal has all that the engine has learned: alerts, silences, reloads, starts, and the answers of
-//! receivers, peers and Alertmanagers. Each notification of the history must follow from that once more, and no other.
+//! The self-check. The journal holds every input of the engine: alerts, silences, reloads,
+//! restarts, and the responses of receivers, peers and Alertmanagers. Replaying it must produce
+//! exactly the notifications in the history.
 
 use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
 
-use super::life::Sent;
+use super::life::SentNotification;
 use crate::history::{Recorded, replay_journal};
 use crate::model::Timestamp;
 
 #[derive(Debug, Default)]
-pub(super) struct Check {
-    pub(super) recorded: Vec<Sent>,
-    pub(super) replayed: Vec<Sent>,
-    /// How many notifications are the same.
+pub(super) struct SelfCheck {
+    pub(super) recorded: Vec<SentNotification>,
+    pub(super) replayed: Vec<SentNotification>,
+    /// Notifications that were both recorded and replayed.
     pub(super) same: usize,
-    /// The others, and whether each was recorded.
-    pub(super) unlike: Vec<(Sent, bool)>,
-    /// How many were recorded at a time of which the journal has nothing.
+    /// The others, each with true if it was only recorded and false if it was only replayed.
+    pub(super) mismatch: Vec<(SentNotification, bool)>,
+    /// Recorded notifications from periods that the journal does not cover.
     pub(super) unknown: usize,
 }
 
-impl Check {
-    /// Compares what was `recorded` with the journal in `storage`, which is read later and so has all of it.
+impl SelfCheck {
+    /// Compares `recorded` with the journal in `storage`. The journal is read later, so it is at
+    /// least as recent.
     pub(super) fn of(recorded: &Recorded, storage: &Path) -> io::Result<Self> {
         let mut check = Self::default();
-        // The history has milliseconds.
+        // The history has millisecond precision.
         let cut = |at: Timestamp| Timestamp::from_unix_millis(at.unix_millis());
-        let mut left: BTreeMap<Sent, Vec<Timestamp>> = BTreeMap::new();
+        let mut left: BTreeMap<SentNotification, Vec<Timestamp>> = BTreeMap::new();
         let known = replay_journal(storage, recorded.since, usize::MAX, |engine| {
             for (began, report) in engine.take_reports() {
-                if let Some(sent) = Sent::of(&report).filter(|sent| sent.at >= cut(recorded.since))
+                if let Some(sent) =
+                    SentNotification::of(&report).filter(|sent| sent.at >= cut(recorded.since))
                 {
-                    left.entry(Sent { at: cut(sent.at), ..sent }).or_default().insert(0, began);
+                    left.entry(SentNotification { at: cut(sent.at), ..sent })
+                        .or_default()
+                        .insert(0, began);
                 }
             }
             true
@@ -41,22 +46,23 @@ impl Check {
             recorded.notifications.iter().filter(|notification| notification.attempts > 0)
         {
             let to = format!("{}/{}", notification.receiver, notification.integration);
-            let sent = Sent::new(notification.at, to, notification.alerts.clone());
+            let sent = SentNotification::new(notification.at, to, notification.alerts.clone());
             check.recorded.push(sent.clone());
             if left.get_mut(&sent).and_then(Vec::pop).is_some() {
                 check.same += 1;
                 check.replayed.push(sent);
             } else if notification.has_ended && known.iter().any(|time| time.contains(&sent.at)) {
-                check.unlike.push((sent, true));
+                check.mismatch.push((sent, true));
             } else {
-                // One that never ended may have been killed while it waited for the journal.
+                // An unfinished notification may have been killed before its journal record was
+                // written.
                 check.unknown += 1;
             }
         }
         for (sent, times) in left {
             for _ in times.into_iter().filter(|began| *began < recorded.until) {
                 check.replayed.push(sent.clone());
-                check.unlike.push((sent.clone(), false));
+                check.mismatch.push((sent.clone(), false));
             }
         }
         Ok(check)

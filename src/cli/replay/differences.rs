@@ -1,27 +1,28 @@
-//! What is otherwise in one life than in the other, and which line of the configuration is the reason.
+//! Compares two simulations alert by alert, and finds the configuration line behind each
+//! difference.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::life::{Fate, Finder, Life, Sent};
+use super::life::{AlertOutcome, FiringIndex, SentNotification, Simulation};
 use crate::engine::{Plan, Route};
 use crate::history::{Recorded, Rule, Rules};
 use crate::model::{LabelSet, Timestamp, format_duration};
 
-/// What is within this is the same time: the history has milliseconds, and a request takes some.
-const SAME: Duration = Duration::from_secs(1);
+/// Smaller time differences are ignored: the history rounds times, and requests have latency.
+const TIME_TOLERANCE: Duration = Duration::from_secs(1);
 
-/// In the order in which people want to hear of them.
+/// Ordered from most to least important.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Kind {
-    /// Nobody is notified any more.
+    /// Notified under the old configuration only.
     Lost,
-    /// Others are.
+    /// Notified to different receivers or integrations.
     Moved,
     Later,
     Earlier,
-    /// Nobody was notified.
+    /// Notified under the new configuration only.
     Found,
 }
 
@@ -37,74 +38,80 @@ impl Kind {
     }
 }
 
-/// An alert of which others are notified, or at another time.
+/// An alert that is notified differently.
 #[derive(Debug)]
 pub(super) struct Difference<'a> {
     pub(super) kind: Kind,
     pub(super) at: Timestamp,
     pub(super) labels: &'a LabelSet,
     pub(super) text: String,
-    /// The reason, which it may share with others.
+    /// The cause, by which differences are grouped.
     why: String,
-    /// The rules that decide now, and before.
+    /// The deciding rule in the new configuration. `was` is the one in the old.
     pub(super) rule: Rule,
     pub(super) was: Rule,
 }
 
 impl<'a> Difference<'a> {
-    /// A notification that was recorded and does not follow from what was, or the other way round.
-    pub(super) fn unlike(sent: &Sent, is_recorded: bool, labels: &'a LabelSet) -> Self {
+    /// A self-check mismatch: a notification that was only recorded, or only replayed.
+    pub(super) fn mismatch(
+        sent: &SentNotification,
+        is_recorded: bool,
+        labels: &'a LabelSet,
+    ) -> Self {
         let (kind, only) =
             if is_recorded { (Kind::Lost, "recorded") } else { (Kind::Found, "replayed") };
         let text = format!("only {only}: {}, alerts: {}", sent.to, sent.alerts.len());
-        let (rule, was) = (Rule::default(), Rule::default());
+        let rule = Rule::default();
+        let was = Rule::default();
         Self { kind, at: sent.at, labels, text, why: String::new(), rule, was }
     }
 }
 
-/// A configuration, and what it makes of the recorded time.
+/// A configuration with its simulation of the recorded period.
 pub(super) struct Side {
     pub(super) plan: Arc<Plan>,
     pub(super) rules: Rules,
-    pub(super) life: Life,
+    pub(super) simulation: Simulation,
 }
 
-/// All differences, with those together that have one reason: what concerns most people first.
+/// All differences, grouped by cause. Groups are sorted by kind, then largest first.
 pub(super) fn differences<'a>(
     recorded: &'a Recorded,
-    finder: &Finder<'_>,
+    firings: &FiringIndex<'_>,
     sides: [&Side; 2],
 ) -> Vec<Vec<Difference<'a>>> {
     let mut causes: BTreeMap<_, Vec<Difference<'a>>> = BTreeMap::new();
-    for place in finder.counted(sides.map(|side| &side.life)) {
-        let (labels, times) = &recorded.firings[place];
-        let fates = sides.map(|side| &side.life.fates[place]);
-        let Some(mut difference) = difference(labels, sides, fates) else { continue };
-        // Its first notification is not of the time that is asked about.
-        if place < finder.first && matches!(difference.kind, Kind::Later | Kind::Earlier) {
+    for index in firings.counted(sides.map(|side| &side.simulation)) {
+        let (labels, times) = &recorded.firings[index];
+        let outcomes = sides.map(|side| &side.simulation.outcomes[index]);
+        let Some(mut difference) = difference(labels, sides, outcomes) else { continue };
+        // Its first notification was before the requested period.
+        if index < firings.first && matches!(difference.kind, Kind::Later | Kind::Earlier) {
             continue;
         }
         difference.at = times.accepted_at;
-        let place = |rule: &Rule| (rule.file.clone(), rule.line);
+        let position = |rule: &Rule| (rule.file.clone(), rule.line);
         let cause = (
             difference.kind,
-            place(&difference.rule),
-            place(&difference.was),
+            position(&difference.rule),
+            position(&difference.was),
             difference.why.clone(),
         );
         causes.entry(cause).or_default().push(difference);
     }
     let mut causes: Vec<_> = causes.into_values().collect();
-    causes.sort_by_key(|of_one| (of_one[0].kind, std::cmp::Reverse(of_one.len())));
+    causes.sort_by_key(|group| (group[0].kind, std::cmp::Reverse(group.len())));
     causes
 }
 
 fn difference<'a>(
     labels: &'a LabelSet,
     [before, after]: [&Side; 2],
-    [old, new]: [&Fate; 2],
+    [old, new]: [&AlertOutcome; 2],
 ) -> Option<Difference<'a>> {
-    let (was, rule) = (before.rule(labels, old), after.rule(labels, new));
+    let was = before.rule(labels, old);
+    let rule = after.rule(labels, new);
     let same = Difference {
         kind: Kind::Moved,
         at: Timestamp::ZERO,
@@ -117,17 +124,18 @@ fn difference<'a>(
     match (old.first(), new.first()) {
         (None, None) => None,
         (Some(_), None) => {
-            let (why, rule) = after.why_nobody(labels, new);
+            let (why, rule) = after.why_unnotified(labels, new);
             let text = format!("was {}; now {why}", receivers(old));
             Some(Difference { kind: Kind::Lost, text, why, rule, ..same })
         }
         (None, Some(_)) => {
-            let (why, was) = before.why_nobody(labels, old);
+            let (why, was) = before.why_unnotified(labels, old);
             let text = format!("was {why}; now {}", receivers(new));
             Some(Difference { kind: Kind::Found, text, why, was, ..same })
         }
         (Some(_), Some(_)) if !old.notified.keys().eq(new.notified.keys()) => {
-            let (mut was, mut is) = (receivers(old), receivers(new));
+            let mut was = receivers(old);
+            let mut is = receivers(new);
             if was == is {
                 (was, is) = (integrations(old), integrations(new));
             }
@@ -139,10 +147,10 @@ fn difference<'a>(
             } else {
                 (Kind::Earlier, was.since(is))
             };
-            if by <= SAME {
+            if by <= TIME_TOLERANCE {
                 return None;
             }
-            let (why, rule) = why_then(labels, [before, after], [old, new]);
+            let (why, rule) = why_shifted(labels, [before, after], [old, new]);
             let by = format_duration(Duration::from_secs(by.as_secs()));
             let rule = if rule.line > 0 { rule } else { same.rule };
             Some(Difference { kind, text: format!("by {by}: {why}"), why, rule, ..same })
@@ -150,20 +158,21 @@ fn difference<'a>(
     }
 }
 
-/// Why somebody is notified at another time, and the rule if there is one.
-fn why_then(
+/// Why an alert is notified at a different time, with the rule if there is one.
+fn why_shifted(
     labels: &LabelSet,
     [before, after]: [&Side; 2],
-    [old, new]: [&Fate; 2],
+    [old, new]: [&AlertOutcome; 2],
 ) -> (String, Rule) {
-    if let Some((held, rule)) = &new.held
-        && old.held.as_ref().is_none_or(|(was, _)| was != held)
+    if let Some((muted_by, rule)) = &new.muted_by
+        && old.muted_by.as_ref().is_none_or(|(was, _)| was != muted_by)
     {
-        return (format!("first {held}"), rule.clone());
+        return (format!("first {muted_by}"), rule.clone());
     }
     let mut changed = Vec::new();
     if let (Some((_, was)), Some((_, is))) = (before.route(labels, old), after.route(labels, new)) {
-        let (was, is) = (&was.options, &is.options);
+        let was = &was.options;
+        let is = &is.options;
         let intervals = [
             ("group_wait", was.group_wait, is.group_wait),
             ("group_interval", was.group_interval, is.group_interval),
@@ -180,52 +189,54 @@ fn why_then(
 }
 
 impl Side {
-    /// The route by which it was notified first, or that leads to somebody.
-    fn route(&self, labels: &LabelSet, fate: &Fate) -> Option<(usize, &Route)> {
-        let receivers: BTreeSet<&str> = fate.notified.keys().map(|to| receiver(to)).collect();
-        let places = self.plan.routes.matching(labels);
-        let led = |place: &&usize| {
+    /// The first matching route whose receiver was notified, or else the first that matches.
+    fn route(&self, labels: &LabelSet, outcome: &AlertOutcome) -> Option<(usize, &Route)> {
+        let receivers: BTreeSet<&str> = outcome.notified.keys().map(|to| receiver(to)).collect();
+        let indexes = self.plan.routes.matching(labels);
+        let led = |index: &&usize| {
             self.plan
                 .routes
-                .get(**place)
+                .get(**index)
                 .is_some_and(|route| receivers.contains(&*route.options.receiver))
         };
-        let place = *places.iter().find(led).or_else(|| places.first())?;
-        Some((place, self.plan.routes.get(place)?))
+        let index = *indexes.iter().find(led).or_else(|| indexes.first())?;
+        Some((index, self.plan.routes.get(index)?))
     }
 
-    fn rule(&self, labels: &LabelSet, fate: &Fate) -> Rule {
-        self.rules.route(self.route(labels, fate).map(|(place, _)| place)).clone()
+    fn rule(&self, labels: &LabelSet, outcome: &AlertOutcome) -> Rule {
+        self.rules.route(self.route(labels, outcome).map(|(index, _)| index)).clone()
     }
 
-    /// Why nobody is notified of an alert.
-    fn why_nobody(&self, labels: &LabelSet, fate: &Fate) -> (String, Rule) {
-        let route = self.rule(labels, fate);
+    /// Why an alert was not notified.
+    fn why_unnotified(&self, labels: &LabelSet, outcome: &AlertOutcome) -> (String, Rule) {
+        let route = self.rule(labels, outcome);
         let receivers = self.plan.receivers_of(labels);
-        let is_deaf = |name: &Arc<str>| {
+        let has_no_integrations = |name: &Arc<str>| {
             self.plan.receiver(name).is_none_or(|receiver| receiver.integrations.is_empty())
         };
-        // Whatever holds it back, nobody would hear of it without that either.
-        if receivers.iter().all(is_deaf) {
+        // Without integrations, it does not matter whether the alert was also muted.
+        if receivers.iter().all(has_no_integrations) {
             return (format!("{}, which has no integrations", receivers.join(", ")), route);
         }
-        match &fate.held {
-            Some((held, rule)) => (held.clone(), if rule.line > 0 { rule.clone() } else { route }),
+        match &outcome.muted_by {
+            Some((muted_by, rule)) => {
+                (muted_by.clone(), if rule.line > 0 { rule.clone() } else { route })
+            }
             None => ("resolved before its group is due".to_owned(), route),
         }
     }
 }
 
-/// `team/webhook[0]` is an integration of the receiver `team`.
+/// Returns `team` for `team/webhook[0]`.
 fn receiver(integration: &str) -> &str {
     integration.rsplit_once('/').map_or(integration, |(receiver, _)| receiver)
 }
 
-fn receivers(fate: &Fate) -> String {
-    let names: BTreeSet<&str> = fate.notified.keys().map(|to| receiver(to)).collect();
+fn receivers(outcome: &AlertOutcome) -> String {
+    let names: BTreeSet<&str> = outcome.notified.keys().map(|to| receiver(to)).collect();
     names.into_iter().collect::<Vec<_>>().join(", ")
 }
 
-fn integrations(fate: &Fate) -> String {
-    fate.notified.keys().map(|to| &**to).collect::<Vec<_>>().join(", ")
+fn integrations(outcome: &AlertOutcome) -> String {
+    outcome.notified.keys().map(|to| &**to).collect::<Vec<_>>().join(", ")
 }

@@ -1,5 +1,5 @@
-//! `tocsin replay`: the recorded past, lived through once more by another `alertmanager.yml`. What would have happened says
-//! the engine that runs in earnest.
+//! `tocsin replay`: runs the recorded history through the real engine with another
+//! `alertmanager.yml`, and reports the differences.
 
 mod check;
 mod differences;
@@ -14,19 +14,19 @@ use std::time::Duration;
 use anyhow::{Context as _, bail};
 use clap::{Args, ValueEnum};
 
-use self::check::Check;
+use self::check::SelfCheck;
 use self::differences::{Difference, Kind, Side, differences};
-use self::life::{BEFORE, Finder, Life};
+use self::life::{FiringIndex, Simulation, WARM_UP};
 use self::report::Comparison;
-use super::day::{load, slowest};
+use super::day::{load, max_notify_delay};
 use super::when::parse_ago;
 use crate::history::{Recorded, Recording, Rules};
 use crate::model::{LabelSet, printable};
 
 /// Say what another alertmanager.yml would have changed in the recorded past.
 ///
-/// Without --config.file it checks itself: the journal must bring what the history says. Exit code 1 if nobody would be
-/// notified of an alert of which somebody was, or if the two differ.
+/// Without --config.file it checks itself: the journal must bring what the history says. Exit code
+/// 1 if nobody would be notified of an alert of which somebody was, or if the two differ.
 #[derive(Debug, Args)]
 pub(super) struct Replay {
     /// A copy of the history (tocsin history export), instead of that in --storage.path.
@@ -72,7 +72,7 @@ impl Replay {
         let unreadable = || format!("no history in {}", source.display());
         let recording =
             Recording::open(self.copy.as_deref(), &self.storage_path).with_context(unreadable)?;
-        let recorded = recording.last(self.since, BEFORE).with_context(unreadable)?;
+        let recorded = recording.last(self.since, WARM_UP).with_context(unreadable)?;
         let found = match &self.new {
             Some(new) => compare(&recorded, &self.old(&recording, new)?, new)?,
             None => check(&recorded, source)?,
@@ -88,7 +88,7 @@ impl Replay {
         Ok(if fails { ExitCode::FAILURE } else { ExitCode::SUCCESS })
     }
 
-    /// The file of now.
+    /// The baseline: `--old.file`, or else the running configuration.
     fn old(&self, recording: &Recording, new: &Path) -> anyhow::Result<PathBuf> {
         let (old, md5) = match &self.old {
             Some(file) => (file.clone(), None),
@@ -107,7 +107,8 @@ impl Replay {
     }
 }
 
-/// A file that was edited and never loaded is not what decides now.
+/// Fails if the file was edited after tocsin loaded it, because it is then not the running
+/// configuration.
 fn is_as_loaded(file: &Path, md5: &str) -> anyhow::Result<()> {
     let text = std::fs::read(file).with_context(|| file.display().to_string())?;
     if format!("{:x}", md5::compute(text)) != md5 {
@@ -119,53 +120,61 @@ fn is_as_loaded(file: &Path, md5: &str) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// What the new file would have changed.
+/// Simulates both configurations and compares the results.
 fn compare<'a>(recorded: &'a Recorded, old: &Path, new: &Path) -> anyhow::Result<Comparison<'a>> {
-    let finder = Finder::new(recorded);
+    let firings = FiringIndex::new(recorded);
     let files = [load(old)?, load(new)?];
-    // Whoever waits at the end is notified: that it would be later is no reason to call an alert lost.
-    let end =
-        recorded.until + files.iter().map(|(_, plan)| slowest(plan)).max().unwrap_or_default();
+    // Run past the recorded period, so that an alert still in `group_wait` does not count as lost.
+    let end = recorded.until
+        + files.iter().map(|(_, plan)| max_notify_delay(plan)).max().unwrap_or_default();
     let sides = files.map(|(file, plan)| {
         let rules = Rules::new(&file);
-        let life = Life::replayed(&finder, &plan, &rules, end);
-        Side { plan, rules, life }
+        let simulation = Simulation::replayed(&firings, &plan, &rules, end);
+        Side { plan, rules, simulation }
     });
-    let causes = differences(recorded, &finder, sides.each_ref());
-    Ok(comparison(recorded, &finder, sides.map(|side| side.life), causes, None))
+    let causes = differences(recorded, &firings, sides.each_ref());
+    Ok(comparison(recorded, &firings, sides.map(|side| side.simulation), causes, None))
 }
 
-/// What the replay brings otherwise than it was.
+/// Compares a replay of the journal with the history.
 fn check<'a>(recorded: &'a Recorded, storage: &Path) -> anyhow::Result<Comparison<'a>> {
     static UNKNOWN: LazyLock<LabelSet> = LazyLock::new(LabelSet::default);
-    let found = Check::of(recorded, storage)
+    let found = SelfCheck::of(recorded, storage)
         .with_context(|| format!("no journal in {}", storage.display()))?;
-    let finder = Finder::new(recorded);
-    let lives = [&found.recorded, &found.replayed].map(|sent| Life::of(&finder, sent));
-    let unlike = found.unlike.iter().map(|(sent, is_recorded)| {
-        let labels = sent.alerts.iter().find_map(|(alert, _)| finder.labels(*alert));
-        Difference::unlike(sent, *is_recorded, labels.unwrap_or(&UNKNOWN))
+    let firings = FiringIndex::new(recorded);
+    let simulations = [&found.recorded, &found.replayed].map(|sent| Simulation::of(&firings, sent));
+    let mismatch = found.mismatch.iter().map(|(sent, is_recorded)| {
+        let labels = sent.alerts.iter().find_map(|(alert, _)| firings.labels(*alert));
+        Difference::mismatch(sent, *is_recorded, labels.unwrap_or(&UNKNOWN))
     });
     let (lost, new): (Vec<_>, Vec<_>) =
-        unlike.partition(|difference| difference.kind == Kind::Lost);
-    let causes = [lost, new].into_iter().filter(|of_one| !of_one.is_empty()).collect();
-    Ok(comparison(recorded, &finder, lives, causes, Some((found.same, found.unknown))))
+        mismatch.partition(|difference| difference.kind == Kind::Lost);
+    let causes = [lost, new].into_iter().filter(|group| !group.is_empty()).collect();
+    Ok(comparison(recorded, &firings, simulations, causes, Some((found.same, found.unknown))))
 }
 
 fn comparison<'a>(
     recorded: &'a Recorded,
-    finder: &Finder<'_>,
-    lives: [Life; 2],
+    firings: &FiringIndex<'_>,
+    simulations: [Simulation; 2],
     causes: Vec<Vec<Difference<'a>>>,
     checked: Option<(usize, usize)>,
 ) -> Comparison<'a> {
-    let counted = finder.counted(lives.each_ref());
-    let nobody = lives
-        .each_ref()
-        .map(|life| counted.iter().filter(|place| life.fates[**place].notified.is_empty()).count());
-    let is_same = causes.is_empty() && lives[0].digest == lives[1].digest;
-    let notifications = lives.map(|life| life.notifications);
-    Comparison { recorded, checked, is_same, alerts: counted.len(), nobody, notifications, causes }
+    let counted = firings.counted(simulations.each_ref());
+    let unnotified = simulations.each_ref().map(|simulation| {
+        counted.iter().filter(|index| simulation.outcomes[**index].notified.is_empty()).count()
+    });
+    let is_same = causes.is_empty() && simulations[0].digest == simulations[1].digest;
+    let notifications = simulations.map(|simulation| simulation.notifications);
+    Comparison {
+        recorded,
+        checked,
+        is_same,
+        alerts: counted.len(),
+        unnotified,
+        notifications,
+        causes,
+    }
 }
 
 #[cfg(test)]

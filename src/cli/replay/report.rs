@@ -1,4 +1,4 @@
-//! What a replay has found, for people and as JSON.
+//! Renders the result of a replay as text, Markdown or JSON.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -8,44 +8,44 @@ use serde_json::{Value, json};
 use super::differences::{Difference, Kind};
 use crate::cli::amtool::Table;
 use crate::cli::explain;
-use crate::cli::when::local;
+use crate::cli::when::format_local;
 use crate::history::{Recorded, Rule};
 use crate::model::{LabelSet, Silence, format_duration, printable_line};
 
-/// Two lives of one recorded time.
+/// Two runs over the same recorded period. Each pair holds the baseline first.
 pub(super) struct Comparison<'a> {
     pub(super) recorded: &'a Recorded,
-    /// If the first of them is what really happened: how many notifications are the same, and how many could not be
-    /// compared.
+    /// For a self-check: how many notifications matched, and how many could not be checked.
     pub(super) checked: Option<(usize, usize)>,
-    /// Whether all notifications are the same, repeats too.
+    /// Whether all notifications are identical, including repeats.
     pub(super) is_same: bool,
     /// How many alerts fired.
     pub(super) alerts: usize,
-    /// Of how many of them nobody was notified.
-    pub(super) nobody: [usize; 2],
-    /// By integration.
+    /// How many of them were not notified.
+    pub(super) unnotified: [usize; 2],
+    /// Notification counts by integration.
     pub(super) notifications: [BTreeMap<Arc<str>, usize>; 2],
-    /// The differences, by their reasons.
+    /// The differences, grouped by cause.
     pub(super) causes: Vec<Vec<Difference<'a>>>,
 }
 
 impl Comparison<'_> {
     pub(super) fn has(&self, kind: Kind) -> bool {
-        self.causes.iter().any(|of_one| of_one[0].kind == kind)
+        self.causes.iter().any(|group| group[0].kind == kind)
     }
 
-    pub(super) fn text(&self, all: bool, lay_out: LayOut) -> String {
+    pub(super) fn text(&self, all: bool, format_table: TableFormat) -> String {
         let length = format_duration(self.recorded.until.since(self.recorded.since));
         let heading = format!("{length}, alerts: {}, silences: {}", self.alerts, self.silences());
         let names = if self.checked.is_some() { ["RECORDED", "REPLAYED"] } else { ["NOW", "NEW"] };
-        // Peers and Alertmanagers have notified too, which a replay by another file leaves to us.
-        let nobody =
+        // In a self-check, a peer or an Alertmanager may have notified instead. A comparison
+        // simulates one instance that notifies everything.
+        let unnotified =
             if self.checked.is_some() { "not notified from here" } else { "notified nobody" };
-        let counts = self.counts().chain([(nobody, self.nobody)]);
+        let counts = self.counts().chain([(unnotified, self.unnotified)]);
         let counts = counts
             .map(|(to, [one, other])| vec![format!("  {to}"), one.to_string(), other.to_string()]);
-        let counts = lay_out(&[&heading, names[0], names[1]], counts.collect());
+        let counts = format_table(&[&heading, names[0], names[1]], counts.collect());
         let differ: usize = self.causes.iter().map(Vec::len).sum();
         let result = match (differ, self.checked) {
             (0, None) if self.is_same => "The same people are notified of the same alerts, at the same time.".to_owned(),
@@ -59,32 +59,37 @@ impl Comparison<'_> {
                 format!("{same} notifications are as recorded, {differ} are not.{unknown}")
             }
         };
-        let table =
-            if differ == 0 { String::new() } else { format!("{}\n", lay_out(&[], self.rows(all))) };
-        let taken = if self.checked.is_some() { "" } else { "Deliveries are taken to succeed.\n" };
-        format!("{counts}\n{table}{result}\n{taken}")
+        let table = if differ == 0 {
+            String::new()
+        } else {
+            format!("{}\n", format_table(&[], self.rows(all)))
+        };
+        let assumption =
+            if self.checked.is_some() { "" } else { "Deliveries are taken to succeed.\n" };
+        format!("{counts}\n{table}{result}\n{assumption}")
     }
 
-    /// One alert for each reason, or all.
+    /// One row per cause, or with `all` one per alert.
     fn rows(&self, all: bool) -> Vec<Vec<String>> {
         let mut rows = Vec::new();
-        for of_one in &self.causes {
-            let shown = if all { of_one.len() } else { 1 };
-            for difference in &of_one[..shown] {
-                let was = place(&difference.was)
-                    .filter(|was| Some(was) != place(&difference.rule).as_ref());
+        for group in &self.causes {
+            let shown = if all { group.len() } else { 1 };
+            for difference in &group[..shown] {
+                let was = position(&difference.was)
+                    .filter(|was| Some(was) != position(&difference.rule).as_ref());
                 let was = was.map(|was| format!("(was {was})"));
-                let places: Vec<String> = place(&difference.rule).into_iter().chain(was).collect();
+                let positions: Vec<String> =
+                    position(&difference.rule).into_iter().chain(was).collect();
                 rows.push(vec![
                     difference.kind.as_str().to_uppercase(),
-                    local(&difference.at.to_rfc3339_millis()),
+                    format_local(&difference.at.to_rfc3339_millis()),
                     explain::labels(&json!(difference.labels)),
                     difference.text.clone(),
-                    places.join(" "),
+                    positions.join(" "),
                 ]);
             }
-            if of_one.len() > shown {
-                let more = format!("and {} more (--all)", of_one.len() - shown);
+            if group.len() > shown {
+                let more = format!("and {} more (--all)", group.len() - shown);
                 rows.push(vec![String::new(), String::new(), more]);
             }
         }
@@ -115,36 +120,38 @@ impl Comparison<'_> {
             "checked": self.checked.map(|(same, unknown)| json!({ "same": same, "unknown": unknown })),
             "silences": self.silences(),
             "notifications": notifications.collect::<Vec<_>>(),
-            "nobody": { "now": self.nobody[0], "new": self.nobody[1] },
+            "nobody": { "now": self.unnotified[0], "new": self.unnotified[1] },
             "differences": differences.collect::<Vec<_>>(),
         })
     }
 
-    /// How many notifications each integration has.
+    /// The notification counts of each integration.
     fn counts(&self) -> impl Iterator<Item = (&str, [usize; 2])> {
         let all: BTreeSet<&Arc<str>> = self.notifications.iter().flat_map(BTreeMap::keys).collect();
         all.into_iter().map(move |to| {
-            let of_one =
+            let group =
                 |counts: &BTreeMap<Arc<str>, usize>| counts.get(to).copied().unwrap_or_default();
-            (&**to, self.notifications.each_ref().map(of_one))
+            (&**to, self.notifications.each_ref().map(group))
         })
     }
 
-    /// How many silences held in that time.
+    /// How many silences were active during the period.
     fn silences(&self) -> usize {
-        let (since, until) = (self.recorded.since, self.recorded.until);
-        let held = |silence: &&Silence| silence.starts_at <= until && silence.ends_at >= since;
+        let since = self.recorded.since;
+        let until = self.recorded.until;
+        let was_active =
+            |silence: &&Silence| silence.starts_at <= until && silence.ends_at >= since;
         self.recorded
             .silences
             .iter()
-            .filter(held)
+            .filter(was_active)
             .filter(|silence| !silence.is_acknowledgement())
             .count()
     }
 }
 
-/// Makes a table of headings, if there are any, and rows.
-type LayOut = fn(&[&str], Vec<Vec<String>>) -> String;
+/// Renders a table from headings, which may be empty, and rows.
+type TableFormat = fn(&[&str], Vec<Vec<String>>) -> String;
 
 pub(super) fn plain(headings: &[&str], rows: Vec<Vec<String>>) -> String {
     let mut table = Table::new(headings);
@@ -152,7 +159,7 @@ pub(super) fn plain(headings: &[&str], rows: Vec<Vec<String>>) -> String {
     table.text().trim_start().to_owned()
 }
 
-/// Each cell is code: labels come from outside, and must make no link and mention nobody.
+/// Every cell is a code span, because labels are untrusted and must not create links or mentions.
 pub(super) fn markdown(headings: &[&str], rows: Vec<Vec<String>>) -> String {
     let width = rows.iter().map(Vec::len).max().unwrap_or_default();
     let line = |mut cells: Vec<String>| {
@@ -170,6 +177,6 @@ pub(super) fn markdown(headings: &[&str], rows: Vec<Vec<String>>) -> String {
         .collect()
 }
 
-fn place(rule: &Rule) -> Option<String> {
+fn position(rule: &Rule) -> Option<String> {
     (rule.line > 0).then(|| format!("{}:{}", rule.file, rule.line))
 }

@@ -42,7 +42,8 @@ fn at(minutes: u64) -> Timestamp {
 fn fired(labels: &[(&str, &str)], from: u64, until: Option<u64>) -> (LabelSet, Firing) {
     let labels = labels.iter().copied().collect();
     let heard = [at(from), until.map_or(Timestamp::ZERO, at)];
-    let (accepted_at, resolved_at) = (at(from), until.map(at));
+    let accepted_at = at(from);
+    let resolved_at = until.map(at);
     let times = Firing { starts_at: at(from), accepted_at, resolved_at, timed_out: false, heard };
     (labels, times)
 }
@@ -58,7 +59,7 @@ fn recorded(firings: Vec<(LabelSet, Firing)>) -> Recorded {
     }
 }
 
-/// What `tocsin replay` says of these files.
+/// Returns the normalised output of `tocsin replay`, and whether an alert was lost.
 fn compared(recorded: &Recorded, old: &str, new: &str) -> (String, bool) {
     let directory = tempfile::tempdir().unwrap();
     let file = |name: &str, text: &str| {
@@ -88,7 +89,7 @@ fn each_reason_is_named_once_with_its_line() {
         fired(&[("alertname", "Gone")], 120, Some(130)),
         fired(&[("alertname", "Lab"), ("team", "lab")], 140, Some(150)),
         fired(&[("alertname", "Quiet")], 160, Some(170)),
-        // At the end it still waits for its group.
+        // Still in `group_wait` when the period ends.
         fired(&[("alertname", "Slow"), ("instance", "2")], 24 * 60, None),
     ]);
     let matcher =
@@ -101,8 +102,8 @@ fn each_reason_is_named_once_with_its_line() {
         ..Silence::default()
     });
     let (text, has_lost) = compared(&day, OLD, NEW);
-    let local = |minutes| crate::cli::when::local(&at(minutes).to_rfc3339_millis());
-    let [gone, errors, disk, slow, lab] = [120, 20, 70, 100, 140].map(local);
+    let format_local = |minutes| crate::cli::when::format_local(&at(minutes).to_rfc3339_millis());
+    let [gone, errors, disk, slow, lab] = [120, 20, 70, 100, 140].map(format_local);
     let expected = format!(
         "\
 1d, alerts: 9, silences: 1 | NOW | NEW
@@ -127,7 +128,7 @@ Deliveries are taken to succeed."
 }
 
 #[test]
-fn the_same_is_only_said_if_repeats_are_the_same_too() {
+fn changed_repeats_count_as_a_difference() {
     let day = recorded(vec![fired(&[("alertname", "Long")], 10, None)]);
     assert!(compared(&day, OLD, OLD).0.contains("The same people"));
     let (text, has_lost) =
@@ -144,7 +145,7 @@ fn an_alert_that_began_earlier_can_be_lost() {
 }
 
 #[test]
-fn a_file_that_was_never_loaded_is_not_that_of_now() {
+fn an_edited_file_is_not_the_running_config() {
     let file = tempfile::NamedTempFile::new().unwrap();
     let md5 = format!("{:x}", md5::compute(""));
     assert!(is_as_loaded(file.path(), &md5).is_ok());
@@ -154,7 +155,7 @@ fn a_file_that_was_never_loaded_is_not_that_of_now() {
 }
 
 #[test]
-fn labels_are_no_markup() {
+fn markdown_escapes_labels() {
     let table = report::markdown(&["a", "b"], vec![vec!["x|`@all\n".to_owned(), String::new()]]);
     assert_eq!(table, "| a | b |\n| --- | --- |\n| `x\\|'@all` |  |\n");
 }

@@ -91,7 +91,7 @@ pub(in crate::cli) fn postable(matcher: &Matcher) -> PostableMatcher {
     }
 }
 
-/// The name of the user who runs this, or what the environment says.
+/// The current user's name from `/etc/passwd`, or else `$USER`.
 pub(in crate::cli) fn user() -> String {
     let number = std::fs::metadata("/proc/self").ok().map(|process| process.uid().to_string());
     let users = std::fs::read_to_string("/etc/passwd").unwrap_or_default();

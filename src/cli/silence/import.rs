@@ -16,7 +16,8 @@ use crate::model::printable;
 pub(in crate::cli) struct Import {
     #[command(flatten)]
     amtool: Amtool,
-    /// A file with a JSON array of silences, as `silence query -o json` prints it; standard input if not given.
+    /// A file with a JSON array of silences, as `silence query -o json` prints it; standard input
+    /// if not given.
     #[arg(value_name = "FILE")]
     file: Option<PathBuf>,
     /// Make new silences instead of changing those of the same id.
@@ -81,7 +82,8 @@ impl Import {
     }
 }
 
-/// Makes one silence; a new one if the server does not know its id. The id that it has, and the one it gets.
+/// Posts a silence, as a new one if the server does not know its ID. Returns the original ID and
+/// the resulting one.
 async fn import(client: ApiV2, mut silence: PostableSilence) -> (String, Result<String, ApiError>) {
     let id = silence.id.clone().unwrap_or_default();
     let mut imported = client.post_silence(&silence).await;

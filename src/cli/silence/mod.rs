@@ -1,4 +1,4 @@
-//! `tocsin silence`: amtool's command of that name.
+//! `tocsin silence`, compatible with amtool.
 
 mod add;
 mod expire;
@@ -43,7 +43,7 @@ impl Silence {
     }
 }
 
-/// A silence's end: so long after its start.
+/// The end of a silence that lasts for `duration`.
 pub(super) fn end_after(start: ApiTime, duration: &str) -> anyhow::Result<ApiTime> {
     let duration = parse_duration(duration)?;
     if duration.is_zero() {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use clap::Args;
 
-use super::show::shown;
+use super::show::render;
 use crate::cli::amtool::{Amtool, imply_alert_name};
 use crate::client::GettableSilence;
 use crate::model::{Timestamp, parse_duration, printable};
@@ -15,7 +15,8 @@ use crate::net::now;
 pub(in crate::cli) struct Query {
     #[command(flatten)]
     amtool: Amtool,
-    /// Matchers that a silence has as they are; a first one without an operator is the name of an alert.
+    /// Matchers that a silence has as they are; a first one without an operator is the name of an
+    /// alert.
     #[arg(value_name = "MATCHER")]
     matchers: Vec<String>,
     /// Show silences that have ended instead of the others.
@@ -45,7 +46,7 @@ impl Query {
             if self.quiet {
                 silences.iter().for_each(|silence| println!("{}", printable(&silence.id)));
             } else {
-                print!("{}", printable(&shown(silences, &self.amtool)?));
+                print!("{}", printable(&render(silences, &self.amtool)?));
             }
             Ok(ExitCode::SUCCESS)
         })

@@ -1,11 +1,14 @@
-//! Silences as they are printed.
+//! Formats silences for output.
 
 use crate::cli::amtool::{Amtool, Output, Table, json_line};
 use crate::client::{ApiMatcher, GettableSilence};
 use crate::model::{ACKNOWLEDGEMENT, MatchType, Matcher, quote};
 
-/// The silences in the form that is asked for.
-pub(super) fn shown(mut silences: Vec<GettableSilence>, amtool: &Amtool) -> anyhow::Result<String> {
+/// Formats silences as `--output` requests.
+pub(super) fn render(
+    mut silences: Vec<GettableSilence>,
+    amtool: &Amtool,
+) -> anyhow::Result<String> {
     if amtool.output == Output::Json {
         return Ok(json_line(&silences)? + "\n");
     }
@@ -43,7 +46,7 @@ pub(super) fn shown(mut silences: Vec<GettableSilence>, amtool: &Amtool) -> anyh
     Ok(table.text())
 }
 
-/// An acknowledgement holds nothing back but repeats.
+/// Marks acknowledgements, which suppress only repeat notifications.
 fn comment(silence: &GettableSilence) -> String {
     let is_acknowledgement = silence.annotations.contains_key(ACKNOWLEDGEMENT);
     if is_acknowledgement {
@@ -65,7 +68,7 @@ fn text(matcher: &ApiMatcher) -> String {
     };
     match Matcher::new(kind, &matcher.name, &matcher.value) {
         Ok(matcher) => matcher.to_string(),
-        // A peer may have sent a regular expression that is none.
+        // A peer may have sent an invalid regex.
         Err(_) => format!("{}{kind}{}", matcher.name, quote(&matcher.value)),
     }
 }

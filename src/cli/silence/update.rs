@@ -6,7 +6,7 @@ use anyhow::bail;
 use clap::Args;
 
 use super::end_after;
-use super::show::shown;
+use super::show::render;
 use crate::cli::amtool::Amtool;
 use crate::client::{ApiTime, GettableSilence, PostableSilence};
 use crate::model::printable;
@@ -51,7 +51,7 @@ impl Update {
             if self.quiet {
                 updated.iter().for_each(|silence| println!("{}", printable(&silence.id)));
             } else {
-                print!("{}", printable(&shown(updated, &self.amtool)?));
+                print!("{}", printable(&render(updated, &self.amtool)?));
             }
             Ok(ExitCode::SUCCESS)
         })

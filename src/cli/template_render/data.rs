@@ -1,6 +1,7 @@
-//! What `tocsin template render` renders on: a file in the form of the webhook's body, or two alerts made up for it.
+//! The input of `tocsin template render`: a file in the webhook's JSON format, or sample data.
 //!
-//! The file is read as Go reads it for amtool: keys in any case, unknown keys left alone, `null` and absent keys empty.
+//! The file is parsed like Go parses it for amtool: keys are case-insensitive, unknown keys are
+//! ignored, and `null` or missing values are empty.
 
 use std::path::Path;
 
@@ -9,7 +10,6 @@ use serde_json::{Map, Value};
 
 use crate::template::{Alert, Data, Kv, Text, Time, Zone};
 
-/// Reads a file.
 pub(super) fn read(file: &Path, local: &Zone) -> anyhow::Result<Data> {
     let bytes = std::fs::read(file).with_context(|| format!("cannot read {}", file.display()))?;
     let value: Value =
@@ -54,7 +54,7 @@ fn alert(node: &Node<'_>, local: &Zone) -> anyhow::Result<Alert> {
     })
 }
 
-/// A value, and where it stands in the file: `alerts[0].labels`.
+/// A JSON value with its path, such as `alerts[0].labels`.
 struct Node<'v> {
     path: String,
     value: &'v Value,
@@ -67,7 +67,7 @@ struct Fields<'v> {
 }
 
 impl<'v> Node<'v> {
-    fn wrong<T>(&self, wanted: &str) -> anyhow::Result<T> {
+    fn type_error<T>(&self, wanted: &str) -> anyhow::Result<T> {
         let got = match self.value {
             Value::Null => "null",
             Value::Bool(_) => "a boolean",
@@ -76,21 +76,21 @@ impl<'v> Node<'v> {
             Value::Array(_) => "a list",
             Value::Object(_) => "an object",
         };
-        let place = if self.path.is_empty() { String::new() } else { format!("{}: ", self.path) };
-        bail!("{place}expected {wanted}, found {got}")
+        let prefix = if self.path.is_empty() { String::new() } else { format!("{}: ", self.path) };
+        bail!("{prefix}expected {wanted}, found {got}")
     }
 
     fn object(&self) -> anyhow::Result<Fields<'v>> {
         let map = match self.value {
             Value::Object(map) => Some(map),
             Value::Null => None,
-            _ => return self.wrong("an object"),
+            _ => return self.type_error("an object"),
         };
         Ok(Fields { path: self.path.clone(), map })
     }
 
     fn list(&self) -> anyhow::Result<Vec<Self>> {
-        let Value::Array(items) = self.value else { return self.wrong("a list") };
+        let Value::Array(items) = self.value else { return self.type_error("a list") };
         let item = |(index, value)| Node { path: format!("{}[{index}]", self.path), value };
         Ok(items.iter().enumerate().map(item).collect())
     }
@@ -99,24 +99,24 @@ impl<'v> Node<'v> {
         match self.value {
             Value::String(text) => Ok(text),
             Value::Null => Ok(""),
-            _ => self.wrong("a string"),
+            _ => self.type_error("a string"),
         }
     }
 }
 
 impl<'v> Fields<'v> {
-    fn below(&self, name: &str, value: &'v Value) -> Node<'v> {
+    fn child(&self, name: &str, value: &'v Value) -> Node<'v> {
         let dot = if self.path.is_empty() { "" } else { "." };
         Node { path: format!("{}{dot}{name}", self.path), value }
     }
 
-    /// A field that is there and not `null`.
+    /// Returns the field unless it is missing or `null`.
     fn get(&self, name: &str) -> Option<Node<'v>> {
         let map = self.map?;
         let same =
             || map.iter().find(|(key, _)| key.eq_ignore_ascii_case(name)).map(|(_, value)| value);
         let value = map.get(name).or_else(same)?;
-        (!value.is_null()).then(|| self.below(name, value))
+        (!value.is_null()).then(|| self.child(name, value))
     }
 
     fn text(&self, name: &str) -> anyhow::Result<Text> {
@@ -127,7 +127,7 @@ impl<'v> Fields<'v> {
         let Some(node) = self.get(name) else { return Ok(Kv::default()) };
         let fields = node.object()?;
         let pairs = fields.map.into_iter().flatten();
-        pairs.map(|(key, value)| Ok((key.as_str(), fields.below(key, value).text()?))).collect()
+        pairs.map(|(key, value)| Ok((key.as_str(), fields.child(key, value).text()?))).collect()
     }
 
     fn time(&self, name: &str, local: &Zone) -> anyhow::Result<Time> {
@@ -136,14 +136,14 @@ impl<'v> Fields<'v> {
         let Some(time) = Time::parse_rfc3339(text) else {
             bail!("{}: {text:?} is not a time in the form 2006-01-02T15:04:05Z07:00", node.path);
         };
-        // As Go: an offset that is also the machine's own is taken for the machine's zone.
+        // Like Go, use the local zone if the offset equals the local one.
         let here = time.with_zone(local.clone());
         let is_ours = !text.ends_with('Z') && here.format(b"-07:00") == time.format(b"-07:00");
         Ok(if is_ours { here } else { time })
     }
 }
 
-/// amtool's example.
+/// The sample data, with the values that amtool prints.
 pub(super) fn sample(now: &Time) -> Data {
     let common = |prefix: &str| {
         let pair = |n| (format!("common{prefix}key{n}"), format!("common{prefix}value{n}"));

@@ -1,4 +1,4 @@
-//! The file of `tocsin test`: alerts on a virtual clock, and who is to be notified of them.
+//! The file format of `tocsin test`: alerts, silences and the expected notifications.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -9,17 +9,17 @@ use crate::config::yaml::{Fields, read};
 use crate::config::{ConfigError, Position};
 use crate::model::{LabelSet, MatcherMode, Silence, SilenceMatcher, Timestamp};
 
-/// When a test begins that does not say: a Monday.
-const MONDAY: Timestamp = Timestamp::from_unix(1_704_067_200, 0);
+/// The default `start_timestamp`.
+const DEFAULT_START: Timestamp = Timestamp::from_unix(1_704_067_200, 0);
 
 #[derive(Debug)]
 pub(super) struct TestFile {
-    /// `config_file`: the configuration that is tested.
+    /// `config_file`: the configuration under test.
     pub(super) config: Option<PathBuf>,
     pub(super) tests: Vec<Case>,
 }
 
-/// All times count from the beginning of the test.
+/// A test case. All durations are relative to its start.
 #[derive(Debug)]
 pub(super) struct Case {
     pub(super) name: String,
@@ -27,7 +27,7 @@ pub(super) struct Case {
     pub(super) start: Timestamp,
     pub(super) alerts: Vec<TestAlert>,
     pub(super) silences: Vec<TestSilence>,
-    /// All notifications; `None` if the test does not say.
+    /// Every expected notification; `None` if the case does not check notifications.
     pub(super) notifications: Option<Vec<Expected>>,
 }
 
@@ -36,13 +36,13 @@ pub(super) struct TestAlert {
     pub(super) position: Position,
     pub(super) labels: LabelSet,
     pub(super) from: Duration,
-    /// For how long it has fired when it arrives.
+    /// How long it has already been firing when it arrives.
     pub(super) fired_for: Duration,
-    /// `None`: it fires until the test is over.
+    /// `None` if it fires until the test ends.
     pub(super) until: Option<Duration>,
-    /// The receivers that its routes lead to, in any order.
+    /// The expected receivers, in any order.
     pub(super) receivers: Option<Vec<String>>,
-    /// Whether another alert of the test inhibits it.
+    /// Whether it is expected to be inhibited.
     pub(super) is_inhibited: Option<bool>,
 }
 
@@ -53,7 +53,7 @@ pub(super) struct TestSilence {
     pub(super) until: Option<Duration>,
 }
 
-/// A notification: each set of labels stands for one alert that has at least these.
+/// An expected notification. Each label set matches one alert that has at least those labels.
 #[derive(Debug)]
 pub(super) struct Expected {
     pub(super) position: Position,
@@ -88,13 +88,14 @@ impl Case {
         let case = Self {
             name: fields.get_or_default("name"),
             position: fields.position(),
-            start: start.unwrap_or(MONDAY),
+            start: start.unwrap_or(DEFAULT_START),
             alerts: fields.blocks("alerts", TestAlert::decode),
             silences: fields.blocks("silences", TestSilence::decode),
             notifications: is_expected.then_some(notifications),
         };
-        let says = |alert: &TestAlert| alert.receivers.is_some() || alert.is_inhibited.is_some();
-        if !is_expected && !case.alerts.iter().any(says) {
+        let has_expectation =
+            |alert: &TestAlert| alert.receivers.is_some() || alert.is_inhibited.is_some();
+        if !is_expected && !case.alerts.iter().any(has_expectation) {
             fields.value().fault(
                 "the test expects nothing: expected_notifications, or something of an alert",
             );
@@ -102,7 +103,7 @@ impl Case {
         case
     }
 
-    /// The last moment at which something happens, or is expected to.
+    /// The time of the last input or expected notification.
     pub(super) fn last(&self) -> Duration {
         let alerts = self.alerts.iter().flat_map(|alert| [Some(alert.from), alert.until]);
         let silences = self.silences.iter().flat_map(|silence| [Some(silence.from), silence.until]);
@@ -142,11 +143,11 @@ impl TestSilence {
         let matchers: Vec<SilenceMatcher> = matchers.collect();
         let silence = Silence {
             matcher_sets: vec![matchers.clone()].into(),
-            starts_at: MONDAY,
-            ends_at: MONDAY + Duration::from_secs(1),
+            starts_at: DEFAULT_START,
+            ends_at: DEFAULT_START + Duration::from_secs(1),
             ..Silence::default()
         };
-        if let Err(error) = silence.validate(MONDAY, false) {
+        if let Err(error) = silence.validate(DEFAULT_START, false) {
             fields.value().fault(error);
         }
         let (from, until) = span(fields);
@@ -173,7 +174,7 @@ impl Expected {
     }
 }
 
-/// From when until when.
+/// Reads `from` and `until`.
 fn span(fields: &mut Fields<'_>) -> (Duration, Option<Duration>) {
     let from: Duration = fields.get_or_default("from");
     let until: Option<Duration> = fields.get("until");

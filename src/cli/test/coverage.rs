@@ -1,11 +1,11 @@
-//! Which routes and inhibition rules of a configuration the tests have met.
+//! Tracks which routes and inhibition rules the tests cover.
 
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 
 use super::cases::{Case, TestAlert};
-use super::life::Life;
+use super::life::Simulation;
 use crate::cli::day::load;
 use crate::engine::Plan;
 use crate::history::{Rule, Rules};
@@ -27,32 +27,36 @@ impl Coverage {
         Self { plan, rules, routes: BTreeSet::new(), inhibit_rules: BTreeSet::new() }
     }
 
-    /// Takes note of where the alerts go that fire now, and what inhibits them.
-    pub(super) fn meet(&mut self, case: &Case, life: &Life) {
-        let Some(view) = life.day.engine.delivery().view() else { return };
-        let now = life.day.now.since(case.start);
+    /// Records the routes and inhibition rules that match the currently firing alerts.
+    pub(super) fn record(&mut self, case: &Case, simulation: &Simulation) {
+        let Some(view) = simulation.run.engine.delivery().view() else { return };
+        let now = simulation.run.now.since(case.start);
         let fires =
             |alert: &&TestAlert| alert.from <= now && alert.until.is_none_or(|until| until > now);
         for alert in case.alerts.iter().filter(fires) {
             self.routes.extend(self.plan.routes.matching(&alert.labels));
             self.inhibit_rules.extend(
-                view.inhibitor(&view.targets(&alert.labels, None), &alert.labels, life.day.now)
-                    .map(|(rule, _)| rule),
+                view.inhibitor(
+                    &view.targets(&alert.labels, None),
+                    &alert.labels,
+                    simulation.run.now,
+                )
+                .map(|(rule, _)| rule),
             );
         }
     }
 
-    /// Those that no test has met.
+    /// The routes and inhibition rules that no test covers.
     pub(super) fn missing(&self) -> Vec<Rule> {
         let routes =
-            (0..self.plan.routes.iter().len()).filter(|place| !self.routes.contains(place));
+            (0..self.plan.routes.iter().len()).filter(|index| !self.routes.contains(index));
         let rules =
-            (0..self.plan.inhibit_rules.len()).filter(|place| !self.inhibit_rules.contains(place));
-        let routes = routes.map(|place| self.rules.route(Some(place)).clone());
-        routes.chain(rules.map(|place| self.rules.inhibit_rule(place))).collect()
+            (0..self.plan.inhibit_rules.len()).filter(|index| !self.inhibit_rules.contains(index));
+        let routes = routes.map(|index| self.rules.route(Some(index)).clone());
+        routes.chain(rules.map(|index| self.rules.inhibit_rule(index))).collect()
     }
 
-    /// How many there are.
+    /// The total number of routes and inhibition rules.
     pub(super) fn all(&self) -> usize {
         self.plan.routes.iter().len() + self.plan.inhibit_rules.len()
     }

@@ -1,12 +1,12 @@
-//! The results as JUnit's XML, which CI systems read.
+//! Test results as JUnit XML, for CI systems.
 
 use crate::model::printable;
 use crate::template::escape_html;
 
-/// What became of the tests of a file.
+/// The results of one test file.
 pub(super) struct Suite {
     pub(super) file: String,
-    /// Their names, and what was not as they say.
+    /// Each test's name and failure messages.
     pub(super) cases: Vec<(String, Vec<String>)>,
 }
 
@@ -17,23 +17,24 @@ pub(super) fn xml(suites: &[Suite]) -> String {
 
 fn suite(Suite { file, cases }: &Suite) -> String {
     let file = escaped(file);
-    let shown = cases.iter().map(|(name, faults)| {
-        let faults = escaped(&faults.join("\n"));
+    let shown = cases.iter().map(|(name, failures)| {
+        let failures = escaped(&failures.join("\n"));
         let failure =
-            if faults.is_empty() { faults } else { format!("<failure>{faults}</failure>") };
+            if failures.is_empty() { failures } else { format!("<failure>{failures}</failure>") };
         format!(
             "    <testcase name=\"{}\" classname=\"{file}\">{failure}</testcase>\n",
             escaped(name)
         )
     });
-    let (tests, shown) = (cases.len(), shown.collect::<String>());
-    let failures = cases.iter().filter(|(_, faults)| !faults.is_empty()).count();
+    let tests = cases.len();
+    let shown = shown.collect::<String>();
+    let failures = cases.iter().filter(|(_, failures)| !failures.is_empty()).count();
     format!(
         "  <testsuite name=\"{file}\" tests=\"{tests}\" failures=\"{failures}\" errors=\"0\">\n{shown}  </testsuite>\n"
     )
 }
 
-/// XML has no control characters, and for the rest HTML's escapes.
+/// XML forbids control characters. For everything else HTML's escapes work.
 fn escaped(text: &str) -> String {
     String::from_utf8_lossy(&escape_html(printable(text).as_bytes())).into_owned()
 }

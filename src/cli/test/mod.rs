@@ -1,5 +1,5 @@
-//! `tocsin test`: tests of an `alertmanager.yml`, on a virtual clock. What would happen says the engine that runs in
-//! earnest; there is no second model of routing.
+//! `tocsin test`: unit tests for an `alertmanager.yml`. They run the real engine on a virtual
+//! clock.
 
 mod cases;
 mod coverage;
@@ -17,13 +17,13 @@ use clap::Args;
 use self::cases::{Case, Expected, TestAlert, TestFile};
 use self::coverage::Coverage;
 use self::junit::Suite;
-use self::life::{Life, Sent};
-use super::day::slowest;
+use self::life::{SentNotification, Simulation};
+use super::day::max_notify_delay;
 use crate::engine::DeliveryView;
 use crate::model::{LabelSet, Timestamp, format_duration, printable, quote};
 
-/// How long a test waits for the end of a time interval: by then every month and day has come.
-const YEAR: Duration = Duration::from_hours(366 * 24);
+/// How long a test waits for a time interval to end. Every date occurs within a year.
+const MAX_MUTE_WAIT: Duration = Duration::from_hours(366 * 24);
 
 /// Test an alertmanager.yml: who is notified of which alerts, and when.
 ///
@@ -42,20 +42,22 @@ pub(super) struct Test {
     /// Write the results to this file too, as JUnit's XML.
     #[arg(long, value_name = "FILE")]
     junit: Option<PathBuf>,
-    /// Say which routes and inhibition rules no test has met, and fail if fewer than this share of them are met.
+    /// Say which routes and inhibition rules no test has met, and fail if fewer than this share of
+    /// them are met.
     #[arg(long, value_name = "PERCENT")]
     fail_under: Option<usize>,
 }
 
 impl Test {
-    /// The tests of one file.
+    /// Runs a single file, for `config routes test --test-file`.
     pub(super) fn of(file: PathBuf, config: Option<PathBuf>) -> Self {
         Self { files: vec![file], config, run: String::new(), junit: None, fail_under: None }
     }
 
-    /// Runs the tests, and says how each ended.
+    /// Runs the tests and prints their results.
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
-        let (mut suites, mut coverage) = (Vec::new(), BTreeMap::new());
+        let mut suites = Vec::new();
+        let mut coverage = BTreeMap::new();
         for path in &self.files {
             suites.push(self.run_file(path, &mut coverage)?);
         }
@@ -64,7 +66,7 @@ impl Test {
                 .with_context(|| path.display().to_string())?;
         }
         let all: Vec<_> = suites.iter().flat_map(|suite| &suite.cases).collect();
-        let passed = all.iter().filter(|(_, faults)| faults.is_empty()).count();
+        let passed = all.iter().filter(|(_, failures)| failures.is_empty()).count();
         if all.is_empty() && self.run.is_empty() {
             bail!("there are no tests in these files");
         }
@@ -73,9 +75,9 @@ impl Test {
         }
         println!("{passed} passed, {} failed", all.len() - passed);
         let mut is_enough = true;
-        if let Some(least) = self.fail_under {
+        if let Some(minimum) = self.fail_under {
             for (config, coverage) in &coverage {
-                is_enough &= show_coverage(config, coverage) >= least;
+                is_enough &= show_coverage(config, coverage) >= minimum;
             }
         }
         Ok(if passed == all.len() && is_enough { ExitCode::SUCCESS } else { ExitCode::FAILURE })
@@ -97,28 +99,29 @@ impl Test {
         };
         let mut suite = Suite { file: path.display().to_string(), cases: Vec::new() };
         for case in file.tests.iter().filter(|case| case.name.contains(&self.run)) {
-            let faults = check(case, coverage);
+            let failures = check(case, coverage);
             println!(
                 "{} {}",
-                if faults.is_empty() { "PASS" } else { "FAIL" },
+                if failures.is_empty() { "PASS" } else { "FAIL" },
                 printable(&case.name)
             );
-            for fault in &faults {
-                println!("  {}", printable(fault));
+            for failure in &failures {
+                println!("  {}", printable(failure));
             }
-            suite.cases.push((case.name.clone(), faults));
+            suite.cases.push((case.name.clone(), failures));
         }
         Ok(suite)
     }
 }
 
-/// Gives the share of routes and inhibition rules that the tests have met, in percent.
+/// Prints the coverage and returns it as a percentage.
 fn show_coverage(config: &Path, coverage: &Coverage) -> usize {
-    let (all, missing) = (coverage.all(), coverage.missing());
-    let met = all - missing.len();
-    let share = met * 100 / all;
+    let all = coverage.all();
+    let missing = coverage.missing();
+    let covered = all - missing.len();
+    let share = covered * 100 / all;
     println!(
-        "{}: the tests meet {met} of {all} routes and inhibition rules ({share}%)",
+        "{}: the tests meet {covered} of {all} routes and inhibition rules ({share}%)",
         config.display()
     );
     for rule in missing {
@@ -130,35 +133,35 @@ fn show_coverage(config: &Path, coverage: &Coverage) -> usize {
     share
 }
 
-/// What is not as the test says.
+/// Runs a case and returns its failure messages.
 fn check(case: &Case, coverage: &mut Coverage) -> Vec<String> {
-    let mut faults = Vec::new();
-    let mut life = Life::new(&coverage.plan, case.start);
+    let mut failures = Vec::new();
+    let mut simulation = Simulation::new(&coverage.plan, case.start);
     let mut alerts: Vec<&TestAlert> = case.alerts.iter().collect();
     alerts.sort_by_key(|alert| alert.from);
     for alert in alerts {
-        // With whatever else begins at the same moment.
-        life.live(case, alert.from);
-        coverage.meet(case, &life);
-        let view = life.day.engine.delivery().view();
-        faults.extend(view.iter().flat_map(|view| check_alert(alert, view, life.day.now)));
+        // This also pushes the other alerts that start at the same time.
+        simulation.run_until(case, alert.from);
+        coverage.record(case, &simulation);
+        let view = simulation.run.engine.delivery().view();
+        failures.extend(view.iter().flat_map(|view| check_alert(alert, view, simulation.run.now)));
     }
     if let Some(expected) = &case.notifications {
-        let slowest = slowest(&coverage.plan);
-        life.live(case, case.last() + slowest);
-        // Whoever waits for the morning is notified then.
-        while let Some(end) = life.muted_until(case.last() + YEAR) {
-            life.live(case, end + slowest);
+        let delay = max_notify_delay(&coverage.plan);
+        simulation.run_until(case, case.last() + delay);
+        // Keep running until the notifications that a time interval delays have been sent.
+        while let Some(end) = simulation.muted_until(case.last() + MAX_MUTE_WAIT) {
+            simulation.run_until(case, end + delay);
         }
-        faults.extend(check_notifications(case, expected, life.sent));
+        failures.extend(check_notifications(case, expected, simulation.sent));
     }
-    faults
+    failures
 }
 
 fn check_alert(alert: &TestAlert, view: &DeliveryView, now: Timestamp) -> Vec<String> {
-    let mut faults = Vec::new();
-    let mut fault = |text: String| {
-        faults.push(format!("{}: {} {text}", alert.position, written(&alert.labels)));
+    let mut failures = Vec::new();
+    let mut failure = |text: String| {
+        failures.push(format!("{}: {} {text}", alert.position, format_labels(&alert.labels)));
     };
     if let Some(expected) = &alert.receivers {
         let mut expected: Vec<&str> = expected.iter().map(String::as_str).collect();
@@ -167,51 +170,61 @@ fn check_alert(alert: &TestAlert, view: &DeliveryView, now: Timestamp) -> Vec<St
         expected.sort_unstable();
         found.sort_unstable();
         if found != expected {
-            fault(format!("goes to {}, not to {}", found.join(", "), expected.join(", ")));
+            failure(format!("goes to {}, not to {}", found.join(", "), expected.join(", ")));
         }
     }
     let by = view.inhibitors(&alert.labels, now);
     match (alert.is_inhibited, by.is_empty()) {
-        (Some(true), true) => fault("is not inhibited".to_owned()),
-        (Some(false), false) => fault("is inhibited".to_owned()),
+        (Some(true), true) => failure("is not inhibited".to_owned()),
+        (Some(false), false) => failure("is inhibited".to_owned()),
         (None, false) if alert.receivers.is_some() => {
-            fault("is inhibited: nobody is notified of it".to_owned());
+            failure("is inhibited: nobody is notified of it".to_owned());
         }
         _ => {}
     }
-    faults
+    failures
 }
 
-/// Every notification has to be expected, and to come.
-fn check_notifications(case: &Case, expected: &[Expected], mut sent: Vec<Sent>) -> Vec<String> {
-    let mut faults = Vec::new();
+/// Reports both missing and unexpected notifications.
+fn check_notifications(
+    case: &Case,
+    expected: &[Expected],
+    mut sent: Vec<SentNotification>,
+) -> Vec<String> {
+    let mut failures = Vec::new();
     for expected in expected {
-        match sent.iter().position(|sent| is_meant(expected, sent)) {
-            Some(place) => drop(sent.remove(place)),
-            None => faults.push(format!(
+        match sent.iter().position(|sent| is_match(expected, sent)) {
+            Some(index) => drop(sent.remove(index)),
+            None => failures.push(format!(
                 "{}: did not come: {}",
                 expected.position,
-                line(expected.at, &expected.receiver, &expected.firing, &expected.resolved)
+                format_notification(
+                    expected.at,
+                    &expected.receiver,
+                    &expected.firing,
+                    &expected.resolved
+                )
             )),
         }
     }
     let unexpected = sent.iter().map(|sent| {
-        let line = line(sent.at, &sent.receiver, &sent.firing, &sent.resolved);
+        let line = format_notification(sent.at, &sent.receiver, &sent.firing, &sent.resolved);
         format!("{}: not expected: {line}", case.position)
     });
-    faults.extend(unexpected);
-    faults
+    failures.extend(unexpected);
+    failures
 }
 
-fn is_meant(expected: &Expected, sent: &Sent) -> bool {
+fn is_match(expected: &Expected, sent: &SentNotification) -> bool {
     expected.at == sent.at
         && *expected.receiver == *sent.receiver
-        && are_meant(&expected.firing, &sent.firing)
-        && are_meant(&expected.resolved, &sent.resolved)
+        && labels_match(&expected.firing, &sent.firing)
+        && labels_match(&expected.resolved, &sent.resolved)
 }
 
-/// Whether each alert has one set of labels that it carries, and each set one alert.
-fn are_meant(expected: &[LabelSet], sent: &[LabelSet]) -> bool {
+/// Returns true if the counts are equal, each expected label set matches an alert, and each alert
+/// matches an expected label set.
+fn labels_match(expected: &[LabelSet], sent: &[LabelSet]) -> bool {
     let has = |alert: &LabelSet, wanted: &LabelSet| {
         wanted.iter().all(|(name, value)| alert.get(name) == Some(value))
     };
@@ -220,15 +233,15 @@ fn are_meant(expected: &[LabelSet], sent: &[LabelSet]) -> bool {
         && sent.iter().all(|alert| expected.iter().any(|wanted| has(alert, wanted)))
 }
 
-/// A notification as the file writes it.
-pub(super) fn line(
+/// Formats a notification in the test file's syntax.
+pub(super) fn format_notification(
     at: Duration,
     receiver: &str,
     firing: &[LabelSet],
     resolved: &[LabelSet],
 ) -> String {
     let alerts = |word: &str, alerts: &[LabelSet]| {
-        let alerts: Vec<String> = alerts.iter().map(written).collect();
+        let alerts: Vec<String> = alerts.iter().map(format_labels).collect();
         (!alerts.is_empty()).then(|| format!("{word}: [{}]", alerts.join(", ")))
     };
     let parts = [format!("at: {}", format_duration(at)), format!("receiver: {receiver}")];
@@ -237,8 +250,8 @@ pub(super) fn line(
     format!("{{{}}}", parts.collect::<Vec<_>>().join(", "))
 }
 
-/// Labels as the file writes them.
-pub(super) fn written(labels: &LabelSet) -> String {
+/// Formats labels in the test file's syntax.
+pub(super) fn format_labels(labels: &LabelSet) -> String {
     let labels: Vec<String> =
         labels.iter().map(|(name, value)| format!("{name}: {}", quote(value))).collect();
     format!("{{{}}}", labels.join(", "))

@@ -35,16 +35,16 @@ fn coverage_of(config: &str) -> Coverage {
     Coverage::new(Arc::new(plan), Rules::new(&config))
 }
 
-/// The faults of a test file's only test, without the places.
-fn faults(test: &str) -> Vec<String> {
-    faults_with(test, &mut coverage())
+/// The failure messages of a single test, without file positions.
+fn failures(test: &str) -> Vec<String> {
+    failures_with(test, &mut coverage())
 }
 
-fn faults_with(test: &str, coverage: &mut Coverage) -> Vec<String> {
+fn failures_with(test: &str, coverage: &mut Coverage) -> Vec<String> {
     let file =
         TestFile::parse(Path::new("t"), &format!("tests:\n  - {}", test.trim_start())).unwrap();
-    let faults = check(&file.tests[0], coverage);
-    faults.into_iter().map(|fault| fault.split_once(": ").unwrap().1.to_owned()).collect()
+    let failures = check(&file.tests[0], coverage);
+    failures.into_iter().map(|failure| failure.split_once(": ").unwrap().1.to_owned()).collect()
 }
 
 #[test]
@@ -54,7 +54,7 @@ fn routes_and_inhibition_without_a_clock() {
       - {labels: {alertname: A, severity: critical}, expected_receivers: [pager]}
       - {labels: {alertname: A, severity: warning}, expected_inhibited: true}
       - {labels: {alertname: B, severity: warning}, expected_receivers: [chat], expected_inhibited: false}";
-    assert_eq!(faults(alerts), [""; 0]);
+    assert_eq!(failures(alerts), [""; 0]);
     let alerts = "
     alerts:
       - {labels: {alertname: A, severity: critical}, expected_receivers: [chat]}
@@ -65,13 +65,13 @@ fn routes_and_inhibition_without_a_clock() {
         r#"{alertname: "A", severity: "warning"} is inhibited: nobody is notified of it"#,
         r#"{alertname: "B"} is not inhibited"#,
     ];
-    assert_eq!(faults(alerts), wrong);
+    assert_eq!(failures(alerts), wrong);
 }
 
 #[test]
 fn notifications_on_a_clock() {
     let night = |expected: &str| {
-        faults(&format!(
+        failures(&format!(
             "
     start_timestamp: 2026-12-17T03:00:00Z
     alerts:
@@ -95,23 +95,23 @@ fn notifications_on_a_clock() {
 }
 
 #[test]
-fn what_begins_later_and_what_takes_until_the_morning() {
+fn late_alerts_and_overnight_mutes_are_simulated() {
     let alerts = "
     alerts:
       - {labels: {alertname: A, severity: critical}, until: 10m, expected_receivers: [pager]}
       - {labels: {alertname: A, severity: warning}, from: 1m, until: 9m, expected_inhibited: true}
       - {labels: {alertname: B, severity: warning}, until: 5m, expected_inhibited: false}
       - {labels: {alertname: B, severity: critical}, from: 6m, expected_receivers: [pager]}";
-    assert_eq!(faults(alerts), [""; 0]);
+    assert_eq!(failures(alerts), [""; 0]);
     let night = "
     start_timestamp: 2026-12-17T03:00:00Z
     alerts: [{labels: {alertname: A, severity: warning}}]
     expected_notifications: []";
-    assert_eq!(faults(night).len(), 1, "in the morning somebody is notified");
+    assert_eq!(failures(night).len(), 1, "the notification is sent in the morning");
     let twice = "
     alerts: [{labels: {alertname: Twice, team: db}}]
     expected_notifications: [{at: 30s, receiver: pager, firing: [{team: db}]}]";
-    assert_eq!(faults(twice).len(), 1, "both routes lead to the receiver");
+    assert_eq!(failures(twice).len(), 1, "both routes lead to the receiver");
 }
 
 #[test]
@@ -125,7 +125,7 @@ receivers: [{name: chat, webhook_configs: [{url: 'http://localhost/1'}]}]";
     alerts: [{labels: {alertname: A}}]
     expected_notifications: []";
     let page = r#"not expected: {at: 9d30s, receiver: chat, firing: [{alertname: "A"}]}"#;
-    assert_eq!(faults_with(test, &mut coverage_of(config)), [page]);
+    assert_eq!(failures_with(test, &mut coverage_of(config)), [page]);
 }
 
 #[test]
@@ -133,11 +133,11 @@ fn an_alert_that_comes_late_does_not_wait_for_its_group() {
     let test = "
     alerts: [{labels: {alertname: A}, fired_for: 1m}]
     expected_notifications: [{at: 0s, receiver: chat, firing: [{alertname: A}]}]";
-    assert_eq!(faults(test), [""; 0]);
+    assert_eq!(failures(test), [""; 0]);
 }
 
 #[test]
-fn what_no_test_has_met_is_named() {
+fn uncovered_rules_are_listed() {
     let mut coverage = coverage();
     let missing = |coverage: &Coverage| {
         coverage.missing().into_iter().map(|rule| (rule.line, rule.text)).collect::<Vec<_>>()
@@ -149,11 +149,11 @@ fn what_no_test_has_met_is_named() {
       - {labels: {alertname: A}, expected_receivers: [chat]}
       - {labels: {alertname: A, severity: warning}, expected_inhibited: true}
       - {labels: {alertname: A, severity: critical}, expected_receivers: [pager]}";
-    assert_eq!(faults_with(alerts, &mut coverage), [""; 0]);
+    assert_eq!(failures_with(alerts, &mut coverage), [""; 0]);
     assert_eq!(missing(&coverage), []);
     let critical = "alerts: [{labels: {severity: critical}, expected_receivers: [pager]}]";
     let mut coverage = self::coverage();
-    assert_eq!(faults_with(critical, &mut coverage), [""; 0]);
+    assert_eq!(failures_with(critical, &mut coverage), [""; 0]);
     let (line, text) = missing(&coverage).pop().unwrap();
     assert_eq!((line, &*text), (11, "{severity=\"critical\"} inhibits {severity=\"warning\"}"));
 }
@@ -174,8 +174,8 @@ fn results_are_written_for_ci() {
 }
 
 #[test]
-fn tests_that_could_not_fail_are_refused() {
-    for (test, fault) in [
+fn invalid_tests_are_rejected() {
+    for (test, failure) in [
         ("alerts: [{labels: {a: b}}]", "the test expects nothing"),
         (
             "{alerts: [{labels: {a: b}, from: 2m, until: 1m}], expected_notifications: []}",
@@ -190,6 +190,6 @@ fn tests_that_could_not_fail_are_refused() {
         let error = TestFile::parse(Path::new("t"), &format!("tests:\n  - {test}"))
             .unwrap_err()
             .to_string();
-        assert!(error.contains(fault), "{error}");
+        assert!(error.contains(failure), "{error}");
     }
 }

@@ -23,15 +23,15 @@ pub struct StatusThere {
 }
 
 impl Upstream {
-    /// Asks the Alertmanagers with these push URLs concurrently. Leaves out those that do not have the alert or do not
-    /// respond in time.
+    /// Asks the Alertmanagers with these push URLs concurrently. Leaves out those that do not have
+    /// the alert or do not respond in time.
     pub(in crate::daemon) async fn statuses(
         &self,
         urls: &[Arc<str>],
         labels: &LabelSet,
     ) -> Vec<StatusThere> {
-        let (active, deadline) =
-            (self.engine.active().borrow().clone(), Instant::now() + STATUS_TIMEOUT);
+        let active = self.engine.active().borrow().clone();
+        let deadline = Instant::now() + STATUS_TIMEOUT;
         let requests: JoinSet<_> = (active
             .iter()
             .filter(|destination| urls.contains(&destination.url)))

@@ -1,7 +1,9 @@
-//! The silence edits that this tocsin made during a fallback, in `handover.json` in the data directory.
+//! The silence edits that this tocsin made during a fallback, in `handover.json` in the data
+//! directory.
 //!
-//! Gossip gives every peer the same silences. This file is how a tocsin knows after a restart which edits are its own to
-//! hand over. It holds a list of `{"old": SILENCE, "new": SILENCE}`, each silence as API v2 shows it, or null.
+//! Gossip gives every peer the same silences. This file is how a tocsin knows after a restart which
+//! edits are its own to hand over. It holds a list of `{"old": SILENCE, "new": SILENCE}`, each
+//! silence as API v2 shows it, or null.
 
 use std::fs;
 use std::io::{self, ErrorKind, Write as _};
@@ -45,7 +47,8 @@ impl EditLog {
         self.handover.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Loads the file. If there is none, as after an upgrade, adopts the edits that the journal's `silences` show.
+    /// Loads the file. If there is none, as after an upgrade, adopts the edits that the journal's
+    /// `silences` show.
     pub(in crate::daemon) async fn restore(&self, silences: Arc<SilenceTable>, now: Timestamp) {
         let path = self.path.clone();
         let read = tokio::task::spawn_blocking(move || {
@@ -83,7 +86,8 @@ impl EditLog {
         self.is_dirty.fetch_or(has_changed, Ordering::AcqRel);
     }
 
-    /// Writes the file if it is out of date. After a failure the edits stay in memory until the next write.
+    /// Writes the file if it is out of date. After a failure the edits stay in memory until the
+    /// next write.
     pub(in crate::daemon) async fn save(&self) {
         let save = async {
             let permit =
@@ -91,7 +95,8 @@ impl EditLog {
             if !self.is_dirty.swap(false, Ordering::AcqRel) {
                 return Ok(());
             }
-            let (path, bytes) = (self.path.clone(), serde_json::to_vec(self.lock().edits())?);
+            let path = self.path.clone();
+            let bytes = serde_json::to_vec(self.lock().edits())?;
             let write = tokio::task::spawn_blocking(move || {
                 let _permit = permit;
                 replace(&path, &bytes)
@@ -105,7 +110,8 @@ impl EditLog {
     }
 }
 
-/// The edit that may have left this silence. Expiring a silence that an Alertmanager expired itself does nothing.
+/// The edit that may have left this silence. Expiring a silence that an Alertmanager expired itself
+/// does nothing.
 fn adopt(silence: &Silence, now: Timestamp) -> Option<Edit> {
     if is_handover_id(&silence.id) {
         return Edit::new(None, Some(silence), now);

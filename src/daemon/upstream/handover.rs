@@ -1,5 +1,5 @@
-//! Sends the requests that [`plan`](super::plan) asks for: at each poll, and before an Alertmanager that was unreachable
-//! is sent alerts, because it notifies old alerts at once.
+//! Sends the requests that [`plan`](super::plan) asks for: at each poll, and before an Alertmanager
+//! that was unreachable is sent alerts, because it notifies old alerts at once.
 
 use std::time::Duration;
 
@@ -15,7 +15,8 @@ const HANDOVER_TIMEOUT: Duration = Duration::from_secs(5);
 const RELIST_INTERVAL: Duration = Duration::from_millis(250);
 
 impl Upstream {
-    /// Hands the edits over to an Alertmanager that is about to be sent alerts. The next poll retries what fails.
+    /// Hands the edits over to an Alertmanager that is about to be sent alerts. The next poll
+    /// retries what fails.
     pub(in crate::daemon) async fn hand_over_before_alerts(&self, destination: &Destination) {
         let is_needed = self.edits.lock().affect_alerts(clock::now());
         let Some(client) = self.client(destination).filter(|_| is_needed) else { return };
@@ -38,7 +39,8 @@ impl Upstream {
         }
     }
 
-    /// Sends the requests that a listing calls for. Returns true if the listing should be repeated shortly.
+    /// Sends the requests that a listing calls for. Returns true if the listing should be repeated
+    /// shortly.
     pub(super) async fn hand_over(&self, client: &Client, listing: &Listing) -> bool {
         let Some(view) = self.engine.delivery().await.filter(|_| listing.notifies) else {
             return false;
@@ -106,7 +108,8 @@ impl Upstream {
         }
     }
 
-    /// Expires tocsin's silences whose copies have taken over, so that expiring a copy unmutes its alerts in tocsin too.
+    /// Expires tocsin's silences whose copies have taken over, so that expiring a copy unmutes its
+    /// alerts in tocsin too.
     pub(super) async fn finish_handovers(&self, active: &[Destination]) {
         let Some(view) = self.engine.delivery().await else { return };
         let (urls, now): (Vec<&str>, _) =
@@ -118,7 +121,7 @@ impl Upstream {
                 silence = id,
                 "The Alertmanagers have taken over this silence; expiring it in tocsin"
             );
-            self.engine.happened(Event::SilenceExpired(id.into())).await;
+            self.engine.send_event(Event::SilenceExpired(id.into())).await;
         }
         self.edits.prune(now - view.plan().options().retention);
         self.edits.save().await;

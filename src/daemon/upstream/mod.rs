@@ -1,13 +1,5 @@
-//! Everything that tocsin asks of Alertmanagers besides accepting alerts.
-//!
-//! | file | job |
-//! |---|---|
-//! | `client` | the HTTP requests |
-//! | `poll` | copies their silences, for the fallback and the shadow |
-//! | `handover` | sends them the silence edits made in tocsin during a fallback |
-//! | `plan` | decides which requests a handover needs; no I/O |
-//! | `edit_log` | keeps those edits across restarts |
-//! | `alert_status` | what mutes an alert there, for `explain` |
+//! Everything that tocsin requests from Alertmanagers besides forwarding alerts: copying their
+//! silences, handing over silences edited during a fallback, and asking what mutes an alert.
 
 mod alert_status;
 mod client;
@@ -50,8 +42,8 @@ impl Upstream {
         id: Arc<str>,
         coordinator: &mut Coordinator,
     ) -> Self {
-        let (clients, edits) =
-            (client::subscribe(coordinator), EditLog::new(&options.storage_path));
+        let clients = client::subscribe(coordinator);
+        let edits = EditLog::new(&options.storage_path);
         Self { engine, clients, id, edits, poll_errors: Mutex::default() }
     }
 

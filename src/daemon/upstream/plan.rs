@@ -1,14 +1,16 @@
 //! Decides which requests bring an Alertmanager's silences in line with the edits made in tocsin.
 //!
-//! Alertmanager chooses the ID of a new silence, so creating one is not idempotent. Three rules leave one copy anyway:
+//! Alertmanager chooses the ID of a new silence, so creating one is not idempotent. Three rules
+//! leave one copy anyway:
 //!
 //! 1. A silence is created only if the Alertmanager's listing lacks it.
-//! 2. After a first attempt, a copy may be on its way by gossip or in a request that timed out. So another attempt waits
-//!    until the silence has been missing for [`ARRIVAL_TIME`].
-//! 3. Duplicates that appear anyway are expired. The lowest ID stays, so Alertmanagers that list different subsets never
-//!    lose the last one.
+//! 2. After a first attempt, a copy may be on its way by gossip or in a request that timed out. So
+//!    another attempt waits until the silence has been missing for [`ARRIVAL_TIME`].
+//! 3. Duplicates that appear anyway are expired. The lowest ID stays, so Alertmanagers that list
+//!    different subsets never lose the last one.
 //!
-//! An Alertmanager in tocsin's own cluster gets the edits by gossip, and lists the silences under tocsin's IDs.
+//! An Alertmanager in tocsin's own cluster gets the edits by gossip, and lists the silences under
+//! tocsin's IDs.
 
 #[cfg(test)]
 mod tests;
@@ -25,7 +27,8 @@ use crate::model::{GettableSilence, Silence, SilenceState, Timestamp};
 /// Ten of Alertmanager's default gossip intervals.
 const ARRIVAL_TIME: Duration = Duration::from_secs(2);
 
-/// The ID of a silence that is to be handed over. Its UUID version, 8, tells peers that it is no Alertmanager's.
+/// The ID of a silence that is to be handed over. Its UUID version, 8, tells peers that no
+/// Alertmanager created it.
 pub(in crate::daemon) fn new_silence_id() -> SmolStr {
     SmolStr::new(
         uuid::Builder::from_custom_bytes(Uuid::new_v4().into_bytes()).into_uuid().to_string(),
@@ -36,8 +39,9 @@ pub(super) fn is_handover_id(id: &str) -> bool {
     Uuid::parse_str(id).is_ok_and(|id| id.get_version_num() == 8)
 }
 
-/// The expired version of a silence that an edit replaces. It is only just newer than the version that the user saw, so
-/// a change made upstream in the meantime wins over it, whether it arrives by polling or by gossip.
+/// The expired version of a silence that an edit replaces. It is only just newer than the version
+/// that the user saw, so a change made upstream in the meantime wins over it, whether it arrives by
+/// polling or by gossip.
 pub(in crate::daemon) fn superseded(old: &Silence, now: Timestamp) -> Silence {
     let updated_at = old.updated_at + Duration::from_millis(1);
     Silence {
@@ -49,7 +53,8 @@ pub(in crate::daemon) fn superseded(old: &Silence, now: Timestamp) -> Silence {
     }
 }
 
-/// A user expired `old`, created `new`, or replaced the one with the other. This is a stored format.
+/// A user expired `old`, created `new`, or replaced the one with the other. This is a stored
+/// format.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(super) struct Edit {
     old: Option<GettableSilence>,
@@ -57,7 +62,8 @@ pub(super) struct Edit {
 }
 
 impl Edit {
-    /// Leaves out expired silences, and acknowledgements, which an Alertmanager would treat as silences.
+    /// Leaves out expired silences, and acknowledgements, which an Alertmanager would treat as
+    /// silences.
     pub(super) fn new(
         old: Option<&Silence>,
         new: Option<&Silence>,
@@ -75,7 +81,8 @@ impl Edit {
         self.old.iter().chain(&self.new).any(|silence| silence.ends_at.at > time)
     }
 
-    /// Whether `theirs` is the silence that this edit replaces, extended upstream since tocsin copied it.
+    /// Whether `theirs` is the silence that this edit replaces, extended upstream since tocsin
+    /// copied it.
     fn was_extended(&self, theirs: &GettableSilence) -> bool {
         let is_longer = |old: &GettableSilence| theirs.id == old.id && end(theirs) > end(old);
         self.new.is_some() && self.old.as_ref().is_some_and(is_longer)
@@ -157,8 +164,8 @@ impl Handover {
         self.progress.entry(id.to_owned()).or_default().insert(url.to_owned(), Progress::Rejected);
     }
 
-    /// The requests for the Alertmanager that has just `listed` its silences. `is_live` says whether tocsin has a silence
-    /// that has not expired.
+    /// The requests for the Alertmanager that has just `listed` its silences. `is_live` says
+    /// whether tocsin has a silence that has not expired.
     pub(super) fn plan(
         &mut self,
         url: &str,
@@ -202,8 +209,8 @@ impl Handover {
         plan
     }
 
-    /// The live silences of tocsin that the Alertmanagers at `urls` have taken over: one of them has expired its copy, or
-    /// each has a copy that applies in tocsin too.
+    /// The live silences of tocsin that the Alertmanagers at `urls` have taken over: one of them
+    /// has expired its copy, or each has a copy that applies in tocsin too.
     pub(super) fn handed_over(&self, urls: &[&str], is_live: impl Fn(&str) -> bool) -> Vec<String> {
         let is_done = |at: &BTreeMap<String, Progress>| {
             let has_copy =
@@ -248,8 +255,8 @@ impl Handover {
         })
     }
 
-    /// Whether `theirs` is a copy of `ours` that has been extended, shortened or expired upstream. A silence with the same
-    /// content that is older, or belongs to another edit, is not.
+    /// Whether `theirs` is a copy of `ours` that has been extended, shortened or expired upstream.
+    /// A silence with the same content that is older, or belongs to another edit, is not.
     fn is_changed_copy(&self, theirs: &GettableSilence, ours: &GettableSilence) -> bool {
         let belongs_to = |edit: &Edit| {
             edit.old.iter().any(|old| old.id == theirs.id)
@@ -286,7 +293,8 @@ fn duplicates(
     copies.map(|copy| copy.id.clone()).collect::<BTreeSet<_>>().into_iter().skip(1)
 }
 
-/// Whether `theirs` is what an Alertmanager makes of `ours`. It moves a start in the past to the time of the request.
+/// Whether `theirs` is what an Alertmanager makes of `ours`. It moves a start in the past to the
+/// time of the request.
 fn is_exact_copy(theirs: &GettableSilence, ours: &GettableSilence) -> bool {
     let starts = ours.starts_at.at.unix_seconds()
         ..=ours.starts_at.at.max(theirs.updated_at.at).unix_seconds();

@@ -1,5 +1,6 @@
-//! Copies the Alertmanagers' silences into the engine. They enter like a peer's, so the journal has the last copy when no
-//! Alertmanager responds. Each Alertmanager has its own task, so one that hangs delays no other.
+//! Copies the Alertmanagers' silences into the engine. They enter like a peer's, so the journal has
+//! the last copy when no Alertmanager responds. Each Alertmanager has its own task, so one that
+//! hangs delays no other.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
@@ -62,14 +63,15 @@ impl Upstream {
         }
     }
 
-    /// Deletes the copies of silences that every Alertmanager has lost, as one that is killed does.
+    /// Deletes the local copies of silences that every Alertmanager has lost, for example in a
+    /// crash.
     async fn forget_lost(&self, mut lost: Vec<&mut Lost>) {
         let Some((first, others)) = lost.split_first_mut() else { return };
         let everywhere: Vec<SmolStr> =
             first.extract_if(|id| others.iter().all(|lost| lost.contains(id))).collect();
         for id in everywhere {
             tracing::info!(component = "silences", silence = %id, "No Alertmanager has this silence; deleting tocsin's copy");
-            self.engine.happened(Event::Delivery(DeliveryEvent::SilenceGone(id))).await;
+            self.engine.send_event(Event::Delivery(DeliveryEvent::SilenceGone(id))).await;
         }
     }
 
@@ -143,12 +145,13 @@ impl Poller {
             if known.get(&silence.id) != Some(&silence.updated_at) {
                 let expires_at = silence.ends_at + self.retention;
                 let event = DeliveryEvent::PeerSilence { silence: Box::new(silence), expires_at };
-                self.upstream.engine.happened(Event::Delivery(event)).await;
+                self.upstream.engine.send_event(Event::Delivery(event)).await;
             }
         }
     }
 
-    /// The unexpired local copies that the last listing lacks. A shadow has silences of its own, so it finds none.
+    /// The unexpired local copies that the last listing lacks. A shadow has silences of its own, so
+    /// it finds none.
     async fn find_missing(&self) -> HashSet<SmolStr> {
         let view = self.upstream.engine.delivery().await;
         let view =

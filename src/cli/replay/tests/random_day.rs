@@ -1,5 +1,6 @@
-//! A day of a cluster's member, with its journal and its history on disk. Services fail, alerts time out, a peer notifies,
-//! people silence and reload, the process stands still and is killed.
+//! A random day of one cluster peer, with its journal and history on disk. Receivers fail, alerts
+//! time out, another peer notifies, users add silences and reload, and the process is paused and
+//! killed.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,35 +16,35 @@ use crate::journal::{self, Disk, Journal};
 use crate::model::{Alert, DeliveryOutcome, FailureReason, LogEntry, MatcherMode, NotifiedBy};
 
 #[tokio::test]
-async fn is_reproduced_to_the_letter_and_a_lost_history_with_it() {
+async fn the_journal_reproduces_the_history_and_rebuilds_a_damaged_one() {
     for seed in 0..3 {
         let directory = tempfile::tempdir().unwrap();
         let storage = directory.path();
-        let mut member = Member::new(storage, seed);
-        while member.now < at(24 * 60) {
-            member.live();
+        let mut instance = Instance::new(storage, seed);
+        while instance.now < at(24 * 60) {
+            instance.step();
         }
-        member.journal.all_durable().await;
-        member.history.stop();
+        instance.journal.all_durable().await;
+        instance.history.stop();
         let read = || {
-            Recording::open(None, storage).unwrap().last(Duration::from_hours(25), BEFORE).unwrap()
+            Recording::open(None, storage).unwrap().last(Duration::from_hours(25), WARM_UP).unwrap()
         };
         let mut recorded = read();
         let found = check(&recorded, storage).unwrap();
         assert!(found.causes.is_empty(), "seed {seed}: {}", found.text(true, report::plain));
-        assert_eq!(found.checked, Some((member.sent, 0)));
+        assert_eq!(found.checked, Some((instance.sent, 0)));
         assert!(
-            member.sent > 100 && recorded.notifications.len() > member.sent,
+            instance.sent > 100 && recorded.notifications.len() > instance.sent,
             "the peer has notified too"
         );
 
         std::fs::write(storage.join("history.db"), "damaged".repeat(1000)).unwrap();
-        let anew = history(storage);
+        let rebuilt = history(storage);
         while crate::history::recorded_until(storage) < Some(recorded.until) {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
-        anew.stop();
-        assert_eq!(check(&read(), storage).unwrap().checked, Some((member.sent, 0)));
+        rebuilt.stop();
+        assert_eq!(check(&read(), storage).unwrap().checked, Some((instance.sent, 0)));
 
         let ended = recorded.notifications.iter_mut().find(|notification| notification.has_ended);
         ended.unwrap().alerts[0].1 ^= true;
@@ -56,7 +57,8 @@ async fn is_reproduced_to_the_letter_and_a_lost_history_with_it() {
 }
 
 fn history(storage: &Path) -> History {
-    let (directory, time) = (storage.to_owned(), Duration::from_hours(24 * 365 * 100));
+    let directory = storage.to_owned();
+    let time = Duration::from_hours(24 * 365 * 100);
     let settings =
         Settings { directory, time, bytes: 1 << 30, memory: usize::MAX, clock: || at(48 * 60) };
     History::start(&settings, Rules::default(), false).unwrap()
@@ -76,92 +78,93 @@ fn plan(group_by: &str) -> Event {
     ))
 }
 
-struct Member {
+struct Instance {
     random: fastrand::Rng,
     now: Timestamp,
     engine: Engine,
-    /// It comes first, and half of what it has notified gets through.
+    /// The peer at position 0. Half of its log entries arrive.
     peer: Engine,
     journal: Journal,
     history: History,
     /// The last snapshot, and the records since.
-    kept: (Vec<u8>, Vec<Vec<u8>>),
-    /// What is on its way to us, by when it comes.
-    coming: BTreeMap<Timestamp, DeliveryEvent>,
-    /// Since when each alert fires.
+    durable: (Vec<u8>, Vec<Vec<u8>>),
+    /// Future events, by arrival time.
+    scheduled: BTreeMap<Timestamp, DeliveryEvent>,
+    /// When each firing alert started.
     firing: BTreeMap<usize, Timestamp>,
-    /// How many notifications have left.
+    /// How many notifications were sent.
     sent: usize,
 }
 
-impl Member {
+impl Instance {
     fn new(storage: &Path, seed: u64) -> Self {
         let recovery =
             Journal::recover(Disk::in_storage(storage), journal::Options::default()).unwrap();
         let [engine, peer] = [(); 2].map(|()| Engine::new(StoreLimits::default()));
-        let mut member = Self {
+        let mut instance = Self {
             random: fastrand::Rng::with_seed(seed),
             now: NOON,
-            kept: (engine.snapshot().into_bytes(), Vec::new()),
+            durable: (engine.snapshot().into_bytes(), Vec::new()),
             engine,
             peer,
             journal: recovery.finish().unwrap().0,
             history: history(storage),
-            coming: BTreeMap::new(),
+            scheduled: BTreeMap::new(),
             firing: BTreeMap::new(),
             sent: 0,
         };
-        member.start();
-        member.both(plan("alertname"));
-        member
+        instance.start();
+        instance.send_to_both(plan("alertname"));
+        instance
     }
 
     fn start(&mut self) {
-        self.engine = Engine::restore(StoreLimits::default(), &self.kept.0[..]).unwrap();
-        for record in &self.kept.1 {
+        self.engine = Engine::restore(StoreLimits::default(), &self.durable.0[..]).unwrap();
+        for record in &self.durable.1 {
             self.engine.replay(record).unwrap();
         }
         self.engine.report(Detail::Changes);
-        self.coming.clear();
-        let (cluster, stopped_at) =
-            (Cluster { position: 1, ..Cluster::default() }, self.engine.ran_until());
+        self.scheduled.clear();
+        let cluster = Cluster { position: 1, ..Cluster::default() };
+        let stopped_at = self.engine.ran_until();
         self.handle(Event::Delivery(DeliveryEvent::Started { cluster, stopped_at }));
     }
 
-    fn pause(&mut self, seconds: u64) -> Duration {
+    fn random_delay(&mut self, seconds: u64) -> Duration {
         Duration::from_nanos(self.random.u64(1..seconds * 1_000_000_000))
     }
 
-    /// A minute or two.
-    fn live(&mut self) {
-        let end = self.now + self.pause(150);
+    /// Simulates a minute or two.
+    fn step(&mut self) {
+        let end = self.now + self.random_delay(150);
         self.advance(end);
-        let away = self.pause(600);
+        let downtime = self.random_delay(600);
         match self.random.u8(..150) {
-            0 => self.both(plan("alertname")),
-            1 => self.both(plan("instance")),
+            0 => self.send_to_both(plan("alertname")),
+            1 => self.send_to_both(plan("instance")),
             2..5 => self.silence(),
             5..8 => {
-                self.now = self.now + away;
+                self.now = self.now + downtime;
                 self.start();
             }
             8 => {
-                self.now = self.now + away;
-                self.handle(Event::Delivery(DeliveryEvent::Gap(away)));
+                self.now = self.now + downtime;
+                self.handle(Event::Delivery(DeliveryEvent::Gap(downtime)));
             }
             _ => {}
         }
         let alerts = (0..18).filter_map(|number| self.evaluate(number)).collect();
-        self.both(Event::Alerts { alerts, path: None });
+        self.send_to_both(Event::Alerts { alerts, path: None });
         if self.random.u8(..) == 0 {
             let snapshot = self.engine.snapshot().into_bytes();
-            self.kept = (snapshot.clone(), Vec::new());
+            self.durable = (snapshot.clone(), Vec::new());
             self.journal.snapshot(Box::new(move |out| out.write_all(&snapshot)));
         }
     }
 
     fn evaluate(&mut self, number: usize) -> Option<Alert> {
-        let (now, later) = (self.now, self.now + Duration::from_mins(4));
+        let now = self.now;
+        let later = self.now + Duration::from_mins(4);
         let (starts_at, ends_at) = match self.random.u8(..100) {
             0..2 => (*self.firing.entry(number).or_insert(now), later),
             2..7 => (self.firing.remove(&number)?, now),
@@ -190,22 +193,26 @@ impl Member {
                 .into();
         let silence = Box::new(Silence {
             matcher_sets,
-            ends_at: self.now + self.pause(7200),
+            ends_at: self.now + self.random_delay(7200),
             ..Silence::default()
         });
-        self.both(Event::SilenceSet { silence, new_id: self.now.to_rfc3339_millis().into() });
+        self.send_to_both(Event::SilenceSet {
+            silence,
+            new_id: self.now.to_rfc3339_millis().into(),
+        });
     }
 
     fn advance(&mut self, end: Timestamp) {
         while self.now < end {
             let due = [
-                self.coming.keys().next().copied(),
+                self.scheduled.keys().next().copied(),
                 self.engine.next_timeout(),
                 self.peer.next_timeout(),
             ];
             self.now = due.into_iter().flatten().fold(end, Timestamp::min).max(self.now);
             self.run_peer();
-            if let Some(event) = self.coming.first_entry().filter(|event| *event.key() <= self.now)
+            if let Some(event) =
+                self.scheduled.first_entry().filter(|event| *event.key() <= self.now)
             {
                 let event = event.remove();
                 self.handle(Event::Delivery(event));
@@ -220,15 +227,15 @@ impl Member {
         while let Some(action) = self.peer.next_action() {
             match action {
                 Action::Deliver(notification) => {
-                    let (delivery, outcome) =
-                        (notification.delivery, DeliveryOutcome::Delivered(None));
+                    let delivery = notification.delivery;
+                    let outcome = DeliveryOutcome::Delivered(None);
                     self.peer.handle(
                         self.now,
                         Event::Delivery(DeliveryEvent::Finished { delivery, outcome }),
                     );
                 }
                 Action::GossipEntry(key, entry) if self.random.bool() => {
-                    self.comes(DeliveryEvent::PeerEntry {
+                    self.schedule(DeliveryEvent::PeerEntry {
                         key,
                         entry: LogEntry { by: NotifiedBy::Peer, ..entry },
                     });
@@ -238,12 +245,12 @@ impl Member {
         }
     }
 
-    fn comes(&mut self, event: DeliveryEvent) {
-        let at = self.now + self.pause(20);
-        self.coming.insert(at, event);
+    fn schedule(&mut self, event: DeliveryEvent) {
+        let at = self.now + self.random_delay(20);
+        self.scheduled.insert(at, event);
     }
 
-    fn both(&mut self, event: Event) {
+    fn send_to_both(&mut self, event: Event) {
         self.peer.handle(self.now, event.clone());
         self.handle(event);
     }
@@ -258,19 +265,20 @@ impl Member {
         self.history.record(reports.map(|(at, report)| Fact::new(at, report, &Rules::default())));
         for record in record.into_iter().chain(self.engine.record_requests()) {
             self.journal.append_later(record.clone());
-            self.kept.1.push(record);
+            self.durable.1.push(record);
         }
         while let Some(action) = self.engine.next_action() {
             let Action::Deliver(notification) = action else { continue };
             self.sent += usize::from(notification.attempt == 1);
-            let (error, reason, unconfirmed) =
-                ("503".to_owned(), FailureReason::ServerError, self.random.bool());
+            let error = "503".to_owned();
+            let reason = FailureReason::ServerError;
+            let unconfirmed = self.random.bool();
             let outcome = match self.random.u8(..) {
                 0..25 => DeliveryOutcome::Retry { error, reason, unconfirmed, after: None },
                 25..40 => DeliveryOutcome::Failed { error, reason, unconfirmed },
                 _ => DeliveryOutcome::Delivered(None),
             };
-            self.comes(DeliveryEvent::Finished { delivery: notification.delivery, outcome });
+            self.schedule(DeliveryEvent::Finished { delivery: notification.delivery, outcome });
         }
     }
 }

@@ -91,7 +91,8 @@ impl World {
     /// A user creates a silence in tocsin, or replaces `old` with it.
     fn set(&mut self, old: Option<&str>, job: &str, ends: i64) -> SmolStr {
         self.now += 1;
-        let (old, now) = (old.map(|id| self.local.0[id].clone()), at(self.now));
+        let old = old.map(|id| self.local.0[id].clone());
+        let now = at(self.now);
         let new = silence(&new_silence_id(), job, self.now, ends);
         self.handover.push(Edit::new(old.as_ref(), Some(&new), now).unwrap());
         old.iter().for_each(|old| self.local.merge(&superseded(old, now)));
@@ -113,7 +114,8 @@ impl World {
     /// Lists one Alertmanager's silences and leaves the create requests in flight.
     fn poll_with_timeout(&mut self, index: usize) -> Plan {
         self.now += 1;
-        let (now, theirs) = (at(self.now), &mut self.alertmanagers[index]);
+        let now = at(self.now);
+        let theirs = &mut self.alertmanagers[index];
         let listed: Vec<_> =
             theirs.0.values().map(|silence| GettableSilence::new(silence, now)).collect();
         let plan = self.handover.plan(URLS[index], &listed, |id| self.local.is_live(id, now), now);
@@ -128,7 +130,8 @@ impl World {
 
     fn process_requests(&mut self) {
         for (index, posted) in std::mem::take(&mut self.in_flight) {
-            let (id, now) = (format!("{:016x}", self.random.u64(..)).into(), at(self.now));
+            let id = format!("{:016x}", self.random.u64(..)).into();
+            let now = at(self.now);
             let starts_at = posted.starts_at.at.max(now);
             self.alertmanagers[index].merge(&Silence {
                 id,
@@ -191,7 +194,8 @@ fn a_cluster_is_sent_one_request_and_separate_alertmanagers_one_each() {
 fn one_copy_remains_whatever_the_order_of_timeouts_gossip_and_restarts() {
     let mut runs_with_duplicates = 0;
     for seed in 0..2000 {
-        let (mut world, is_cluster) = (World::new(seed), seed % 4 != 0);
+        let mut world = World::new(seed);
+        let is_cluster = seed % 4 != 0;
         let id = world.set(None, "shop", 3600);
         for _ in 0..world.random.usize(..25) {
             let index = world.random.usize(..2);
