@@ -6,10 +6,10 @@ use anyhow::bail;
 use clap::Args;
 use http::StatusCode;
 
-use super::running::Connection;
+use super::connection::Connection;
 use super::selector::selector;
 use super::silence::{end_after, postable, user};
-use super::when::format_local;
+use super::time::format_local;
 use crate::client::{ApiTime, PostableSilence};
 use crate::model::{ACKNOWLEDGEMENT, printable};
 use crate::net::now;

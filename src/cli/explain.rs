@@ -8,9 +8,9 @@ use http::StatusCode;
 use jiff::Timestamp;
 use serde_json::Value;
 
-use super::running::Connection;
+use super::connection::Connection;
 use super::selector::selector;
-use super::when::{format_local, parse_time, zone};
+use super::time::{format_local, parse_time, zone};
 use crate::model::{printable, printable_line};
 
 /// Say whether anybody was notified of an alert, and why (not).

@@ -6,7 +6,7 @@ use anyhow::bail;
 use clap::Args;
 use serde_json::Value;
 
-use super::running::Connection;
+use super::connection::Connection;
 use crate::model::{printable, printable_line};
 
 #[derive(Debug, Args)]

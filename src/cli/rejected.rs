@@ -7,10 +7,10 @@ use clap::{Args, Subcommand};
 use serde_json::Value;
 
 use super::amtool::Table;
+use super::connection::Connection;
 use super::explain::labels;
-use super::running::Connection;
 use super::selector::selector;
-use super::when::{format_local, zone};
+use super::time::{format_local, zone};
 use crate::model::{LabelSet, Matchers, printable, printable_line};
 
 /// Show the alerts that Alertmanagers refuse, and send them once more.

@@ -15,8 +15,8 @@ use prometheus::{IntGauge, Registry};
 use tokio::sync::{Notify, watch};
 use tokio_util::task::AbortOnDropHandle;
 
-use super::mailbox::EngineHandle;
-use super::state_files::{SharedState, private_file};
+use super::actor::mailbox::EngineHandle;
+use super::storage::state_files::{SharedState, private_file};
 use super::{Options, clock};
 use crate::config::ClusterTls;
 use crate::engine::{self, DeliveryEvent, Event};
@@ -33,7 +33,7 @@ const CONTACT_FILE: &str = "cluster-contact";
 
 /// Broadcasts the engine's changes to the peers. Never blocks.
 #[derive(Debug, Clone)]
-pub(super) struct Broadcaster {
+pub(crate) struct Broadcaster {
     silences: Channel,
     log: Channel,
     /// The name under which peers show this instance as the sender of a notification.
@@ -43,17 +43,17 @@ pub(super) struct Broadcaster {
 
 impl Broadcaster {
     /// Requests a full state exchange after a clock gap, as at startup.
-    pub(super) fn rejoin(&self) {
+    pub(crate) fn rejoin(&self) {
         self.rejoin.notify_one();
     }
 
     /// Sends a new version of a silence to the peers.
-    pub(super) fn silence(&self, silence: &Silence, expires_at: Timestamp) {
+    pub(crate) fn silence(&self, silence: &Silence, expires_at: Timestamp) {
         broadcast(&self.silences, statepb::encode_silence(silence, expires_at));
     }
 
     /// Sends a new notification log entry to the peers.
-    pub(super) fn log_entry(&self, key: &LogKey, mut entry: LogEntry) {
+    pub(crate) fn log_entry(&self, key: &LogKey, mut entry: LogEntry) {
         if entry.by == NotifiedBy::Us {
             entry.peer = Some(Arc::clone(&self.name));
         }
@@ -69,7 +69,7 @@ fn broadcast(channel: &Channel, bytes: Bytes) {
 
 /// This instance as a cluster peer.
 #[derive(Debug, Clone)]
-pub(super) struct ClusterPeer {
+pub(crate) struct ClusterPeer {
     peer: Peer,
     broadcaster: Broadcaster,
     contact: PathBuf,
@@ -78,7 +78,7 @@ pub(super) struct ClusterPeer {
 impl ClusterPeer {
     /// Opens the cluster sockets without joining yet. Returns `None` if clustering is disabled.
     /// With `comes_last`, the other peers do not wait for this one to notify.
-    pub(super) async fn start(
+    pub(crate) async fn start(
         options: &Options,
         comes_last: bool,
         registry: &Registry,
@@ -126,13 +126,13 @@ impl ClusterPeer {
         Ok(Some(Self { peer, broadcaster, contact }))
     }
 
-    pub(super) fn broadcaster(&self) -> Broadcaster {
+    pub(crate) fn broadcaster(&self) -> Broadcaster {
         self.broadcaster.clone()
     }
 
     /// Watches this peer's position and whether the cluster has settled. The returned task keeps
     /// the channel up to date.
-    pub(super) fn watch_position(
+    pub(crate) fn watch_position(
         &self,
     ) -> (watch::Receiver<engine::Cluster>, AbortOnDropHandle<()>) {
         let mut view = self.peer.watch();
@@ -148,7 +148,7 @@ impl ClusterPeer {
 
     /// Joins the cluster with the engine's state. The returned task forwards the peers' updates to
     /// the engine.
-    pub(super) async fn join(
+    pub(crate) async fn join(
         &self,
         engine: EngineHandle,
         settle_timeout: Duration,
@@ -176,12 +176,12 @@ impl ClusterPeer {
     }
 
     /// The peers, this peer's position and the cluster status.
-    pub(super) fn view(&self) -> ClusterView {
+    pub(crate) fn view(&self) -> ClusterView {
         self.peer.view()
     }
 
     /// Leaves the cluster gracefully.
-    pub(super) async fn leave(&self) {
+    pub(crate) async fn leave(&self) {
         if let Some(contact) = self.peer.snapshot().last_contact {
             write_contact(&self.contact, contact);
         }

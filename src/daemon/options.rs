@@ -7,18 +7,19 @@ use std::time::Duration;
 
 use clap::{Args, FromArgMatches as _};
 
+use super::clock;
 use super::features::Features;
-use super::log::{LogFormat, LogLevel};
-use super::{clock, fallback_name, memory, open_files};
+use super::host::{memory, open_files};
+use super::storage::fallback_name;
+use super::telemetry::log::{LogFormat, LogLevel};
 use crate::engine::{self, MatcherDefinition, StoreLimits};
 use crate::gossip::ClusterOptions;
-use crate::history;
-use crate::journal;
 use crate::model::{
     MatcherMode, Matchers, Regex, parse_flag_duration as parse_duration,
     parse_positive_duration as parse_positive, parse_selector,
 };
 use crate::net::ListenAddress;
+use crate::{history, journal};
 
 /// The default listen address, unless tocsin replaces an Alertmanager.
 pub const SIDECAR_ADDRESS: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 9095);
@@ -303,7 +304,7 @@ impl Default for Options {
 }
 
 impl Options {
-    pub(super) fn journal(&self) -> journal::Options {
+    pub(crate) fn journal(&self) -> journal::Options {
         journal::Options {
             retention_bytes: self.journal_size,
             retention_age: self.journal_time,
@@ -312,7 +313,7 @@ impl Options {
     }
 
     /// Returns `None` if the history is disabled.
-    pub(super) fn history(&self) -> Option<history::Settings> {
+    pub(crate) fn history(&self) -> Option<history::Settings> {
         self.history.then(|| history::Settings {
             directory: self.storage_path.clone(),
             time: self.history_time,
@@ -356,7 +357,7 @@ impl Options {
     }
 
     /// The engine's options for the fallback called `name`.
-    pub(super) fn fallback(&self, name: Arc<str>) -> engine::Options {
+    pub(crate) fn fallback(&self, name: Arc<str>) -> engine::Options {
         let definitions =
             |matchers: &Matchers| matchers.iter().map(MatcherDefinition::from).collect();
         engine::Options {

@@ -12,22 +12,23 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
+use super::actor::live_cache::LiveCache;
+use super::actor::mailbox::{EngineHandle, Mailbox};
+use super::actor::task;
 use super::cluster::ClusterPeer;
-use super::delivery::PreparedDelivery;
-use super::delivery_metrics::DeliveryMetrics;
-use super::engine_task;
 use super::handle::Handle;
-use super::live::LiveCache;
-use super::mailbox::{EngineHandle, Mailbox};
-use super::maintenance::Maintenance;
-use super::metrics::DaemonMetrics;
-use super::recovery::{self, Recovered};
-use super::reload::Reloader;
-use super::set_aside::{mark_recovered, merge_set_aside};
-use super::state_files::SharedState;
-use super::unreadable::UnreadableFiles;
-use super::wiring::Wiring;
-use super::{DeliveryMode, Options, clock, undiscovered};
+use super::reload::delivery::PreparedDelivery;
+use super::reload::reloader::Reloader;
+use super::reload::wiring::Wiring;
+use super::storage::maintenance::Maintenance;
+use super::storage::recovery::{self, Recovered};
+use super::storage::set_aside::{mark_recovered, merge_set_aside};
+use super::storage::state_files::SharedState;
+use super::storage::unreadable::UnreadableFiles;
+use super::telemetry::delivery_metrics::DeliveryMetrics;
+use super::telemetry::discovery_log;
+use super::telemetry::metrics::DaemonMetrics;
+use super::{DeliveryMode, Options, clock};
 use crate::engine::{Cluster, Engine, Shares};
 use crate::events::Recorder;
 use crate::history::{self, History};
@@ -141,11 +142,11 @@ impl Daemon {
         background.push(spawn(maintenance.clone().run(options.maintenance_interval)));
         background.push(spawn(mark_recovered(merged, handle.journal.clone())));
         background.push(spawn(expire_journal(handle.journal.clone())));
-        let summary = undiscovered::Summary {
+        let summary = discovery_log::Summary {
             files: options.config_files.clone(),
             storage: options.storage_path.clone(),
         };
-        background.push(spawn(undiscovered::watch(
+        background.push(spawn(discovery_log::watch(
             summary,
             handle.reloader.clone(),
             handle.engine.active(),
@@ -244,7 +245,7 @@ fn start_engine(
     let began = Instant::now();
     engine.work_in(Shares::timed(move || began.elapsed()));
     let (cluster, position_task) = handle.cluster.as_ref().map(ClusterPeer::watch_position).unzip();
-    let deps = engine_task::Dependencies {
+    let deps = task::Dependencies {
         engine,
         journal: handle.journal.clone(),
         rules: handle.rules.clone(),
@@ -259,7 +260,7 @@ fn start_engine(
         history: handle.history.clone(),
         events: handle.events.clone(),
     };
-    engine_task::start(deps, commands);
+    task::start(deps, commands);
     position_task
 }
 

@@ -1,7 +1,7 @@
 //! `tocsin demo`: the real daemon with a simulated rule engine, Alertmanager and receivers.
 
-mod day;
 mod files;
+mod rule_engine;
 mod stand_ins;
 
 use std::io::{IsTerminal as _, Write as _};
@@ -18,8 +18,8 @@ use tokio::net::TcpListener;
 use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
 
-use self::day::RuleEngine;
 use self::files::TemporaryDirectory;
+use self::rule_engine::RuleEngine;
 use self::stand_ins::StandIns;
 use super::listen::bind;
 use super::serve::{serve_on, until_signalled};
@@ -161,7 +161,7 @@ async fn rule_engine(tocsin: SocketAddr) -> anyhow::Result<ExitCode> {
     let options = PushOptions { give_up_after: Duration::from_secs(5), ..PushOptions::default() };
     let client = Client::new(&Endpoint::parse(&format!("http://{tocsin}"))?, options)?;
     let mut rule_engine = RuleEngine::new(client);
-    let mut ticks = tokio::time::interval(day::INTERVAL);
+    let mut ticks = tokio::time::interval(rule_engine::INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         ticks.tick().await;

@@ -13,9 +13,9 @@ use http::StatusCode;
 use serde_json::Value;
 
 use crate::cli::amtool::Table;
-use crate::cli::running::Connection;
+use crate::cli::connection::Connection;
 use crate::cli::selector::selector;
-use crate::cli::when::{back, format_local, parse_ago, parse_time, zone};
+use crate::cli::time::{back, format_local, parse_ago, parse_time, zone};
 use crate::history;
 use crate::model::{printable, printable_line};
 

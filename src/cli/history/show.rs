@@ -9,10 +9,10 @@ use http::StatusCode;
 use serde_json::{Value, json};
 
 use super::text;
+use crate::cli::connection::Connection;
 use crate::cli::explain;
-use crate::cli::running::Connection;
 use crate::cli::test::{format_labels, format_notification};
-use crate::cli::when::format_local;
+use crate::cli::time::format_local;
 use crate::model::{LabelSet, Timestamp, format_duration, printable, printable_line, quote};
 
 /// An alert that arrives this long after its `startsAt` may skip part of `group_wait`.

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::life::{AlertOutcome, FiringIndex, SentNotification, Simulation};
+use super::simulation::{AlertOutcome, FiringIndex, SentNotification, Simulation};
 use crate::engine::{Plan, Route};
 use crate::history::{Recorded, Rule, Rules};
 use crate::model::{LabelSet, Timestamp, format_duration};

@@ -1,10 +1,10 @@
 //! `tocsin replay`: runs the recorded history through the real engine with another
 //! `alertmanager.yml`, and reports the differences.
 
-mod check;
 mod differences;
-mod life;
 mod report;
+mod self_check;
+mod simulation;
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -14,12 +14,12 @@ use std::time::Duration;
 use anyhow::{Context as _, bail};
 use clap::{Args, ValueEnum};
 
-use self::check::SelfCheck;
 use self::differences::{Difference, Kind, Side, differences};
-use self::life::{FiringIndex, Simulation, WARM_UP};
 use self::report::Comparison;
-use super::day::{load, max_notify_delay};
-use super::when::parse_ago;
+use self::self_check::SelfCheck;
+use self::simulation::{FiringIndex, Simulation, WARM_UP};
+use super::time::parse_ago;
+use super::virtual_run::{load, max_notify_delay};
 use crate::history::{Recorded, Recording, Rules};
 use crate::model::{LabelSet, printable};
 

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::differences::{Difference, Kind};
 use crate::cli::amtool::Table;
 use crate::cli::explain;
-use crate::cli::when::format_local;
+use crate::cli::time::format_local;
 use crate::history::{Recorded, Rule};
 use crate::model::{LabelSet, Silence, format_duration, printable_line};
 

@@ -102,7 +102,7 @@ fn each_reason_is_named_once_with_its_line() {
         ..Silence::default()
     });
     let (text, has_lost) = compared(&day, OLD, NEW);
-    let format_local = |minutes| crate::cli::when::format_local(&at(minutes).to_rfc3339_millis());
+    let format_local = |minutes| crate::cli::time::format_local(&at(minutes).to_rfc3339_millis());
     let [gone, errors, disk, slow, lab] = [120, 20, 70, 100, 140].map(format_local);
     let expected = format!(
         "\

@@ -5,8 +5,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 use super::cases::{Case, TestAlert};
-use super::life::Simulation;
-use crate::cli::day::load;
+use super::simulation::Simulation;
+use crate::cli::virtual_run::load;
 use crate::engine::Plan;
 use crate::history::{Rule, Rules};
 

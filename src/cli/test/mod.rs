@@ -4,7 +4,7 @@
 mod cases;
 mod coverage;
 mod junit;
-mod life;
+mod simulation;
 
 use std::collections::btree_map::{BTreeMap, Entry};
 use std::path::{Path, PathBuf};
@@ -17,8 +17,8 @@ use clap::Args;
 use self::cases::{Case, Expected, TestAlert, TestFile};
 use self::coverage::Coverage;
 use self::junit::Suite;
-use self::life::{SentNotification, Simulation};
-use super::day::max_notify_delay;
+use self::simulation::{SentNotification, Simulation};
+use super::virtual_run::max_notify_delay;
 use crate::engine::DeliveryView;
 use crate::model::{LabelSet, Timestamp, format_duration, printable, quote};
 

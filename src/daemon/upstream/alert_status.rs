@@ -25,11 +25,7 @@ pub struct StatusThere {
 impl Upstream {
     /// Asks the Alertmanagers with these push URLs concurrently. Leaves out those that do not have
     /// the alert or do not respond in time.
-    pub(in crate::daemon) async fn statuses(
-        &self,
-        urls: &[Arc<str>],
-        labels: &LabelSet,
-    ) -> Vec<StatusThere> {
+    pub(crate) async fn statuses(&self, urls: &[Arc<str>], labels: &LabelSet) -> Vec<StatusThere> {
         let active = self.engine.active().borrow().clone();
         let deadline = Instant::now() + STATUS_TIMEOUT;
         let requests: JoinSet<_> = (active

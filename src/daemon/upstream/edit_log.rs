@@ -15,7 +15,7 @@ use std::time::Duration;
 use tokio::sync::Semaphore;
 
 use super::plan::{Edit, Handover, is_handover_id};
-use crate::daemon::state_files::private_file;
+use crate::daemon::storage::state_files::private_file;
 use crate::engine::SilenceTable;
 use crate::journal::ask_disk;
 use crate::model::{Silence, Timestamp};
@@ -25,7 +25,7 @@ const FILE_NAME: &str = "handover.json";
 const DISK_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[derive(Debug)]
-pub(in crate::daemon) struct EditLog {
+pub(crate) struct EditLog {
     path: PathBuf,
     handover: Mutex<Handover>,
     is_dirty: AtomicBool,
@@ -49,7 +49,7 @@ impl EditLog {
 
     /// Loads the file. If there is none, as after an upgrade, adopts the edits that the journal's
     /// `silences` show.
-    pub(in crate::daemon) async fn restore(&self, silences: Arc<SilenceTable>, now: Timestamp) {
+    pub(crate) async fn restore(&self, silences: Arc<SilenceTable>, now: Timestamp) {
         let path = self.path.clone();
         let read = tokio::task::spawn_blocking(move || {
             let bytes =
@@ -68,12 +68,7 @@ impl EditLog {
     }
 
     /// Notes that a user expired `old`, created `new`, or replaced the one with the other.
-    pub(in crate::daemon) fn record(
-        &self,
-        old: Option<&Silence>,
-        new: Option<&Silence>,
-        now: Timestamp,
-    ) {
+    pub(crate) fn record(&self, old: Option<&Silence>, new: Option<&Silence>, now: Timestamp) {
         if let Some(edit) = Edit::new(old, new, now) {
             self.lock().push(edit);
             self.is_dirty.store(true, Ordering::Release);
@@ -88,7 +83,7 @@ impl EditLog {
 
     /// Writes the file if it is out of date. After a failure the edits stay in memory until the
     /// next write.
-    pub(in crate::daemon) async fn save(&self) {
+    pub(crate) async fn save(&self) {
         let save = async {
             let permit =
                 Arc::clone(&self.writing).acquire_owned().await.map_err(io::Error::other)?;

@@ -17,7 +17,7 @@ const RELIST_INTERVAL: Duration = Duration::from_millis(250);
 impl Upstream {
     /// Hands the edits over to an Alertmanager that is about to be sent alerts. The next poll
     /// retries what fails.
-    pub(in crate::daemon) async fn hand_over_before_alerts(&self, destination: &Destination) {
+    pub(crate) async fn hand_over_before_alerts(&self, destination: &Destination) {
         let is_needed = self.edits.lock().affect_alerts(clock::now());
         let Some(client) = self.client(destination).filter(|_| is_needed) else { return };
         let handover = async {
@@ -112,8 +112,8 @@ impl Upstream {
     /// alerts in tocsin too.
     pub(super) async fn finish_handovers(&self, active: &[Destination]) {
         let Some(view) = self.engine.delivery().await else { return };
-        let (urls, now): (Vec<&str>, _) =
-            (active.iter().map(|to| &*to.url).collect(), clock::now());
+        let urls: Vec<&str> = active.iter().map(|to| &*to.url).collect();
+        let now = clock::now();
         let handed_over = self.edits.lock().handed_over(&urls, |id| is_live(&view, id, now));
         for id in handed_over {
             tracing::info!(

@@ -16,27 +16,27 @@ use tokio::sync::watch;
 pub use self::alert_status::StatusThere;
 use self::client::{Client, Clients};
 use self::edit_log::EditLog;
-pub(super) use self::plan::{new_silence_id, superseded};
+pub(crate) use self::plan::{new_silence_id, superseded};
 use super::Options;
-use super::mailbox::EngineHandle;
+use super::actor::mailbox::EngineHandle;
 use crate::config::Coordinator;
 use crate::model::Destination;
 
 /// The Alertmanagers' silence and alert APIs, shared by the daemon's tasks.
 #[derive(Debug)]
-pub(super) struct Upstream {
+pub(crate) struct Upstream {
     engine: EngineHandle,
     clients: watch::Receiver<Arc<Clients>>,
     /// This tocsin's ID in `Tocsin-Path`.
     id: Arc<str>,
-    pub(super) edits: EditLog,
+    pub(crate) edits: EditLog,
     /// Why the last poll of an Alertmanager failed, by push URL.
     poll_errors: Mutex<BTreeMap<Arc<str>, String>>,
 }
 
 impl Upstream {
     /// Subscribes to the configuration. Sends no request and reads no file.
-    pub(super) fn new(
+    pub(crate) fn new(
         options: &Options,
         engine: EngineHandle,
         id: Arc<str>,
@@ -57,7 +57,7 @@ impl Upstream {
     }
 
     /// One line for `/-/ready?verbose` per Alertmanager whose silences cannot be read.
-    pub(super) fn warnings(&self) -> Vec<String> {
+    pub(crate) fn warnings(&self) -> Vec<String> {
         let describe =
             |(url, error)| format!("cannot be read from {url} ({error}); the last copy applies");
         self.poll_errors().iter().map(describe).collect()

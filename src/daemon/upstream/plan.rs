@@ -29,7 +29,7 @@ const ARRIVAL_TIME: Duration = Duration::from_secs(2);
 
 /// The ID of a silence that is to be handed over. Its UUID version, 8, tells peers that no
 /// Alertmanager created it.
-pub(in crate::daemon) fn new_silence_id() -> SmolStr {
+pub(crate) fn new_silence_id() -> SmolStr {
     SmolStr::new(
         uuid::Builder::from_custom_bytes(Uuid::new_v4().into_bytes()).into_uuid().to_string(),
     )
@@ -42,7 +42,7 @@ pub(super) fn is_handover_id(id: &str) -> bool {
 /// The expired version of a silence that an edit replaces. It is only just newer than the version
 /// that the user saw, so a change made upstream in the meantime wins over it, whether it arrives by
 /// polling or by gossip.
-pub(in crate::daemon) fn superseded(old: &Silence, now: Timestamp) -> Silence {
+pub(crate) fn superseded(old: &Silence, now: Timestamp) -> Silence {
     let updated_at = old.updated_at + Duration::from_millis(1);
     Silence {
         starts_at: old.starts_at.min(now),

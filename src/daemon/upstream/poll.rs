@@ -26,7 +26,7 @@ type Lost = HashSet<SmolStr>;
 
 impl Upstream {
     /// Polls every active Alertmanager. Never returns.
-    pub(in crate::daemon) async fn run(self: Arc<Self>, manager: Manager, retention: Duration) {
+    pub(crate) async fn run(self: Arc<Self>, manager: Manager, retention: Duration) {
         let (report, mut reports) = mpsc::channel::<(Destination, Lost)>(1);
         let mut pollers = BTreeMap::<Destination, (AbortOnDropHandle<()>, Lost)>::new();
         let mut discovered = self.engine.active();

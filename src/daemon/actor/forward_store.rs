@@ -1,0 +1,80 @@
+//! Implements the forwarding manager's [`Store`] on top of the engine task.
+//!
+//! The task fails to respond only during shutdown. Empty results are safe then, because pending
+//! changes are in the journal.
+
+use std::sync::Arc;
+
+use super::mailbox::EngineHandle;
+use crate::daemon::upstream::Upstream;
+use crate::engine::Event;
+use crate::forward::{BoxFuture, Store};
+use crate::model::{Accepted, AlertId, Destination, ForwardOutcome, Owed, Timestamp};
+
+pub(crate) struct ForwardStore {
+    pub(crate) engine: EngineHandle,
+    pub(crate) upstream: Arc<Upstream>,
+}
+
+impl Store for ForwardStore {
+    fn meet(&self, destination: Destination) -> BoxFuture<()> {
+        let upstream = Arc::clone(&self.upstream);
+        Box::pin(async move { upstream.hand_over_before_alerts(&destination).await })
+    }
+
+    fn destinations(&self, active: Vec<Destination>) -> BoxFuture<()> {
+        let engine = self.engine.clone();
+        Box::pin(async move { engine.destinations(active).await })
+    }
+
+    fn owed(
+        &self,
+        destination: Destination,
+        works_since: Timestamp,
+        has_restarted: bool,
+        limit: usize,
+    ) -> BoxFuture<Owed> {
+        let engine = self.engine.clone();
+        Box::pin(async move {
+            engine.owed(destination, works_since, has_restarted, limit).await.unwrap_or_default()
+        })
+    }
+
+    fn batch(
+        &self,
+        destination: Destination,
+        ids: Vec<AlertId>,
+        works_since: Timestamp,
+    ) -> BoxFuture<Vec<Accepted>> {
+        let engine = self.engine.clone();
+        Box::pin(async move {
+            let batch = engine
+                .read(move |state| state.engine.batch(state.now, &destination, &ids, works_since));
+            batch.await.unwrap_or_default()
+        })
+    }
+
+    fn report(
+        &self,
+        destination: Destination,
+        outcomes: Vec<ForwardOutcome>,
+        notifies: bool,
+    ) -> BoxFuture<()> {
+        let engine = self.engine.clone();
+        Box::pin(async move {
+            engine.send_event(Event::Outcomes { destination, outcomes, notifies }).await
+        })
+    }
+
+    fn attempted(&self, destination: Destination, accepted: bool) -> BoxFuture<()> {
+        let engine = self.engine.clone();
+        Box::pin(async move { engine.send_event(Event::Attempted { destination, accepted }).await })
+    }
+
+    fn reject(&self, destination: Destination, id: AlertId, reason: String) -> BoxFuture<()> {
+        let engine = self.engine.clone();
+        Box::pin(
+            async move { engine.send_event(Event::Rejected { destination, id, reason }).await },
+        )
+    }
+}

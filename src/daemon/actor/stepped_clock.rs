@@ -1,0 +1,124 @@
+//! Detects clock gaps and backward steps for the engine.
+
+use std::ops::Range;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use crate::daemon::clock::now;
+use crate::engine::DeliveryEvent;
+use crate::model::Timestamp;
+
+/// If the wall clock falls behind the monotonic clock by more than this, it was set back.
+const MIN_STEP_BACK: Duration = Duration::from_secs(1);
+/// The clock is read every second. A longer jump is a gap: the process was stopped, the machine
+/// slept, or the clock was set forward.
+const MIN_GAP: Duration = Duration::from_secs(11);
+/// Requests read this soon after a gap may have waited in a socket during it.
+const STALE_WINDOW: Duration = Duration::from_secs(1);
+
+/// The wall clock as the engine sees it. It is monotonic except for steps (a gap, or a clock set
+/// back), and it reports each step before it returns the new time.
+#[derive(Debug)]
+pub(crate) struct SteppedClock {
+    wall: Timestamp,
+    at: Instant,
+    /// Until this instant, requests may date from before a gap.
+    stale_until: Option<Instant>,
+}
+
+impl SteppedClock {
+    pub(crate) fn new() -> Self {
+        Self { wall: now(), at: Instant::now(), stale_until: None }
+    }
+
+    /// Returns the time at startup. Reports a step if the clock is behind `known`, the last time
+    /// that the previous run saw.
+    pub(crate) fn start(
+        &mut self,
+        known: Timestamp,
+        on_step: &mut dyn FnMut(Timestamp, DeliveryEvent),
+    ) -> Timestamp {
+        *self = Self::new();
+        if known > self.wall + MIN_STEP_BACK {
+            on_step(self.wall, DeliveryEvent::ClockSetBack(known.since(self.wall)));
+        }
+        self.wall
+    }
+
+    /// Returns the current time, after calling `on_step` if the clock has stepped.
+    pub(crate) fn now(&mut self, on_step: &mut dyn FnMut(Timestamp, DeliveryEvent)) -> Timestamp {
+        // The process can be paused between two readings. Bracketing the wall clock keeps such a
+        // pause from looking like a step back.
+        let before = Instant::now();
+        let wall = now();
+        let after = Instant::now();
+        self.read(wall, before..after, on_step)
+    }
+
+    /// The time returned last.
+    pub(crate) fn last(&self) -> Timestamp {
+        self.wall
+    }
+
+    /// Returns true if a request read now may have waited in a socket during a gap.
+    pub(crate) fn is_stale(&self) -> bool {
+        self.stale_until.is_some_and(|until| self.at < until)
+    }
+
+    fn read(
+        &mut self,
+        wall: Timestamp,
+        at: Range<Instant>,
+        on_step: &mut dyn FnMut(Timestamp, DeliveryEvent),
+    ) -> Timestamp {
+        let expected = self.wall + at.start.saturating_duration_since(self.at);
+        let last = self.wall;
+        self.at = at.end;
+        if wall > last + MIN_GAP {
+            self.wall = wall;
+            self.stale_until = Some(at.end + STALE_WINDOW);
+            on_step(wall, DeliveryEvent::Gap(wall.since(last)));
+        } else if expected > wall + MIN_STEP_BACK {
+            self.wall = wall;
+            on_step(wall, DeliveryEvent::ClockSetBack(expected.since(wall)));
+        } else {
+            // A small step back is NTP slewing. Hold the time until the clock catches up.
+            self.wall = last.max(wall);
+        }
+        self.wall
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn gaps_and_backward_steps_are_reported() {
+        let began = Instant::now();
+        let mut clock =
+            SteppedClock { wall: Timestamp::from_unix(1000, 0), at: began, stale_until: None };
+        let mut steps = Vec::new();
+        let mut read = |wall: i64, after: u64| {
+            let at = began + Duration::from_secs(after);
+            let time = clock.read(Timestamp::from_unix(wall, 0), at..at, &mut |now, step| {
+                steps.push((now.unix_seconds(), step));
+            });
+            (time.unix_seconds(), clock.is_stale())
+        };
+        // Pairs of wall clock and elapsed seconds. 1030 follows a stopped process, 4613 a clock
+        // that was set forward or a machine that slept.
+        let read =
+            [(1010, 10), (1012, 13), (1030, 31), (1032, 33), (4613, 34), (4612, 34), (1015, 36)]
+                .map(|(wall, after)| read(wall, after));
+        let times = [1010, 1012, 1030, 1032, 4613, 4613, 1015];
+        assert_eq!(
+            read,
+            [0, 1, 2, 3, 4, 5, 6].map(|index| (times[index], [2, 4, 5].contains(&index)))
+        );
+        let gap = |seconds| DeliveryEvent::Gap(Duration::from_secs(seconds));
+        let back = DeliveryEvent::ClockSetBack(Duration::from_secs(3600));
+        assert_eq!(steps, [(1030, gap(18)), (4613, gap(3581)), (1015, back)]);
+    }
+}

@@ -1,0 +1,93 @@
+//! Carries out the engine's actions and passes on its reports.
+
+use super::EngineTask;
+use crate::daemon::telemetry::{debug_log, notices};
+use crate::engine::{Action, Notifying, Report};
+use crate::history::Fact;
+
+impl EngineTask {
+    /// Carries out the engine's pending actions.
+    pub(super) fn run_actions(&mut self) {
+        // The history resumes from a timestamp, so it must get all reports of one instant together.
+        // Otherwise a kill would lose the rest.
+        let now = self.clock.last();
+        if self.deps.engine.next_timeout().is_some_and(|due| due <= now) {
+            self.deps.engine.poll(now);
+        }
+        if let Some(record) = self.deps.engine.record_requests() {
+            self.deps.journal.append(record);
+        }
+        self.report();
+        while let Some(action) = self.deps.engine.next_action() {
+            match action {
+                Action::Deliver(notification) => {
+                    // Wait for the journal: a notification that a crash forgets would never be
+                    // followed by its resolve.
+                    self.deps.runner.deliver(*notification, self.deps.journal.all_durable());
+                }
+                Action::Cancel(delivery) => self.deps.runner.cancel(delivery),
+                Action::GossipSilence(silence, expires_at) => {
+                    self.deps
+                        .broadcaster
+                        .iter()
+                        .for_each(|peers| peers.silence(&silence, expires_at));
+                }
+                Action::GossipEntry(key, entry) => {
+                    if let Some(peers) = &self.deps.broadcaster {
+                        peers.log_entry(&key, entry);
+                    }
+                }
+                Action::Raise(alert) => self.raise_alert(*alert),
+                Action::Notice(notice) => notices::log(&notice),
+            }
+        }
+        self.publish_changes();
+        self.silent.send_if_modified(|known| {
+            let silent: Vec<_> = self.deps.engine.silent_rule_engines().collect();
+            std::mem::replace(known, silent) != *known
+        });
+        let notifying = self.deps.engine.delivery().notifying();
+        self.notifying.send_if_modified(|known| std::mem::replace(known, notifying) != notifying);
+        // The wait after a clock gap pauses the fallback without ending it.
+        let stranded = self.deps.engine.delivery().stranded();
+        let is_fallback = notifying == Notifying::Fallback || (self.is_fallback && stranded > 0);
+        if std::mem::replace(&mut self.is_fallback, is_fallback) != is_fallback {
+            notices::log_fallback(is_fallback, self.deps.engine.delivery());
+        }
+    }
+
+    /// Passes the engine's reports to the event recorder, the debug log and the history.
+    pub(super) fn report(&mut self) {
+        let mut receipts = std::mem::take(&mut self.receipts);
+        let push = self.push.take();
+        let reports = self.deps.engine.take_reports();
+        if reports.is_empty() {
+            return;
+        }
+        if let Some(events) = &self.deps.events {
+            let plan = self.deps.engine.delivery().plan();
+            events.record(&reports, plan, self.deps.cluster.borrow().position);
+        }
+        let facts = reports.into_iter().map(|(at, report)| {
+            let receipt =
+                receipts.extract_if(.., |(delivery, _)| report.is_answer_to(*delivery)).next();
+            let receipt = receipt.map(|(_, receipt)| Box::new(receipt));
+            debug_log::decided(at, &report, receipt.as_deref());
+            let push = push.as_ref().filter(|_| matches!(report, Report::Changed { .. })).cloned();
+            Fact { receipt, push, ..Fact::new(at, report, &self.rule_positions) }
+        });
+        let facts: Vec<Fact> = facts.collect();
+        if let Some(history) = &self.deps.history {
+            history.record(facts);
+        }
+    }
+
+    /// Records the decisions that the history missed because the last run was killed.
+    pub(super) fn report_recovered(&mut self) {
+        let reports = self.deps.engine.take_reports();
+        let rules = self.deps.prepared.borrow().rules.under(self.deps.engine.delivery().plan());
+        if let Some(history) = &self.deps.history {
+            history.record(reports.into_iter().map(|(at, report)| Fact::new(at, report, &rules)));
+        }
+    }
+}

@@ -1,0 +1,64 @@
+//! Accepts pushed alerts and those that tocsin raises itself.
+
+use std::sync::Arc;
+
+use tokio::time::Instant;
+
+use super::EngineTask;
+use crate::daemon::actor::mailbox::PushResult;
+use crate::daemon::telemetry::debug_log;
+use crate::engine::Event;
+use crate::history::Push;
+use crate::model::{Alert, Timestamp};
+
+impl EngineTask {
+    pub(super) fn push(
+        &mut self,
+        now: Timestamp,
+        alerts: Vec<Alert>,
+        path: Option<Arc<str>>,
+        push: &Push,
+    ) -> PushResult {
+        let began = Instant::now();
+        let handled = self.deps.engine.handle(now, Event::Alerts { alerts, path });
+        self.publish_changes();
+        self.counters.processing_time += began.elapsed();
+        self.counters.processed += handled.accepted.len() as u64;
+        self.count_limited(handled.limited);
+        debug_log::received(&handled.accepted, now);
+        // Poll now, so that a notification that is already due shares this push's fsync instead of
+        // waiting for a timer and a second one.
+        self.deps.engine.poll(now);
+        let records = [handled.record, self.deps.engine.record_requests()].into_iter().flatten();
+        let position = records.map(|record| self.deps.journal.append(record)).max();
+        self.deps.manager.send(handled.accepted.iter().map(|state| state.id).collect());
+        let changed = handled.accepted.iter().filter(|state| state.change.is_some());
+        self.push = Some(Arc::new(push.of(changed.map(|state| &*state.alert))));
+        self.report();
+        self.counters.refused += handled.refused as u64;
+        PushResult { position, refused: handled.refused, is_stale: false }
+    }
+
+    /// Accepts an alert that tocsin raised itself. It is relabelled like a pushed alert.
+    pub(super) fn raise_alert(&mut self, mut alert: Alert) {
+        let now = self.now();
+        if self.deps.rules.borrow().relabel(&mut alert.labels).is_none()
+            && let Some(alert) = self.deps.engine.raised(now, alert)
+        {
+            self.push(now, vec![alert], None, &Push::by("tocsin itself"));
+        }
+    }
+
+    fn count_limited(&mut self, dropped: usize) {
+        if dropped > 0 {
+            self.counters.limited += dropped as u64;
+            let limit = self.deps.engine.limits().per_alertname;
+            tracing::warn!(
+                component = "engine",
+                count = dropped,
+                limit,
+                "Alerts dropped: too many of one name (--alerts.per-alertname-limit)"
+            );
+        }
+    }
+}

@@ -1,0 +1,301 @@
+//! The task that owns the engine. It timestamps each event, appends the resulting record to the
+//! journal and carries out the engine's actions. It never waits for disk or network.
+
+mod actions;
+mod alerts;
+mod config;
+mod silences;
+mod time;
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use tokio::sync::{mpsc, oneshot, watch};
+use tokio::time::Instant;
+
+use super::mailbox::{Command, Mailbox, PushResult, ReadState};
+use super::stepped_clock::SteppedClock;
+use crate::daemon::cluster::Broadcaster;
+use crate::daemon::reload::delivery::PreparedDelivery;
+use crate::daemon::reload::intake_rules::IntakeRules;
+use crate::daemon::storage::state_files::SharedState;
+use crate::daemon::telemetry::debug_log;
+use crate::daemon::telemetry::stats::TaskCounters;
+use crate::daemon::upstream::Upstream;
+use crate::engine::{
+    Cluster, DeliveryEvent, Detail, Engine, Event, Handled, Notifying, Report, SilentRuleEngine,
+};
+use crate::events::Recorder;
+use crate::forward::Manager;
+use crate::history::{History, Push, Rules};
+use crate::journal::{Durability, Journal, WriteSnapshot};
+use crate::model::{DeliveryId, Receipt, Timestamp};
+use crate::notify::{Ended, Runner};
+
+/// The most finished notification attempts that are handled in one turn of the loop.
+const MAX_FINISHED_PER_TURN: usize = 64;
+
+pub(crate) struct Dependencies {
+    /// The engine as recovered from the journal.
+    pub(crate) engine: Engine,
+    pub(crate) journal: Journal,
+    /// Relabels the alerts that tocsin raises itself.
+    pub(crate) rules: watch::Receiver<Arc<IntakeRules>>,
+    /// Forwards accepted alerts to the Alertmanagers.
+    pub(crate) manager: Manager,
+    /// Hands silence edits over to the Alertmanagers.
+    pub(crate) upstream: Arc<Upstream>,
+    /// Sends notifications.
+    pub(crate) runner: Runner,
+    /// The plan and integrations of the latest configuration.
+    pub(crate) prepared: watch::Receiver<Arc<PreparedDelivery>>,
+    /// The contents of `silences` and `nflog`, which are merged in at startup.
+    pub(crate) files: SharedState,
+    /// `None` without a cluster.
+    pub(crate) broadcaster: Option<Broadcaster>,
+    /// This peer's position and the settled flag. Constant without a cluster.
+    pub(crate) cluster: watch::Receiver<Cluster>,
+    /// `--log.silences`
+    pub(crate) log_silences: bool,
+    pub(crate) history: Option<History>,
+    /// Alertmanager's event recorder, if its feature is enabled.
+    pub(crate) events: Option<Recorder>,
+}
+
+/// Spawns the task. Notifications that were in flight when the last run ended are decided again
+/// under the current configuration.
+pub(crate) fn start(deps: Dependencies, mailbox: Mailbox) {
+    let clock = SteppedClock::new();
+    let mut task = EngineTask {
+        deps,
+        clock,
+        caught_up_at: None,
+        last_ran: Instant::now(),
+        counters: TaskCounters::default(),
+        drained: None,
+        silent: mailbox.silent,
+        notifying: mailbox.notifying,
+        is_fallback: false,
+        receipts: Vec::new(),
+        push: None,
+        rule_positions: Rules::default(),
+        changes: mailbox.changes,
+    };
+    let is_recorded = task.deps.history.is_some() || task.deps.events.is_some();
+    let recorded = if is_recorded { Detail::Changes } else { Detail::Nothing };
+    task.deps.engine.report(recorded.max(debug_log::detail()));
+    if task.deps.events.is_some() {
+        task.deps.engine.report_events();
+    }
+    tokio::spawn(task.run(mailbox.commands));
+}
+
+struct EngineTask {
+    deps: Dependencies,
+    clock: SteppedClock,
+    /// After a clock gap, the cluster counts as unsettled until this instant.
+    caught_up_at: Option<Instant>,
+    /// When the task last read the clock.
+    last_ran: Instant,
+    counters: TaskCounters,
+    /// During shutdown, signalled once no notification is in flight.
+    drained: Option<oneshot::Sender<()>>,
+    silent: watch::Sender<Vec<SilentRuleEngine>>,
+    notifying: watch::Sender<Notifying>,
+    /// Whether the start of the fallback has been logged.
+    is_fallback: bool,
+    /// The receivers' latest responses, until they are attached to the engine's reports.
+    receipts: Vec<(DeliveryId, Receipt)>,
+    /// The origin of the latest push, until it is attached to the engine's reports.
+    push: Option<Arc<Push>>,
+    /// The file positions of the rules that the engine currently applies.
+    rule_positions: Rules,
+    /// The engine's revision, which invalidates readers' caches.
+    changes: Arc<AtomicU64>,
+}
+
+impl EngineTask {
+    async fn run(mut self, mut commands: mpsc::Receiver<Command>) {
+        self.handle_startup();
+        loop {
+            self.run_actions();
+            if self.deps.engine.is_snapshot_due() {
+                self.snapshot();
+            }
+            if self.deps.runner.is_empty()
+                && let Some(drained) = self.drained.take()
+            {
+                let _gone = drained.send(());
+            }
+            let wake = Instant::now() + self.time_to_next_timer();
+            tokio::select! {
+                command = commands.recv() => match command {
+                    Some(Command::Stop { reply }) => {
+                        // The caller may have timed out.
+                        let _gone = reply.send(self.close().await);
+                        return;
+                    }
+                    Some(command) => self.handle(command),
+                    None => {
+                        self.close().await;
+                        return;
+                    }
+                },
+                Some(ended) = self.deps.runner.next(), if !self.deps.runner.is_empty() => {
+                    self.finish(ended);
+                }
+                Ok(()) = self.deps.prepared.changed() => {
+                    let now = self.now();
+                    self.apply(now);
+                }
+                Ok(()) = self.deps.cluster.changed() => {
+                    let now = self.now();
+                    self.cluster_changed(now);
+                }
+                () = self.deps.journal.snapshot_wanted() => self.snapshot(),
+                // Background work yields to requests: this branch is ready on its second poll,
+                // after the runtime has polled its sockets.
+                () = tokio::task::yield_now(), if self.deps.engine.is_behind() => {
+                    self.deps.engine.compare_silences();
+                }
+                () = tokio::time::sleep_until(wake) => {
+                    let now = self.now();
+                    self.deps.engine.poll(now);
+                }
+            }
+        }
+    }
+
+    fn cluster_changed(&mut self, now: Timestamp) {
+        let mut cluster = *self.deps.cluster.borrow_and_update();
+        cluster.settled &= self.caught_up_at.is_none();
+        self.handle_at(now, Event::Delivery(DeliveryEvent::ClusterChanged(cluster)));
+    }
+
+    /// Handles a finished attempt, together with any others that have finished, so that a storm
+    /// takes fewer turns of the loop.
+    fn finish(&mut self, first: Ended) {
+        let others = std::iter::from_fn(|| self.deps.runner.try_next()).take(MAX_FINISHED_PER_TURN);
+        let all: Vec<_> = std::iter::once(first).chain(others).collect();
+        let now = self.now();
+        for (delivery, outcome, receipt) in all {
+            self.receipts.push((delivery, receipt));
+            self.handle_at(now, Event::Delivery(DeliveryEvent::Finished { delivery, outcome }));
+        }
+    }
+
+    /// Feeds the startup events to the engine, all with the same timestamp.
+    fn handle_startup(&mut self) {
+        self.report_recovered();
+        let now = self.clock.start(self.deps.engine.ran_until(), &mut |now, step| {
+            record(&self.deps.journal, self.deps.engine.handle(now, Event::Delivery(step)));
+        });
+        let cluster = *self.deps.cluster.borrow_and_update();
+        let stopped_at = self.deps.engine.ran_until();
+        self.handle_at(now, Event::Delivery(DeliveryEvent::Started { cluster, stopped_at }));
+        self.apply(now);
+        if let Some(events) = &self.deps.events {
+            events.started(now, env!("CARGO_PKG_VERSION"));
+        }
+        for event in std::mem::take(&mut self.deps.files).into_events() {
+            self.handle_at(now, Event::Delivery(event));
+        }
+    }
+
+    fn handle(&mut self, command: Command) {
+        // A client that has just reloaded must see the new configuration.
+        if self.deps.prepared.has_changed().is_ok_and(|has_changed| has_changed) {
+            let now = self.now();
+            self.apply(now);
+        }
+        // Sending a reply fails only if the client has gone.
+        match command {
+            Command::Push { alerts, path, push, reply } => {
+                let now = self.now();
+                let result = if self.clock.is_stale() {
+                    PushResult { position: None, refused: 0, is_stale: true }
+                } else {
+                    self.push(now, alerts, path, &push)
+                };
+                let _gone = reply.send(result);
+            }
+            Command::Event(event) => self.handle_now(event),
+            Command::SetSilence { silence, reply } => {
+                let now = self.now();
+                let _gone = reply.send(self.set_silence(now, silence));
+            }
+            Command::ExpireSilence { id, reply } => {
+                let now = self.now();
+                let _gone = reply.send(self.expire_silence(now, id));
+            }
+            Command::Owed { destination, works_since, has_restarted, limit, reply } => {
+                let now = self.now();
+                let _gone = reply.send(self.deps.engine.owed(
+                    now,
+                    &destination,
+                    works_since,
+                    has_restarted,
+                    limit,
+                ));
+            }
+            Command::Read(read) => {
+                let now = self.now();
+                read(&ReadState { engine: &self.deps.engine, now, counters: &self.counters });
+            }
+            Command::RetryRejected { wanted, reply } => {
+                let now = self.now();
+                let retried = self.deps.engine.retry_rejected(now, &wanted);
+                let _gone = reply.send(retried.len());
+                self.deps.manager.send(retried);
+            }
+            Command::Drain { reply } => {
+                self.handle_now(Event::Delivery(DeliveryEvent::Stopping));
+                self.drained = Some(reply);
+            }
+            Command::Stop { reply } => drop(reply),
+        }
+    }
+
+    fn handle_now(&mut self, event: Event) {
+        let now = self.now();
+        self.handle_at(now, event);
+    }
+
+    fn handle_at(&mut self, now: Timestamp, event: Event) {
+        record(&self.deps.journal, self.deps.engine.handle(now, event));
+        self.publish_changes();
+    }
+
+    /// Call this before replying: the caller may read the changed state at once.
+    fn publish_changes(&self) {
+        self.changes.store(self.deps.engine.changes(), Ordering::Release);
+    }
+
+    fn snapshot(&mut self) {
+        let state = self.state();
+        self.deps.journal.snapshot(state);
+    }
+
+    async fn close(&mut self) -> Durability {
+        let state = self.state();
+        self.deps.journal.close(state).await
+    }
+
+    /// Begins a snapshot. A history that has recorded the snapshot's marker no longer needs the
+    /// records that the snapshot replaces.
+    fn state(&mut self) -> WriteSnapshot {
+        let now = self.now();
+        self.deps.engine.poll(now);
+        self.deps.engine.note(now, Report::Snapshot);
+        self.run_actions();
+        let snapshot = self.deps.engine.begin_snapshot();
+        Box::new(move |out| snapshot.encode(out))
+    }
+}
+
+/// Appends a record that no client is waiting for.
+fn record(journal: &Journal, handled: Handled) {
+    if let Some(record) = handled.record {
+        journal.append_later(record);
+    }
+}

@@ -1,0 +1,58 @@
+//! Reads the clock for the engine and handles clock steps.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::{EngineTask, record};
+use crate::engine::{DeliveryEvent, Event};
+use crate::model::Timestamp;
+
+/// The task wakes at least this often, to notice clock steps.
+const MAX_SLEEP: Duration = Duration::from_secs(1);
+
+/// After a clock gap, how long to wait for the peers' notification log entries and silences.
+const PEER_CATCH_UP_TIME: Duration = Duration::from_secs(5);
+
+impl EngineTask {
+    /// Returns the current time. If the clock has stepped, the engine is told first.
+    pub(super) fn now(&mut self) -> Timestamp {
+        let last_ran = std::mem::replace(&mut self.last_ran, Instant::now());
+        let Self { deps, clock, .. } = &mut *self;
+        let mut had_gap = false;
+        let now = clock.now(&mut |now, step| {
+            had_gap = matches!(step, DeliveryEvent::Gap(_));
+            match &step {
+                DeliveryEvent::Gap(length) => tracing::warn!(
+                    component = "clock",
+                    ?length,
+                    "Nothing ran here for a while, or the clock was set: what fired counts as firing until it is heard of"
+                ),
+                _ => tracing::warn!(
+                    component = "clock",
+                    ?step,
+                    "The clock was set back; groups keep their intervals"
+                ),
+            }
+            record(&deps.journal, deps.engine.handle(now, Event::Delivery(step)));
+        });
+        if let Some(peers) = self.deps.broadcaster.as_ref().filter(|_| had_gap) {
+            peers.rejoin();
+            // A wait that the gap interrupted continues, or a process that only runs for seconds at
+            // a time would never notify.
+            let remaining = self
+                .caught_up_at
+                .map_or(PEER_CATCH_UP_TIME, |at| at.saturating_duration_since(last_ran));
+            self.caught_up_at = Some(Instant::now() + remaining);
+            self.cluster_changed(now);
+        } else if self.caught_up_at.take_if(|at| *at <= Instant::now()).is_some() {
+            self.cluster_changed(now);
+        }
+        now
+    }
+
+    pub(super) fn time_to_next_timer(&mut self) -> Duration {
+        let now = self.now();
+        self.deps.engine.next_timeout().map_or(MAX_SLEEP, |due| due.since(now)).min(MAX_SLEEP)
+    }
+}

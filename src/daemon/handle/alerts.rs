@@ -1,0 +1,131 @@
+//! Pushing alerts, and reading alerts and groups.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use tokio::sync::watch;
+
+use super::Handle;
+use crate::daemon::clock;
+use crate::daemon::reload::intake_rules::IntakeRules;
+use crate::engine::{AlertView, DeliveryView, Edition, GroupView, Live, Report};
+use crate::history::{Fact, Push, Rules};
+use crate::model::{Alert, LabelSet, Timestamp};
+use crate::notify::{GroupRoute, rendered_route_labels};
+
+/// A push is split into chunks of this size, so that a huge request cannot block the engine.
+/// Prometheus sends at most 256 alerts at a time.
+const MAX_CHUNK_ALERTS: usize = 1_000;
+
+/// The result of a push, once it is on disk or the journal has reported that it cannot write.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Pushed {
+    Accepted,
+    /// The store is full, so this many new alerts were rejected.
+    Full(usize),
+    /// Nothing was accepted, because the daemon is shutting down.
+    Stopping,
+    /// Nothing was accepted, because the request may have waited in the socket during a clock gap.
+    Stale,
+}
+
+fn chunks(alerts: Vec<Alert>) -> impl Iterator<Item = Vec<Alert>> {
+    let mut rest = alerts.into_iter();
+    std::iter::from_fn(move || {
+        let chunk: Vec<Alert> = rest.by_ref().take(MAX_CHUNK_ALERTS).collect();
+        (!chunk.is_empty()).then_some(chunk)
+    })
+}
+
+impl Handle {
+    /// The current intake rules. A reload replaces them.
+    #[must_use]
+    pub fn intake_rules(&self) -> &watch::Receiver<Arc<IntakeRules>> {
+        &self.rules
+    }
+
+    /// Passes alerts to the engine and waits until they are durable. `path` is the comma-separated
+    /// list of tocsins that they came through, and is empty for a rule engine.
+    pub async fn push(&self, alerts: Vec<Alert>, path: Arc<str>, push: Push) -> Pushed {
+        let path = (!path.is_empty()).then_some(path);
+        let push = Arc::new(push);
+        let mut last = None;
+        let mut refused = 0;
+        for chunk in chunks(alerts) {
+            let Some(result) = self.engine.push(chunk, path.clone(), Arc::clone(&push)).await
+            else {
+                return Pushed::Stopping;
+            };
+            if result.is_stale {
+                return Pushed::Stale;
+            }
+            last = result.position.or(last);
+            refused += result.refused;
+        }
+        if let Some(position) = last {
+            // The alerts are accepted even if the disk has failed and they are only in memory.
+            self.journal.durable(position).await;
+        }
+        if refused > 0 { Pushed::Full(refused) } else { Pushed::Accepted }
+    }
+
+    /// Records in the history the alerts that relabelling dropped, each with its rule's index.
+    pub fn record_dropped(
+        &self,
+        dropped: Vec<(LabelSet, usize)>,
+        rules: &IntakeRules,
+        at: Timestamp,
+    ) {
+        let Some(history) = self.history.as_ref().filter(|_| !dropped.is_empty()) else { return };
+        let unknown = Rules::default();
+        history.record(dropped.into_iter().map(|(labels, rule)| {
+            let report = Report::Dropped { labels, by: rules.name(rule) };
+            Fact::new(at, report, &unknown)
+        }));
+    }
+
+    /// All firing alerts, in no particular order.
+    pub async fn alerts(&self) -> Vec<AlertView> {
+        self.engine.read(|state| state.engine.firing(state.now)).await.unwrap_or_default()
+    }
+
+    /// A copy of the routes, silences and inhibitions that can be queried without blocking the
+    /// engine. `None` without an `alertmanager.yml`.
+    pub async fn delivery(&self) -> Option<DeliveryView> {
+        self.engine.delivery().await
+    }
+
+    /// The aggregation groups with their alerts, oldest first.
+    pub async fn groups(&self) -> Vec<GroupView> {
+        self.engine.read(|state| state.engine.delivery().groups()).await.unwrap_or_default()
+    }
+
+    /// The version of the state, for validating cached lists of alerts and groups. `None` during
+    /// shutdown.
+    pub async fn edition(&self) -> Option<Edition> {
+        // Readers use the wall clock, which may be slightly behind the engine's.
+        self.engine
+            .read(|state| state.engine.edition(clock::now(), state.counters.configurations))
+            .await
+    }
+
+    /// The firing alerts with their past and upcoming notifications. All readers share one copy
+    /// until the state changes. `None` during shutdown.
+    pub async fn live(&self) -> Option<Arc<Live>> {
+        self.live.get(&self.engine).await
+    }
+
+    /// Renders the labels of the group's route, leaving out those that fail.
+    #[must_use]
+    pub fn route_labels(&self, group: &GroupView) -> BTreeMap<String, String> {
+        let prepared = Arc::clone(&self.prepared.borrow());
+        let Some(context) = &prepared.context else { return BTreeMap::new() };
+        let route = GroupRoute {
+            id: &group.route_id,
+            labels: &group.route_labels,
+            receiver: &group.receiver,
+            group_labels: &group.labels,
+        };
+        rendered_route_labels(&route, group.alerts.iter().map(|view| &*view.alert), context)
+    }
+}

@@ -1,0 +1,88 @@
+//! The state of the Alertmanagers and their queues.
+
+use std::sync::Arc;
+
+use serde_json::{Value, json};
+
+use super::Handle;
+use crate::daemon::upstream::StatusThere;
+use crate::engine::Notifying;
+use crate::model::LabelSet;
+
+impl Handle {
+    /// The chain of tocsin IDs, starting with this one, that leads to something that notifies.
+    /// `asking` is the tocsin that sends alerts here. If two fallbacks forward to each other, only
+    /// the one with the lower ID claims to notify.
+    #[must_use]
+    pub fn path_to_people(&self, asking: &str) -> Option<String> {
+        let notifies = match self.engine.notifying() {
+            Notifying::Always => true,
+            Notifying::Fallback => *self.id < *asking || !self.manager.forwards_to(asking),
+            Notifying::Nobody => false,
+        };
+        if notifies { Some(self.id.to_string()) } else { self.manager.path_to_people(asking) }
+    }
+
+    /// The push URLs of the active and the dropped Alertmanagers.
+    #[must_use]
+    pub fn alertmanagers(&self) -> (Vec<String>, Vec<String>) {
+        let found = self.manager.alertmanagers();
+        let list = |urls: &[Arc<str>]| urls.iter().map(ToString::to_string).collect();
+        (list(&found.active), list(&found.dropped))
+    }
+
+    /// Asks the Alertmanagers with these push URLs what mutes an alert. Leaves out those that do
+    /// not respond quickly.
+    pub async fn statuses(&self, urls: &[Arc<str>], labels: &LabelSet) -> Vec<StatusThere> {
+        self.upstream.statuses(urls, labels).await
+    }
+
+    /// Returns true if Alertmanagers are configured but none is discovered.
+    #[must_use]
+    pub fn lacks_alertmanagers(&self) -> bool {
+        self.reloader.status().forwards && self.manager.alertmanagers().active.is_empty()
+    }
+
+    /// The push URLs of the Alertmanagers whose requests currently fail.
+    pub async fn failing_alertmanagers(&self) -> Vec<String> {
+        let queues = self.manager.queues().await.into_iter();
+        queues.filter(|queue| queue.failing).map(|queue| queue.alertmanager).collect()
+    }
+
+    /// The data of `GET /api/v1/queues`.
+    pub async fn queues(&self) -> Value {
+        let (queues, view) = tokio::join!(self.manager.queues(), self.engine.forwarding());
+        let view = view.unwrap_or_default();
+        // When an entry loses its last Alertmanager, the changes stay pending for the next one.
+        let is_discovered = |url: &str| queues.iter().any(|queue| queue.alertmanager == url);
+        let waiting = view.balances.iter().filter(|(to, _)| !is_discovered(&to.url));
+        let reload = self.reloader.status();
+        json!({
+            "alertmanagers": queues.iter().map(|queue| view.complete(queue)).collect::<Vec<_>>(),
+            "forwards": reload.forwards,
+            "reloadError": reload.last_error.as_ref().map(ToString::to_string),
+            "unheard": view.missed,
+            "shadow": self.prepared.borrow().is_shadow(),
+            "undiscovered": waiting.map(|(_, balance)| balance.pending).sum::<u64>(),
+            "receivers": view.receivers(),
+            "started": self.started.to_rfc3339_millis(),
+            "journal": { "durable": self.is_durable(), "bytes": self.journal.stats().disk_bytes },
+            "cluster": self.cluster().map(|cluster| json!({
+                "status": cluster.status.as_str(),
+                "members": cluster.members.iter().map(|(name, _)| name).collect::<Vec<_>>(),
+            })),
+        })
+    }
+
+    /// The labels of the alerts that an Alertmanager has permanently rejected.
+    pub async fn rejected(&self) -> Vec<LabelSet> {
+        let view = self.engine.forwarding().await.unwrap_or_default();
+        view.rejected.into_iter().map(|(alert, _)| alert.labels).collect()
+    }
+
+    /// Resends the current state of these rejected alerts. Returns how many were queued, or `None`
+    /// during shutdown.
+    pub async fn retry_rejected(&self, wanted: Vec<LabelSet>) -> Option<usize> {
+        self.engine.retry_rejected(wanted).await
+    }
+}

@@ -1,0 +1,116 @@
+//! The interface through which the HTTP server uses the running daemon.
+
+mod alerts;
+mod forwarding;
+mod readiness;
+mod scrape;
+mod silences;
+
+use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, Mutex};
+
+use tokio::sync::{Semaphore, watch};
+use tokio::time::Instant;
+
+pub use self::alerts::Pushed;
+pub use self::silences::SilenceRefusal;
+use super::actor::live_cache::LiveCache;
+use super::actor::mailbox::EngineHandle;
+use super::cluster::ClusterPeer;
+use super::reload::delivery::PreparedDelivery;
+use super::reload::intake_rules::IntakeRules;
+use super::reload::reloader::Reloader;
+use super::storage::unreadable::UnreadableFiles;
+use super::telemetry::delivery_metrics::DeliveryMetrics;
+use super::telemetry::metrics::DaemonMetrics;
+use super::upstream::Upstream;
+use crate::config::AlertmanagerFile;
+use crate::events::Recorder;
+use crate::forward::Manager;
+use crate::gossip::ClusterView;
+use crate::history::{History, Rules};
+use crate::journal::Journal;
+use crate::model::Timestamp;
+
+/// Handles to the daemon's components, shared by all requests.
+pub struct Handle {
+    pub(super) id: Arc<str>,
+    pub(super) rules: watch::Receiver<Arc<IntakeRules>>,
+    pub(super) configuration: watch::Receiver<Arc<str>>,
+    pub(super) prepared: watch::Receiver<Arc<PreparedDelivery>>,
+    pub(super) engine: EngineHandle,
+    pub(super) live: LiveCache,
+    pub(super) journal: Journal,
+    pub(super) unreadable: watch::Receiver<UnreadableFiles>,
+    pub(super) history: Option<History>,
+    /// Alertmanager's event recorder, if its feature is enabled.
+    pub(super) events: Option<Recorder>,
+    pub(super) manager: Manager,
+    pub(super) upstream: Arc<Upstream>,
+    pub(super) reloader: Reloader,
+    pub(super) cluster: Option<ClusterPeer>,
+    pub(super) metrics: DaemonMetrics,
+    pub(super) delivery_metrics: Arc<DeliveryMetrics>,
+    pub(super) started: Timestamp,
+    /// True until shutdown begins.
+    pub(super) ready: AtomicBool,
+    /// Serializes metric updates, so that concurrent scrapes share one.
+    pub(super) metrics_lock: Semaphore,
+    /// When the last metric update began.
+    pub(super) metrics_updated_at: Mutex<Option<Instant>>,
+}
+
+impl Handle {
+    /// This instance's ID in `Tocsin-Path`, which detects forwarding loops.
+    #[must_use]
+    pub fn id(&self) -> &Arc<str> {
+        &self.id
+    }
+
+    /// The loaded `alertmanager.yml`, if any.
+    #[must_use]
+    pub fn alertmanager_config(&self) -> Option<Arc<AlertmanagerFile>> {
+        self.prepared.borrow().file.clone()
+    }
+
+    /// Reloads the configuration. After an error the previous one stays active.
+    pub async fn reload(&self) -> Result<(), String> {
+        self.reloader.reload().await
+    }
+
+    /// Returns true while accepted alerts are written to disk.
+    #[must_use]
+    pub fn is_durable(&self) -> bool {
+        self.journal.status().is_durable()
+    }
+
+    /// `None` with `--history.enabled=false`.
+    #[must_use]
+    pub fn history(&self) -> Option<&History> {
+        self.history.as_ref()
+    }
+
+    /// The file and line of each rule in the loaded `alertmanager.yml`.
+    #[must_use]
+    pub fn rules(&self) -> Rules {
+        self.prepared.borrow().rules.clone()
+    }
+
+    /// The loaded configuration, with secrets redacted.
+    #[must_use]
+    pub fn configuration(&self) -> String {
+        self.configuration.borrow().to_string()
+    }
+
+    /// `None` if clustering is disabled.
+    #[must_use]
+    pub fn cluster(&self) -> Option<ClusterView> {
+        self.cluster.as_ref().map(ClusterPeer::view)
+    }
+
+    /// When the daemon started.
+    #[must_use]
+    pub fn started(&self) -> Timestamp {
+        self.started
+    }
+}

@@ -1,0 +1,38 @@
+//! Copies the state of every component into its metrics.
+
+use std::sync::PoisonError;
+use std::sync::atomic::Ordering;
+
+use tokio::time::Instant;
+
+use super::Handle;
+
+impl Handle {
+    /// Updates the metrics before a scrape.
+    pub async fn publish(&self) {
+        let asked = Instant::now();
+        let _permit = self.metrics_lock.acquire().await;
+        let began = Instant::now();
+        if *self.metrics_updated_at.lock().unwrap_or_else(PoisonError::into_inner) >= Some(asked) {
+            return;
+        }
+        if let Some(stats) = self.engine.stats().await {
+            self.metrics.set_engine(&stats);
+            self.delivery_metrics.set(&stats);
+        }
+        self.metrics.set_silent(&self.engine.silent_rule_engines());
+        self.metrics.set_unreadable(&self.unreadable.borrow());
+        self.metrics.set_journal(&self.journal.status(), &self.journal.stats());
+        if let Some(history) = &self.history {
+            self.metrics.set_history(&history.health());
+        }
+        let reload = self.reloader.status();
+        self.metrics.set_reload(
+            reload.last_error.is_none(),
+            reload.last_success,
+            reload.hash as f64,
+        );
+        self.metrics.set_ready(self.ready.load(Ordering::Acquire));
+        *self.metrics_updated_at.lock().unwrap_or_else(PoisonError::into_inner) = Some(began);
+    }
+}

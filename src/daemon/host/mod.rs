@@ -1,0 +1,5 @@
+//! The operating system: memory and open file limits, and systemd.
+
+pub(super) mod memory;
+pub(super) mod open_files;
+pub mod systemd;

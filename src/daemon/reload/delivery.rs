@@ -1,0 +1,206 @@
+//! Applies an `alertmanager.yml` to local delivery. The plan, templates and integrations are built
+//! first and then take effect together.
+
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use tokio::sync::watch;
+
+use super::template_files::load_templates;
+use crate::config::{AlertmanagerFile, Config, Coordinator, Refusal};
+use crate::daemon::options::DeliveryMode;
+use crate::daemon::storage::fallback_name;
+use crate::daemon::{Options, clock};
+use crate::engine::{self, EntryDefinition, Plan, PlanDefinition};
+use crate::history::Rules;
+use crate::notify::{Context, Integration, build_receiver_integrations};
+use crate::template::Zone;
+
+/// Everything that the engine task needs from one configuration.
+#[derive(Debug, Default)]
+pub(crate) struct PreparedDelivery {
+    /// `None` without an `alertmanager.yml`.
+    pub(crate) plan: Option<Arc<Plan>>,
+    /// The integrations of receivers that a route uses.
+    pub(crate) integrations: Vec<Arc<Integration>>,
+    /// The integrations of the other receivers. They may still have to send resolves for a route
+    /// that was removed.
+    pub(crate) unrouted: Vec<Arc<Integration>>,
+    pub(crate) file: Option<Arc<AlertmanagerFile>>,
+    /// Templates and the environment that they are rendered in.
+    pub(crate) context: Option<Arc<Context>>,
+    /// The file and line of each route and inhibition rule.
+    pub(crate) rules: Rules,
+}
+
+/// Rebuilds local delivery at each reload. Everything that can fail happens before the commit.
+pub(crate) fn subscribe(
+    coordinator: &mut Coordinator,
+    options: Options,
+    external_url: Arc<str>,
+) -> watch::Receiver<Arc<PreparedDelivery>> {
+    let name = OnceLock::new();
+    let (publish, prepared) = watch::channel(Arc::default());
+    coordinator.subscribe(move |config: &Arc<Config>| {
+        let prepared = match &config.alertmanager {
+            None => PreparedDelivery { rules: Rules::of(config, None), ..PreparedDelivery::default() },
+            Some(file) => {
+                // Without Alertmanagers there is nothing to fall back from.
+                let definition = if options.local == DeliveryMode::Fallback && config.forwards() {
+                    let name = name.get_or_init(|| fallback_name::resolve(&options));
+                    let entries = config.prometheus.iter().flat_map(|file| &file.alerting.alertmanagers);
+                    PlanDefinition {
+                        entries: entries.map(EntryDefinition::from).collect(),
+                        ..PlanDefinition::from_config(file, options.fallback(Arc::clone(name)))
+                    }
+                } else {
+                    PlanDefinition::from_config(file, options.delivery())
+                };
+                let prepared = prepare(file, definition, &external_url, options.allow_exec)?;
+                PreparedDelivery { rules: Rules::of(config, prepared.plan.clone()), ..prepared }
+            }
+        };
+        let prepared = Arc::new(prepared);
+let publish = publish.clone();
+        let forwards = config.forwards();
+        let is_fallback = prepared.plan.as_ref().is_some_and(|plan| plan.options().fallback_after.is_some());
+        let is_trigger_ignored = !is_fallback && !options.fallback_on.is_empty();
+        Ok(Box::new(move || {
+            if is_trigger_ignored {
+                tracing::warn!(
+                    component = "delivery",
+                    "--delivery.fallback-on has no effect: it needs --delivery.local=fallback, a prometheus.yml with \
+                     Alertmanagers and an alertmanager.yml"
+                );
+            }
+            if let Some(plan) = &prepared.plan {
+                log_delivery_mode(plan.options(), forwards);
+            }
+            prepared.file.iter().for_each(|file| log_unused(file));
+            for warning in prepared.warnings() {
+                tracing::warn!(component = "configuration", "{warning}");
+            }
+            publish.send_replace(prepared);
+        }))
+    });
+    prepared
+}
+
+fn prepare(
+    file: &Arc<AlertmanagerFile>,
+    mut definition: PlanDefinition,
+    external_url: &Arc<str>,
+    may_execute: bool,
+) -> Result<PreparedDelivery, Refusal> {
+    let context = Arc::new(Context {
+        templates: load_templates(&file.templates)
+            .map_err(|error| format!("failed to parse templates: {error}"))?,
+        external_url: Arc::clone(external_url),
+        zone: Zone::local("Local", jiff::tz::TimeZone::system),
+        clock: clock::now,
+        may_execute,
+    });
+    let mut integrations = Vec::new();
+    let mut unrouted = Vec::new();
+    for receiver in &file.receivers {
+        let built = build_receiver_integrations(receiver, &context);
+        if file.is_routed(&receiver.name) {
+            integrations.extend(built?);
+        } else if let Ok(built) = built {
+            unrouted.extend(built);
+        } else {
+            // A receiver that cannot be built cannot send pending resolves either, so treat it as
+            // removed.
+            definition.receivers.retain(|known| *known.name != *receiver.name);
+        }
+    }
+    Ok(PreparedDelivery {
+        plan: Some(Arc::new(Plan::new(definition)?)),
+        integrations,
+        unrouted,
+        file: Some(Arc::clone(file)),
+        context: Some(context),
+        rules: Rules::default(),
+    })
+}
+
+/// The longest backoff between retries to a failing Alertmanager.
+const MIN_FALLBACK_AFTER: Duration = Duration::from_secs(5);
+
+/// Logs the delivery mode. Modes that send duplicates, or nothing at all, get a warning.
+fn log_delivery_mode(options: &engine::Options, forwards: bool) {
+    match options.fallback_after {
+        _ if options.shadow => tracing::warn!(
+            component = "delivery",
+            "Nobody is notified from here (--delivery.local=shadow): `tocsin history` says who would have been"
+        ),
+        None if !forwards => {}
+        None => tracing::warn!(
+            component = "delivery",
+            "Alerts are forwarded and notified from here as well (--delivery.local=always): whoever both the \
+             Alertmanagers and this alertmanager.yml notify gets every message twice"
+        ),
+        Some(after) if after < MIN_FALLBACK_AFTER => tracing::warn!(
+            component = "delivery",
+            ?after,
+            "--delivery.fallback-after is shorter than the back-off between requests to an Alertmanager, so a \
+             restart of one may cause duplicate notifications. Use {MIN_FALLBACK_AFTER:?} or more"
+        ),
+        Some(after) => tracing::info!(
+            component = "delivery",
+            ?after,
+            name = options.fallback_name.as_deref(),
+            "tocsin notifies only the alerts that no Alertmanager takes (--delivery.local=fallback)"
+        ),
+    }
+}
+
+/// Logs the receivers that no route uses.
+fn log_unused(file: &AlertmanagerFile) {
+    for receiver in file.receivers.iter().filter(|receiver| !file.is_routed(&receiver.name)) {
+        tracing::info!(
+            component = "configuration",
+            receiver = receiver.name,
+            "skipping creation of receiver not referenced by any route"
+        );
+    }
+}
+
+impl PreparedDelivery {
+    /// Returns true for a fallback or a shadow. Cluster peers must not wait for either.
+    pub(crate) fn comes_last(&self) -> bool {
+        let options = self.plan.as_ref().map(|plan| plan.options());
+        options.is_some_and(|options| options.shadow || options.fallback_after.is_some())
+    }
+
+    /// Returns true if notifications are only recorded, not sent.
+    pub(crate) fn is_shadow(&self) -> bool {
+        self.plan.as_ref().is_some_and(|plan| plan.options().shadow)
+    }
+
+    /// Problems that do not prevent startup, each with its file position: suspicious settings,
+    /// integrations that cannot work, and invalid templates.
+    pub(crate) fn warnings(&self) -> Vec<String> {
+        let (Some(file), Some(context)) = (&self.file, &self.context) else { return Vec::new() };
+        let mut warnings: Vec<String> = file.notices.iter().map(ToString::to_string).collect();
+        for route in file.route.walk() {
+            for (name, source) in &route.labels {
+                let template = context.templates.text(source);
+                if let Err(error) = template.and_then(|template| template.check()) {
+                    warnings.push(format!("{}: labels.{name}: {error}", route.position));
+                }
+            }
+        }
+        for integration in &self.integrations {
+            let location = format!("{}: receiver {}", integration.position(), integration.id());
+            if let Some(reason) = integration.broken() {
+                warnings.push(format!("{location}: every notification will fail: {reason}"));
+            }
+            let broken = integration.broken_templates().into_iter();
+            warnings.extend(
+                broken.map(|invalid| format!("{location}: {}: {}", invalid.field, invalid.error)),
+            );
+        }
+        warnings
+    }
+}

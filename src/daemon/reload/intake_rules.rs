@@ -1,0 +1,83 @@
+//! The settings for incoming alerts: external labels, relabelling and `resolve_timeout`.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::watch;
+
+use crate::config::{Config, Coordinator, Position};
+use crate::model::{LabelSet, LabelSetBuilder, MatcherMode, RelabelRule, relabel_builder};
+
+/// Alertmanager's default for `resolve_timeout`.
+const DEFAULT_RESOLVE_TIMEOUT: Duration = Duration::from_secs(300);
+
+/// The rules for accepting pushed alerts. A reload replaces them as a whole.
+#[derive(Debug, Clone, Default)]
+pub struct IntakeRules {
+    /// `global.external_labels`, expanded. An alert's own non-empty label takes precedence.
+    pub external_labels: LabelSet,
+    /// `alerting.alert_relabel_configs`.
+    pub relabel: Vec<RelabelRule>,
+    /// The file position of each relabelling rule.
+    pub positions: Vec<Position>,
+    /// How long an alert without `endsAt` keeps firing.
+    pub resolve_timeout: Duration,
+    /// Which label names are valid.
+    pub names: MatcherMode,
+}
+
+impl IntakeRules {
+    /// Adds the external labels and applies the relabelling rules. If a rule drops the alert,
+    /// returns its index and leaves `labels` as that rule saw them.
+    pub fn relabel(&self, labels: &mut LabelSet) -> Option<usize> {
+        if self.external_labels.is_empty() && self.relabel.is_empty() {
+            return None;
+        }
+        let mut builder = LabelSetBuilder::new(labels);
+        for (name, value) in &self.external_labels {
+            if builder.get(name).is_none() {
+                builder.set(name, value);
+            }
+        }
+        let dropped_by = relabel_builder(&self.relabel, &mut builder);
+        *labels = builder.build();
+        dropped_by
+    }
+
+    /// Names the rule at this index for users, with its file and line.
+    #[must_use]
+    pub fn name(&self, rule: usize) -> String {
+        let position =
+            self.positions.get(rule).map(|at| format!("{}:{}: ", at.file().display(), at.line()));
+        format!("{}alert_relabel_configs[{rule}]", position.unwrap_or_default())
+    }
+}
+
+/// Rebuilds the rules at each reload. `relabels` is false if Prometheus has already applied them.
+pub(crate) fn subscribe(
+    coordinator: &mut Coordinator,
+    relabels: bool,
+    names: MatcherMode,
+) -> watch::Receiver<Arc<IntakeRules>> {
+    let (publish, rules) = watch::channel(Arc::default());
+    coordinator.subscribe(move |config: &Arc<Config>| {
+        let mut rules = IntakeRules {
+            resolve_timeout: config
+                .alertmanager
+                .as_ref()
+                .map_or(DEFAULT_RESOLVE_TIMEOUT, |file| file.global.resolve_timeout),
+            names,
+            ..IntakeRules::default()
+        };
+        if relabels && let Some(prometheus) = &config.prometheus {
+            rules.external_labels = prometheus.external_labels.clone();
+            rules.relabel = prometheus.alerting.alert_relabel_configs.rules().to_vec();
+            rules.positions = prometheus.alerting.alert_relabel_configs.positions().to_vec();
+        }
+        let publish = publish.clone();
+        Ok(Box::new(move || {
+            publish.send_replace(Arc::new(rules));
+        }))
+    });
+    rules
+}

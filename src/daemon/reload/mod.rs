@@ -1,0 +1,8 @@
+//! Loads the configuration and applies it to every component, at startup and at each reload.
+
+pub(super) mod check;
+pub(super) mod delivery;
+pub(super) mod intake_rules;
+pub(super) mod reloader;
+pub(super) mod template_files;
+pub(super) mod wiring;

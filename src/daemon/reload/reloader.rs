@@ -1,0 +1,131 @@
+//! The task that owns the coordinator. It reloads the configuration on SIGHUP, on `POST /-/reload`
+//! and when a file changes.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::signal::unix::{SignalKind, signal};
+use tokio::sync::{mpsc, oneshot, watch};
+
+use crate::config::{ConfigError, Coordinator, FileWatcher, ReloadStatus};
+use crate::daemon::clock;
+use crate::daemon::host::systemd;
+
+const MAX_QUEUED_RELOADS: usize = 16;
+/// How often the files are polled, for file systems that do not report changes.
+const FILE_POLL_INTERVAL: Duration = Duration::from_secs(30);
+
+type Request = oneshot::Sender<Result<(), String>>;
+
+/// Requests reloads and reports the status of the last one.
+#[derive(Debug, Clone)]
+pub(crate) struct Reloader {
+    requests: mpsc::Sender<Request>,
+    status: watch::Receiver<Arc<ReloadStatus>>,
+}
+
+impl Reloader {
+    /// Loads the first configuration and starts the task. Fails if the configuration is invalid.
+    /// The web configuration is watched too, because no reload succeeds while it is broken.
+    pub(crate) fn start(
+        mut coordinator: Coordinator,
+        auto_reload: bool,
+        web_config_file: Option<&PathBuf>,
+    ) -> Result<Self, ConfigError> {
+        let watched = coordinator.paths().iter().chain(web_config_file).cloned().collect();
+        let watcher = auto_reload.then(|| FileWatcher::new(watched, FILE_POLL_INTERVAL));
+        coordinator.reload(clock::now())?;
+        warn_if_undeliverable(coordinator.status());
+        let (requests, receiver) = mpsc::channel(MAX_QUEUED_RELOADS);
+        let (publish, status) = watch::channel(Arc::new(coordinator.status().clone()));
+        // Reading a file can hang, so the task gets its own thread.
+        let runtime = tokio::runtime::Handle::current();
+        let task = run(coordinator, watcher, receiver, publish);
+        tokio::task::spawn_blocking(move || runtime.block_on(task));
+        Ok(Self { requests, status })
+    }
+
+    /// Reloads after any earlier requests, and returns the result.
+    pub(crate) async fn reload(&self) -> Result<(), String> {
+        let stopping = || "tocsin is stopping".to_owned();
+        let (reply, response) = oneshot::channel();
+        self.requests.send(reply).await.map_err(|_stopped| stopping())?;
+        response.await.unwrap_or_else(|_stopped| Err(stopping()))
+    }
+
+    pub(crate) fn status(&self) -> Arc<ReloadStatus> {
+        Arc::clone(&self.status.borrow())
+    }
+}
+
+async fn run(
+    mut coordinator: Coordinator,
+    mut watcher: Option<FileWatcher>,
+    mut requests: mpsc::Receiver<Request>,
+    publish: watch::Sender<Arc<ReloadStatus>>,
+) {
+    let mut hangups = signal(SignalKind::hangup()).ok();
+    loop {
+        let (request, changed) = tokio::select! {
+            request = requests.recv() => match request {
+                Some(request) => (Some(request), Vec::new()),
+                None => return,
+            },
+            () = next_sighup(&mut hangups) => (None, Vec::new()),
+            changed = changed(&mut watcher) => (None, changed),
+        };
+        if let Some(watcher) = &mut watcher {
+            watcher.mark_read();
+        }
+        let result = reload(&mut coordinator, &changed);
+        publish.send_replace(Arc::new(coordinator.status().clone()));
+        if let Some(request) = request {
+            // The client may have gone.
+            drop(request.send(result));
+        }
+    }
+}
+
+fn reload(coordinator: &mut Coordinator, changed: &[PathBuf]) -> Result<(), String> {
+    systemd::reloading();
+    tracing::info!(component = "configuration", ?changed, "Loading configuration file");
+    let result = coordinator.reload(clock::now());
+    match &result {
+        Ok(()) => {
+            tracing::info!(component = "configuration", "Completed loading of configuration file");
+            warn_if_undeliverable(coordinator.status());
+        }
+        Err(error) => {
+            tracing::error!(component = "configuration", err = %error, "Loading configuration file failed; nothing was changed");
+        }
+    }
+    systemd::ready();
+    result.map_err(|error| error.to_string())
+}
+
+/// The warning for a configuration that neither forwards nor notifies.
+pub(crate) const NO_DELIVERY_WARNING: &str = "there is neither an Alertmanager in alerting.alertmanagers nor a route to a receiver \
+                                 with an integration";
+
+fn warn_if_undeliverable(status: &ReloadStatus) {
+    if !status.delivers {
+        tracing::warn!(component = "configuration", "alerts reach nobody: {NO_DELIVERY_WARNING}");
+    }
+}
+
+async fn next_sighup(hangups: &mut Option<tokio::signal::unix::Signal>) {
+    if let Some(hangups) = hangups
+        && hangups.recv().await.is_some()
+    {
+        return;
+    }
+    std::future::pending().await
+}
+
+async fn changed(watcher: &mut Option<FileWatcher>) -> Vec<PathBuf> {
+    match watcher {
+        Some(watcher) => watcher.changed().await,
+        None => std::future::pending().await,
+    }
+}

@@ -1,0 +1,222 @@
+//! Subscribes each component to the configuration coordinator. A subscriber first prepares whatever
+//! can fail, and commits only if all others succeeded too.
+//!
+//! Startup, reload and `check-config` share this path, so they agree on whether a file is valid.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use prometheus::Registry;
+use tokio::sync::{mpsc, watch};
+
+use super::delivery::{self, PreparedDelivery};
+use super::intake_rules::{self, IntakeRules};
+use crate::config::{AlertmanagerConfig, Config, ConfigError, Coordinator, SdConfig};
+use crate::daemon::actor::forward_store::ForwardStore;
+use crate::daemon::actor::mailbox::EngineHandle;
+use crate::daemon::options::DeliveryMode;
+use crate::daemon::upstream::Upstream;
+use crate::daemon::{Options, clock};
+use crate::discovery::{self, DiscoverySet, TargetSets};
+use crate::forward::{self, HttpPost, Post, SetConfig, alertmanagers_from_group, is_own};
+use crate::model::LabelSet;
+use crate::net::{NetError, WebSettings};
+
+const USER_AGENT: &str = concat!("tocsin/", env!("CARGO_PKG_VERSION"));
+
+/// The components that depend on the configuration, subscribed but not running yet.
+pub(crate) struct Wiring {
+    /// This instance's ID in `Tocsin-Path`. It is random at each startup, so that instances with a
+    /// copied data directory still differ.
+    pub(crate) id: Arc<str>,
+    pub(crate) coordinator: Coordinator,
+    pub(crate) rules: watch::Receiver<Arc<IntakeRules>>,
+    /// The configuration text for the status API.
+    pub(crate) status_text: watch::Receiver<Arc<str>>,
+    pub(crate) delivery: watch::Receiver<Arc<PreparedDelivery>>,
+    pub(crate) upstream: Arc<Upstream>,
+    /// Whether to copy the Alertmanagers' silences, as a fallback and a shadow do.
+    pub(crate) copies_silences: bool,
+    pub(crate) manager: forward::Manager,
+    pub(crate) discovery: discovery::ManagerTask,
+    pub(crate) targets: mpsc::Receiver<TargetSets>,
+}
+
+impl Wiring {
+    /// `listeners` are the server's own addresses, and `external_url` is the base of links in
+    /// notifications.
+    pub(crate) fn new(
+        options: &Options,
+        engine: &EngineHandle,
+        listeners: Vec<SocketAddr>,
+        external_url: &str,
+        registry: &Registry,
+    ) -> Result<Self, prometheus::Error> {
+        let mut coordinator = Coordinator::new(
+            options.config_files.clone(),
+            Box::new(|name| std::env::var(name).ok()),
+        )
+        .with_matcher_mode(options.features.matcher_mode);
+        if let Some(file) = options.web_config_file.clone() {
+            // The server reads this file itself. Reading it here makes a reload report its errors.
+            coordinator.subscribe(move |_config| {
+                WebSettings::read(Some(&file))?;
+                Ok(Box::new(|| {}))
+            });
+        }
+        let id: Arc<str> = Arc::from(uuid::Uuid::new_v4().to_string());
+        let rules = intake_rules::subscribe(
+            &mut coordinator,
+            options.alerts_relabel,
+            options.features.matcher_mode,
+        );
+        let status_text = subscribe_status(&mut coordinator);
+        let copies_silences = options.local != DeliveryMode::Always;
+        let upstream =
+            Arc::new(Upstream::new(options, engine.clone(), Arc::clone(&id), &mut coordinator));
+        let delivery = delivery::subscribe(&mut coordinator, options.clone(), external_url.into());
+        let manager = forward::Manager::new(
+            forward_options(options, Arc::clone(&id), listeners.clone()),
+            Arc::new(ForwardStore { engine: engine.clone(), upstream: Arc::clone(&upstream) }),
+            forward::Metrics::new(registry)?,
+        );
+        let (discovery_manager, discovery, targets) =
+            discovery::Manager::new(discovery::Metrics::new(registry)?, USER_AGENT.to_owned());
+        subscribe_forwarding(&mut coordinator, &manager, &discovery_manager, listeners);
+        Ok(Self {
+            id,
+            coordinator,
+            rules,
+            status_text,
+            delivery,
+            upstream,
+            copies_silences,
+            manager,
+            discovery,
+            targets,
+        })
+    }
+}
+
+fn forward_options(
+    options: &Options,
+    id: Arc<str>,
+    listeners: Vec<SocketAddr>,
+) -> forward::Options {
+    forward::Options {
+        queue_capacity: options.queue_capacity.max(1),
+        max_batch_size: if options.batch_size == 0 { 256 } else { options.batch_size },
+        drain_on_shutdown: options.drain,
+        drain_timeout: options.drain_deadline,
+        id,
+        listeners,
+        clock: Arc::new(clock::now),
+        seed: fastrand::u64(..),
+    }
+}
+
+/// Subscribes forwarding and discovery to the `alerting` section. Clients and providers are built
+/// before the commit. `listeners` are the server's own addresses.
+fn subscribe_forwarding(
+    coordinator: &mut Coordinator,
+    manager: &forward::Manager,
+    discovery: &discovery::Manager,
+    listeners: Vec<SocketAddr>,
+) {
+    let notifier = manager.clone();
+    coordinator.subscribe(move |config: &Arc<Config>| {
+        check_static_targets(alertmanagers(config), &listeners)?;
+        let sets = alertmanagers(config)
+            .iter()
+            .map(forwarding_set)
+            .collect::<Result<Vec<_>, NetError>>()?;
+        let notifier = notifier.clone();
+        Ok(Box::new(move || notifier.apply_config(forward::Prepared { sets })))
+    });
+    let discovery = discovery.clone();
+    coordinator.subscribe(move |config: &Arc<Config>| {
+        let sets =
+            alertmanagers(config).iter().enumerate().map(|(index, alertmanager)| DiscoverySet {
+                id: alertmanager.hash().to_string(),
+                config: format!("config-{index}"),
+                service_discovery: alertmanager.service_discovery.clone(),
+            });
+        let prepared = discovery.prepare(sets.collect())?;
+        let discovery = discovery.clone();
+        Ok(Box::new(move || discovery.commit(prepared)))
+    });
+}
+
+fn alertmanagers(config: &Config) -> &[AlertmanagerConfig] {
+    config.prometheus.as_ref().map_or(&[], |prometheus| &prometheus.alerting.alertmanagers)
+}
+
+/// Rejects invalid static targets, and a `prometheus.yml` whose only Alertmanager is tocsin itself.
+/// That happens when tocsin is given Prometheus's own file. Dynamically discovered targets cannot
+/// be checked here.
+fn check_static_targets(
+    alertmanagers: &[AlertmanagerConfig],
+    listeners: &[SocketAddr],
+) -> Result<(), ConfigError> {
+    let mut own = None;
+    let mut has_others = false;
+    for alertmanager in alertmanagers {
+        let set = SetConfig::from(alertmanager);
+        for source in &alertmanager.service_discovery {
+            let SdConfig::Static(groups) = source else {
+                has_others = true;
+                continue;
+            };
+            for group in groups {
+                let targets = group
+                    .targets
+                    .iter()
+                    .map(|target| LabelSet::from_iter([("__address__", target)]));
+                let found =
+                    alertmanagers_from_group(&targets.collect::<Vec<_>>(), &group.labels, &set);
+                let urls =
+                    found.map_err(|err| ConfigError::at(&group.position, err.to_string()))?.active;
+                has_others |= urls.iter().any(|url| !is_own(url, listeners));
+                own = own.or_else(|| urls.first().map(|url| (url.clone(), &group.position)));
+            }
+        }
+    }
+    own.filter(|_| !has_others).map_or(Ok(()), |(url, position)| {
+        Err(ConfigError::at(
+            position,
+            format!(
+                "the only Alertmanager is this tocsin itself ({url}): give tocsin a prometheus.yml of its own that names \
+                 the Alertmanagers, and let only Prometheus's name tocsin"
+            ),
+        ))
+    })
+}
+
+fn forwarding_set(config: &AlertmanagerConfig) -> Result<(SetConfig, Arc<dyn Post>), NetError> {
+    Ok((SetConfig::from(config), Arc::new(HttpPost::new(config, clock::now)?)))
+}
+
+/// The configuration text for `GET /api/v2/status`, with secrets redacted.
+fn subscribe_status(coordinator: &mut Coordinator) -> watch::Receiver<Arc<str>> {
+    let (publish, text) = watch::channel(Arc::from(""));
+    coordinator.subscribe(move |config: &Arc<Config>| {
+        let status_text: Arc<str> = match (&config.alertmanager, &config.prometheus) {
+            (Some(alertmanager), _) => Arc::from(alertmanager.to_yaml()),
+            (None, None) => Arc::from(""),
+            (None, Some(prometheus)) => {
+                let alerting = &prometheus.alerting;
+                Arc::from(format!(
+                    "# prometheus.yml: {} external labels, {} alert relabelling rules, {} Alertmanager entries\n",
+                    prometheus.external_labels.len(),
+                    alerting.alert_relabel_configs.rules().len(),
+                    alerting.alertmanagers.len()
+                ))
+            }
+        };
+        let publish = publish.clone();
+        Ok(Box::new(move || {
+            publish.send_replace(status_text);
+        }))
+    });
+    text
+}

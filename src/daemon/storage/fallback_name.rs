@@ -1,0 +1,103 @@
+//! The name in the group label `tocsin="fallback:NAME"`.
+
+use std::fs;
+use std::io::{self, Read as _, Write as _};
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::state_files::private_file;
+use crate::daemon::Options;
+use crate::journal::ask_disk;
+use crate::net::host_name;
+
+/// The file in `--storage.path` that keeps the default name.
+const FILE: &str = "fallback-name";
+/// The name is part of every group key, which some services limit.
+const MAX_NAME_BYTES: usize = 128;
+const DISK_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Validates `--delivery.fallback-name`.
+pub(crate) fn parse(text: &str) -> Result<Arc<str>, String> {
+    if text.is_empty() || text.len() > MAX_NAME_BYTES || text.chars().any(char::is_control) {
+        return Err(format!(
+            "expected a name of 1 to {MAX_NAME_BYTES} bytes without control characters"
+        ));
+    }
+    Ok(Arc::from(text))
+}
+
+/// Returns the name from the flags, or else the one stored in the data directory.
+///
+/// This blocks on the disk. It runs only once a configuration makes tocsin a fallback, so other
+/// modes leave no file behind.
+pub(crate) fn resolve(options: &Options) -> Arc<str> {
+    if let Some(name) = &options.fallback_name {
+        return Arc::clone(name);
+    }
+    if options.cluster.is_enabled() {
+        return parse(&options.cluster.label).unwrap_or_else(|_empty| Arc::from("cluster"));
+    }
+    let host: String =
+        host_name().unwrap_or_else(|| "tocsin".to_owned()).chars().take(64).collect();
+    let random: String = std::iter::repeat_with(|| fastrand::digit(36)).take(4).collect();
+    let new: Arc<str> = Arc::from(format!("{host}-{random}"));
+    let path = options.storage_path.join(FILE);
+    let candidate = Arc::clone(&new);
+    let stored =
+        ask_disk(DISK_TIMEOUT, move || read(&path).map_or_else(|| write(&path, candidate), Ok));
+    let stored =
+        stored.and_then(|stored| stored.unwrap_or_else(|| Err(io::ErrorKind::TimedOut.into())));
+    stored.unwrap_or_else(|err| {
+        tracing::warn!(
+            component = "delivery",
+            file = %options.storage_path.join(FILE).display(),
+            %err,
+            "Cannot store the fallback's name, so a restart opens new incidents. Set --delivery.fallback-name"
+        );
+        new
+    })
+}
+
+fn read(path: &Path) -> Option<Arc<str>> {
+    let mut text = String::new();
+    fs::File::open(path).ok()?.take(2 * MAX_NAME_BYTES as u64).read_to_string(&mut text).ok()?;
+    parse(text.trim()).ok()
+}
+
+fn write(path: &Path, name: Arc<str>) -> io::Result<Arc<str>> {
+    path.parent().map(fs::create_dir_all).transpose()?;
+    let mut file = private_file(path)?;
+    writeln!(file, "{name}")?;
+    file.sync_all()?;
+    Ok(name)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_default_name_is_chosen_once_per_data_directory() {
+        let name_in = |directory: &Path| {
+            resolve(&Options { storage_path: directory.into(), ..Options::default() })
+        };
+        let directories = [(); 3].map(|()| tempfile::tempdir().unwrap());
+        let names = directories.each_ref().map(|directory| name_in(directory.path()));
+        assert!(names[0].starts_with(&host_name().unwrap()), "{names:?}");
+        assert!(names[0] != names[1] || names[0] != names[2], "{names:?}");
+        assert_eq!(name_in(directories[0].path()), names[0]);
+    }
+
+    #[test]
+    fn peers_share_a_name_and_the_flag_overrides_it() {
+        let mut options = Options::default();
+        options.cluster = options.cluster.or_by_default();
+        assert_eq!(&*resolve(&options), "cluster");
+        options.cluster.label = "eu".to_owned();
+        assert_eq!(&*resolve(&options), "eu");
+        options.fallback_name = Some(parse("site-a").unwrap());
+        assert_eq!(&*resolve(&options), "site-a");
+        assert!(parse("").is_err() && parse("a\nb").is_err());
+    }
+}

@@ -1,0 +1,8 @@
+//! The data directory: recovery at startup, and the files beside the journal and the history.
+
+pub(super) mod fallback_name;
+pub(super) mod maintenance;
+pub(super) mod recovery;
+pub(super) mod set_aside;
+pub(super) mod state_files;
+pub(super) mod unreadable;

@@ -1,0 +1,242 @@
+//! Metrics of the journal, the alert store, reloads and the process.
+
+use prometheus::{Gauge, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Registry};
+
+use super::stats::EngineStats;
+use crate::daemon::storage::unreadable::UnreadableFiles;
+use crate::engine::SilentRuleEngine;
+use crate::history::Health;
+use crate::journal::{Stats, Status};
+use crate::metrics::{Instruments, ProcessMetrics};
+use crate::model::{Outcome, Timestamp};
+
+/// The Alertmanager version that the API reports. Clients use it to detect features, and some
+/// reject versions that they do not know. tocsin's own version is in `revision`.
+pub const ALERTMANAGER_VERSION: &str = "0.34.0";
+
+/// Updated on each scrape.
+#[derive(Debug)]
+pub(crate) struct DaemonMetrics {
+    journal: JournalMetrics,
+    changes_accepted: IntCounter,
+    changes: IntCounterVec,
+    changes_pending: IntGauge,
+    alerts: IntGauge,
+    alerts_bytes: IntGauge,
+    alerts_bytes_max: IntGauge,
+    refused: IntCounter,
+    history_dropped: IntCounter,
+    silent: IntGaugeVec,
+    unreadable: IntGaugeVec,
+    reload_successful: [IntGauge; 2],
+    reload_seconds: [Gauge; 2],
+    config_hash: Gauge,
+    ready: IntGauge,
+}
+
+#[derive(Debug)]
+struct JournalMetrics {
+    durable: IntGauge,
+    bytes: IntGaugeVec,
+    totals: IntCounterVec,
+    snapshot_seconds: Gauge,
+}
+
+impl DaemonMetrics {
+    /// Also registers the process metrics. Fails if a metric name is already registered.
+    pub(crate) fn new(registry: &Registry) -> Result<Self, prometheus::Error> {
+        let instruments = Instruments(registry);
+        registry.register(Box::new(ProcessMetrics::new()?))?;
+        register_build_info(instruments)?;
+        let success = "Whether the last configuration reload attempt was successful.";
+        let success_time = "Timestamp of the last successful configuration reload.";
+        Ok(Self {
+            journal: JournalMetrics::new(instruments)?,
+            changes_accepted: instruments.counter(
+                "tocsin_changes_accepted_total",
+                "Changes accepted (an alert fires, or is resolved), counted once for each destination.",
+            )?,
+            changes: instruments.counters(
+                "tocsin_changes_total",
+                "Changes that have got their outcome, counted once for each destination.",
+                &["outcome", "reason"],
+            )?,
+            changes_pending: instruments.gauge(
+                "tocsin_changes_pending",
+                "Changes that have no outcome yet, counted once for each destination.",
+            )?,
+            alerts: instruments.gauge("tocsin_alerts", "Alerts in the store, resolved ones included.")?,
+            alerts_bytes: instruments
+                .gauge("tocsin_alerts_bytes", "About how much memory the alerts in the store take.")?,
+            alerts_bytes_max: instruments.gauge(
+                "tocsin_alerts_bytes_max",
+                "How much they may take (--alerts.max-bytes). Beyond it unknown alerts are refused.",
+            )?,
+            refused: instruments.counter(
+                "tocsin_alerts_refused_total",
+                "Unknown alerts that were not accepted because the store was full.",
+            )?,
+            history_dropped: instruments.counter(
+                "tocsin_history_dropped_total",
+                "Facts that the history lacks, because its file could not be written in time.",
+            )?,
+            silent: instruments.gauges(
+                "tocsin_rule_engine_silent_alerts",
+                "Alerts that timed out while they fired, because their rule engine has fallen silent. There is no series \
+                 for a rule engine that is heard.",
+                &["rule_engine"],
+            )?,
+            unreadable: instruments.gauges(
+                "tocsin_storage_unreadable_files",
+                "Files in --storage.path that are damaged or from a newer release. They are kept until you delete them.",
+                &["store"],
+            )?,
+            reload_successful: [
+                instruments.gauge("prometheus_config_last_reload_successful", success)?,
+                instruments.gauge("alertmanager_config_last_reload_successful", success)?,
+            ],
+            reload_seconds: [
+                instruments.float("prometheus_config_last_reload_success_timestamp_seconds", success_time)?,
+                instruments
+                    .float("alertmanager_config_last_reload_success_timestamp_seconds", success_time)?,
+            ],
+            config_hash: instruments
+                .float("alertmanager_config_hash", "Hash of the currently loaded configuration.")?,
+            ready: instruments.gauge(
+                "prometheus_ready",
+                "Whether the first configuration is applied and requests are served.",
+            )?,
+        })
+    }
+
+    pub(crate) fn set_silent(&self, silent: &[SilentRuleEngine]) {
+        self.silent.reset();
+        for silent in silent {
+            let alerts = i64::try_from(silent.alerts).unwrap_or(i64::MAX);
+            self.silent.with_label_values(&[&silent.name]).set(alerts);
+        }
+    }
+
+    pub(crate) fn set_reload(&self, successful: bool, last_success: Option<Timestamp>, hash: f64) {
+        for gauge in &self.reload_successful {
+            gauge.set(i64::from(successful));
+        }
+        if let Some(time) = last_success {
+            for gauge in &self.reload_seconds {
+                gauge.set(time.unix_seconds_f64().floor());
+            }
+        }
+        self.config_hash.set(hash);
+    }
+
+    pub(crate) fn set_ready(&self, ready: bool) {
+        self.ready.set(i64::from(ready));
+    }
+
+    pub(crate) fn set_journal(&self, status: &Status, stats: &Stats) {
+        self.journal.set(status, stats);
+    }
+
+    pub(crate) fn set_unreadable(&self, unreadable: &UnreadableFiles) {
+        let UnreadableFiles { journal, history, state } = unreadable;
+        for (store, files) in [("journal", journal), ("history", history), ("state", state)] {
+            self.unreadable
+                .with_label_values(&[store])
+                .set(i64::try_from(files.len()).unwrap_or(i64::MAX));
+        }
+    }
+
+    pub(crate) fn set_history(&self, health: &Health) {
+        set_counter(&self.history_dropped, health.dropped);
+    }
+
+    pub(crate) fn set_engine(&self, stats: &EngineStats) {
+        let balance = &stats.balance;
+        set_counter(&self.changes_accepted, balance.accepted);
+        self.changes_pending.set(i64::try_from(balance.pending).unwrap_or(i64::MAX));
+        for outcome in Outcome::ALL {
+            set_counter(
+                &self.changes.with_label_values(&[outcome.name(), outcome.reason()]),
+                balance.count(outcome),
+            );
+        }
+        self.alerts.set(i64::try_from(stats.alerts).unwrap_or(i64::MAX));
+        self.alerts_bytes.set(i64::try_from(stats.bytes).unwrap_or(i64::MAX));
+        self.alerts_bytes_max.set(i64::try_from(stats.max_bytes).unwrap_or(i64::MAX));
+        set_counter(&self.refused, stats.counters.refused);
+    }
+}
+
+impl JournalMetrics {
+    fn new(instruments: Instruments<'_>) -> Result<Self, prometheus::Error> {
+        Ok(Self {
+            durable: instruments.gauge(
+                "tocsin_journal_durable",
+                "1 while the answer 200 to a push means that it is on disk; 0 while it is in memory only.",
+            )?,
+            bytes: instruments.gauges("tocsin_journal_bytes", "Sizes of the journal.", &["part"])?,
+            totals: instruments.counters(
+                "tocsin_journal_total",
+                "What the journal has done since the start.",
+                &["event"],
+            )?,
+            snapshot_seconds: instruments
+                .float("tocsin_journal_snapshot_duration_seconds", "How long the last snapshot took.")?,
+        })
+    }
+
+    fn set(&self, status: &Status, stats: &Stats) {
+        self.durable.set(i64::from(status.is_durable()));
+        let sizes = [
+            ("log", stats.log_bytes),
+            ("snapshot", stats.snapshot_bytes),
+            ("disk", stats.disk_bytes),
+            ("queued", stats.queued_bytes),
+        ];
+        for (part, bytes) in sizes {
+            self.bytes.with_label_values(&[part]).set(i64::try_from(bytes).unwrap_or(i64::MAX));
+        }
+        let totals = [
+            ("appended", stats.appended),
+            ("not_kept", stats.not_kept),
+            ("synced", stats.synced),
+            ("commit", stats.commits),
+            ("failure", stats.failures),
+            ("snapshot", stats.snapshots),
+            ("snapshot_failure", stats.snapshot_failures),
+            ("damaged_record", stats.damaged_records),
+            ("damaged_file", stats.damaged_files),
+            ("written_byte", stats.written_bytes),
+        ];
+        for (event, total) in totals {
+            set_counter(&self.totals.with_label_values(&[event]), total);
+        }
+        self.snapshot_seconds.set(stats.snapshot_duration.as_secs_f64());
+    }
+}
+
+/// Registers `alertmanager_build_info` with Alertmanager's labels.
+fn register_build_info(instruments: Instruments<'_>) -> Result<(), prometheus::Error> {
+    let labels = ["branch", "goarch", "goos", "goversion", "revision", "tags", "version"];
+    let help = "The version of this program, in the form of Alertmanager's metric.";
+    let arch = std::env::consts::ARCH;
+    let os = std::env::consts::OS;
+    let revision = concat!("tocsin-", env!("CARGO_PKG_VERSION"));
+    instruments
+        .gauges("alertmanager_build_info", help, &labels)?
+        .with_label_values(&["tocsin", arch, os, "", revision, "", ALERTMANAGER_VERSION])
+        .set(1);
+    Ok(())
+}
+
+/// Sets a counter to a total that is counted elsewhere. A total that has decreased, as after a lost
+/// journal, appears as a counter reset.
+pub(crate) fn set_counter(counter: &IntCounter, total: u64) {
+    let current = counter.get();
+    if total < current {
+        counter.reset();
+        counter.inc_by(total);
+    } else {
+        counter.inc_by(total - current);
+    }
+}

@@ -1,0 +1,10 @@
+//! Logs, metrics and status reports.
+
+pub(super) mod debug_log;
+pub(super) mod delivery_metrics;
+pub(super) mod discovery_log;
+pub(super) mod log;
+pub(super) mod metrics;
+pub(super) mod notices;
+pub(super) mod queues;
+pub(super) mod stats;

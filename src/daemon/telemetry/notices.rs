@@ -1,0 +1,96 @@
+//! Logs the engine's notices, with Alertmanager's messages and fields where it has them.
+
+use std::sync::Arc;
+
+use crate::engine::{LocalDelivery, Notice};
+use crate::model::Silence;
+
+pub(crate) fn log(notice: &Notice) {
+    match notice {
+        Notice::GroupLimitReached { groups, limit, alert } => tracing::error!(
+            component = "dispatcher",
+            groups,
+            limit,
+            alert,
+            "Too many aggregation groups, cannot create new group for alert"
+        ),
+        Notice::NotifyFailed { group_key, alerts, errors } => tracing::error!(
+            component = "dispatcher",
+            num_alerts = alerts,
+            aggrGroup = %group_key,
+            err = errors.join("; "),
+            "Notify for alerts failed"
+        ),
+        Notice::NotifyRetry { group_key, integration, attempts, error } => tracing::warn!(
+            component = "dispatcher",
+            receiver = %integration.receiver,
+            integration = format!("{}[{}]", integration.kind, integration.index),
+            aggrGroup = %group_key,
+            attempts,
+            err = error,
+            "Notify attempt failed, will retry later"
+        ),
+        Notice::SilenceRefused { id, error } => tracing::error!(
+            component = "silences",
+            id = %id,
+            err = %error,
+            "A silence of a peer has no effect here"
+        ),
+        Notice::RuleEngineSilent(silent) => tracing::warn!(
+            component = "engine",
+            rule_engine = silent.name,
+            heard_at = %silent.heard_at.to_rfc3339_millis(),
+            num_alerts = silent.alerts,
+            "A rule engine has fallen silent: all its alerts timed out while they fired"
+        ),
+        Notice::NotifyRecovered { group_key, integration, attempts } => tracing::info!(
+            component = "dispatcher",
+            receiver = %integration.receiver,
+            integration = format!("{}[{}]", integration.kind, integration.index),
+            aggrGroup = %group_key,
+            attempts,
+            "Notify success"
+        ),
+    }
+}
+
+/// Logs that the fallback has started or ended.
+pub(crate) fn log_fallback(is_active: bool, delivery: &LocalDelivery) {
+    if is_active {
+        let cause = if delivery.is_fallback_forced() {
+            "an alert that matches --delivery.fallback-on fires, so tocsin notifies all alerts"
+        } else {
+            "tocsin notifies the alerts that no Alertmanager takes. `tocsin queues` shows why"
+        };
+        tracing::warn!(
+            component = "delivery",
+            stranded = delivery.stranded(),
+            "Fallback started: {cause}"
+        );
+    } else {
+        tracing::info!(component = "delivery", "Fallback ended: no alert is stranded");
+    }
+}
+
+/// Logs each new version of a silence (`--log.silences`). When an update replaces a silence, the
+/// old one is logged as expired.
+pub(crate) fn log_silences(message: &str, changed: &[Arc<Silence>]) {
+    let last = changed.len().saturating_sub(1);
+    for (index, silence) in changed.iter().enumerate() {
+        let message = if index == last { message } else { "expire silence" };
+        let matchers = silence.matcher_sets.iter().flatten();
+        let matchers: Vec<String> = matchers
+            .map(|matcher| format!("{} {} {}", matcher.name, matcher.kind, matcher.value))
+            .collect();
+        tracing::info!(
+            component = "silences",
+            Id = %silence.id,
+            CreatedBy = silence.created_by,
+            Comment = silence.comment,
+            StartsAt = %silence.starts_at.to_rfc3339_millis(),
+            EndsAt = %silence.ends_at.to_rfc3339_millis(),
+            Matchers = matchers.join(","),
+            "{message}"
+        );
+    }
+}

@@ -1,0 +1,230 @@
+//! The delivery state of Alertmanagers and receivers, for `GET /api/v1/queues` and
+//! `/-/ready?verbose`.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::Arc;
+
+use serde::Serialize;
+
+use crate::engine::{Engine, IntegrationCounts, Plan, Trouble};
+use crate::forward::QueueView;
+use crate::model::{Balance, Destination, IntegrationId, Outcome, RejectedAlert, Timestamp};
+
+/// A copy of the engine's delivery state.
+#[derive(Debug, Default)]
+pub(crate) struct ForwardingView {
+    /// The outcomes of changes per Alertmanager. The URL is empty for an entry with none
+    /// discovered.
+    pub(crate) balances: Vec<(Destination, Balance)>,
+    /// Permanently rejected alerts, oldest first, each with whether it is still firing.
+    pub(crate) rejected: Vec<(RejectedAlert, bool)>,
+    /// `None` without an `alertmanager.yml`.
+    pub(crate) plan: Option<Arc<Plan>>,
+    /// Request counts since startup.
+    pub(crate) integrations: BTreeMap<IntegrationId, IntegrationCounts>,
+    pub(crate) missed: MissedAlerts,
+    /// How many alerts are stranded.
+    pub(crate) stranded: usize,
+    /// Whether an alert that matches `--delivery.fallback-on` fires.
+    pub(crate) is_fallback_forced: bool,
+}
+
+/// Alerts that were not delivered anywhere. The field names are part of the JSON API.
+#[derive(Debug, Clone, Copy, Default, Serialize)]
+pub(crate) struct MissedAlerts {
+    /// Alerts that resolved before they could be forwarded or notified.
+    pub(crate) unnoticed: u64,
+    /// Firing alerts that every Alertmanager rejects.
+    pub(crate) refused: u64,
+    /// `--alerts.per-alertname-limit`, and how many alerts it has dropped since startup.
+    pub(crate) limit: usize,
+    pub(crate) limited: u64,
+}
+
+impl fmt::Display for MissedAlerts {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.unnoticed {
+            0 => f.write_str("none was resolved before anybody could be notified")?,
+            count => {
+                let times = if count == 1 { "time" } else { "times" };
+                write!(
+                    f,
+                    "{count} {times} one was resolved before an Alertmanager or a receiver could be notified"
+                )?;
+            }
+        }
+        if self.refused > 0 {
+            write!(f, "; {} refused by every Alertmanager: see `tocsin rejected`", self.refused)?;
+        }
+        if self.limited > 0 {
+            write!(f, "; --alerts.per-alertname-limit={} dropped {}", self.limit, self.limited)?;
+        }
+        Ok(())
+    }
+}
+
+#[derive(Debug, Serialize)]
+pub(crate) struct AlertmanagerView<'a> {
+    #[serde(flatten)]
+    queue: &'a QueueView,
+    /// Changes accepted for this Alertmanager.
+    accepted: u64,
+    /// Those changes by outcome.
+    outcomes: BTreeMap<&'static str, u64>,
+    /// The alerts that it rejected permanently, oldest first.
+    rejected: Vec<RejectedView<'a>>,
+    /// Deprecated name of `rejected`.
+    #[serde(rename = "deadLetters")]
+    rejected_alias: Vec<RejectedView<'a>>,
+    /// Deprecated and always false: only discovered Alertmanagers are listed.
+    draining: bool,
+}
+
+#[derive(Debug, Clone, Serialize)]
+struct RejectedView<'a> {
+    labels: BTreeMap<&'a str, &'a str>,
+    firing: bool,
+    reason: &'a str,
+    at: String,
+    times: u64,
+}
+
+/// The totals of a receiver's integrations since startup.
+#[derive(Debug, Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct ReceiverView<'a> {
+    name: &'a str,
+    integrations: Vec<&'a str>,
+    /// Requests that succeeded.
+    notified: u64,
+    /// Notifications that failed after all retries.
+    failed: u64,
+    /// The time of the last successful request.
+    last_at: Option<String>,
+    /// The start of the longest current failure streak among the integrations.
+    failing_since: Option<String>,
+    /// The requests in that streak.
+    attempts: u64,
+    /// Its latest error.
+    error: &'a str,
+}
+
+impl ForwardingView {
+    /// `limited` is the number of alerts dropped by `--alerts.per-alertname-limit`.
+    pub(crate) fn collect(engine: &Engine, limited: u64, now: Timestamp) -> Self {
+        let ledger = engine.ledger();
+        let delivery = engine.delivery();
+        let fires =
+            |labels| engine.alerts().get(labels).is_some_and(|known| known.is_firing_at(now));
+        let undelivered = engine.unheard(now);
+        Self {
+            balances: ledger.balances().map(|(to, balance)| (to.clone(), *balance)).collect(),
+            rejected: ledger
+                .rejected()
+                .map(|alert| (alert.clone(), fires(&alert.labels)))
+                .collect(),
+            plan: delivery.plan().cloned(),
+            stranded: delivery.stranded(),
+            is_fallback_forced: delivery.is_fallback_forced(),
+            integrations: delivery.counts().integrations.clone(),
+            missed: MissedAlerts {
+                unnoticed: undelivered.unnoticed,
+                refused: undelivered.refused,
+                limit: engine.limits().per_alertname,
+                limited,
+            },
+        }
+    }
+
+    /// The state of the fallback for `/-/ready?verbose`; `None` unless tocsin is one.
+    pub(crate) fn fallback(&self, is_active: bool) -> Option<String> {
+        let name = self.plan.as_ref()?.options().fallback_name.as_ref()?;
+        let cause = if self.is_fallback_forced { " by --delivery.fallback-on" } else { "" };
+        Some(match self.stranded {
+            0 if is_active => {
+                format!("active as {name}: all Alertmanagers are down; no alert is stranded")
+            }
+            0 => "idle: no alert is stranded".to_owned(),
+            1 => format!("active as {name}: 1 alert is stranded{cause}"),
+            count => format!("active as {name}: {count} alerts are stranded{cause}"),
+        })
+    }
+
+    /// The receivers in the order of the configuration.
+    pub(crate) fn receivers(&self) -> Vec<ReceiverView<'_>> {
+        let receivers = self.plan.iter().flat_map(|plan| &plan.definition().receivers);
+        receivers
+            .map(|receiver| {
+                let counts = || {
+                    let all = self.integrations.iter();
+                    all.filter(|(id, _)| id.receiver == receiver.name).map(|(_, counts)| counts)
+                };
+                let trouble: Option<&Trouble> = counts()
+                    .filter_map(|counts| counts.trouble.as_ref())
+                    .min_by_key(|trouble| trouble.since);
+                ReceiverView {
+                    name: &receiver.name,
+                    integrations: receiver
+                        .integrations
+                        .iter()
+                        .map(|integration| &*integration.kind)
+                        .collect(),
+                    notified: counts().map(|counts| counts.requests - counts.requests_failed).sum(),
+                    failed: counts().flat_map(|counts| counts.failed.values()).sum(),
+                    last_at: counts()
+                        .filter_map(|counts| counts.succeeded_at)
+                        .max()
+                        .map(Timestamp::to_rfc3339_millis),
+                    failing_since: trouble.map(|trouble| trouble.since.to_rfc3339_millis()),
+                    attempts: trouble.map_or(0, |trouble| trouble.requests),
+                    error: trouble.map_or("", |trouble| &trouble.error),
+                }
+            })
+            .collect()
+    }
+
+    /// One line about the failing receivers; `None` if there are no receivers.
+    pub(crate) fn failing(&self) -> Option<String> {
+        let receivers = self.receivers();
+        let failing = receivers.iter().filter_map(|receiver| {
+            let since = receiver.failing_since.as_ref()?;
+            Some(format!("{} fails since {since}: {}", receiver.name, receiver.error))
+        });
+        let failing: Vec<String> = failing.collect();
+        let none = || "none is failing".to_owned();
+        (!receivers.is_empty())
+            .then(|| if failing.is_empty() { none() } else { failing.join("; ") })
+    }
+
+    /// Combines a queue with the engine's counts for its Alertmanager.
+    pub(crate) fn complete<'a>(&'a self, queue: &'a QueueView) -> AlertmanagerView<'a> {
+        let mut sum = Balance::default();
+        let is_this_one = |to: &Destination| *to.url == *queue.alertmanager;
+        self.balances
+            .iter()
+            .filter(|(to, _)| is_this_one(to))
+            .for_each(|(_, balance)| sum.add(balance));
+        let mut outcomes = BTreeMap::from([("pending", sum.pending)]);
+        for outcome in Outcome::ALL {
+            *outcomes.entry(outcome.name()).or_default() += sum.count(outcome);
+        }
+        let rejected = self.rejected.iter().filter(|(alert, _)| is_this_one(&alert.destination));
+        let rejected = rejected.map(|(alert, firing)| RejectedView {
+            labels: alert.labels.iter().collect(),
+            firing: *firing,
+            reason: &alert.reason,
+            at: alert.at.to_rfc3339_millis(),
+            times: alert.times,
+        });
+        let rejected: Vec<_> = rejected.collect();
+        AlertmanagerView {
+            queue,
+            accepted: sum.accepted,
+            outcomes,
+            rejected_alias: rejected.clone(),
+            rejected,
+            draining: false,
+        }
+    }
+}
