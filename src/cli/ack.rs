@@ -14,25 +14,25 @@ use crate::client::{ApiTime, PostableSilence};
 use crate::model::{ACKNOWLEDGEMENT, printable};
 use crate::net::now;
 
-/// Say that somebody works on alerts that fire: they are not notified again until they resolve.
+/// Acknowledge firing alerts: stop repeat notifications until they resolve.
 ///
-/// That they are resolved is notified as ever, and so are alerts that fire later. An
-/// acknowledgement is kept as a silence with an annotation, so that amtool and the members of the
-/// cluster see it. An Alertmanager among these takes it for a silence.
+/// Resolves and alerts that fire later are still notified. The acknowledgement is stored as a
+/// silence with an annotation, so amtool and cluster peers see it. An Alertmanager in the cluster
+/// lists it as a silence that matches nothing, and keeps repeating.
 #[derive(Debug, Args)]
 pub(super) struct Ack {
     #[command(flatten)]
     connection: Connection,
-    /// The alerts: their name, matchers of their labels, or both as in PromQL.
+    /// Alerts to acknowledge: a name, label matchers, or both as in PromQL.
     #[arg(value_name = "ALERT", required = true)]
     matchers: Vec<String>,
-    /// Who works on them; by default the user who runs this.
+    /// Who is handling the alerts. Default: the current user.
     #[arg(short, long, value_name = "NAME")]
     author: Option<String>,
-    /// What is being done.
+    /// A note for other responders.
     #[arg(short, long, value_name = "TEXT", default_value = "")]
     comment: String,
-    /// For how long at most: whoever has forgotten them is notified again.
+    /// Maximum duration. Repeats resume afterwards if the alerts still fire.
     #[arg(long = "for", value_name = "DURATION", default_value = "8h")]
     duration: String,
 }
@@ -47,22 +47,24 @@ impl Ack {
         let filter = [("filter", wanted.to_string())];
         let (status, firing) = self.connection.get("/api/v1/groups", &filter)?;
         if status != StatusCode::OK {
-            bail!("{} answered {status}: {}", self.connection.display_url(), firing["error"]);
+            bail!("{} returned {status}: {}", self.connection.display_url(), firing["error"]);
         }
         if firing["notifies"] == "shadow" {
             bail!(
-                "this tocsin notifies nobody (--delivery.local=shadow): acknowledge it where people are notified"
+                "this tocsin sends no notifications (--delivery.local=shadow): acknowledge the \
+                 alerts on the instance that does"
             )
         }
         if firing["notifies"] != "tocsin" {
             bail!(
-                "Alertmanagers notify, and know no acknowledgements: make a silence there (tocsin silence add)"
+                "the Alertmanagers send the notifications and do not support acknowledgements: \
+                 create a silence there instead (tocsin silence add)"
             );
         }
         let counts = firing["counts"].as_object().into_iter().flatten();
         let count: u64 = counts.filter_map(|(_, count)| count.as_u64()).sum();
         if count == 0 {
-            bail!("no alert fires that matches {}", self.matchers.join(" "));
+            bail!("no firing alert matches {}", self.matchers.join(" "));
         }
         let author = self.author.unwrap_or_else(user);
         let acknowledgement = PostableSilence {
@@ -78,14 +80,14 @@ impl Ack {
         };
         let (status, created) = self.connection.post("/api/v2/silences", &[], &acknowledgement)?;
         let Some(id) = created["silenceID"].as_str() else {
-            bail!("{} answered {status}: {created}", self.connection.display_url());
+            bail!("{} returned {status}: {created}", self.connection.display_url());
         };
         let (alerts, they) =
             if count == 1 { ("alert", "it resolves") } else { ("alerts", "they resolve") };
         let latest = format_local(&ends_at.at.to_rfc3339_millis());
         let text = format!(
             "{count} {alerts} acknowledged by {author} until {they}, {latest} at the latest.\n\
-             Groups in which nothing else fires are not notified again until then. To take it back:\n  \
+             Groups with no other firing alerts send no repeats until then. To undo:\n  \
              tocsin silence expire --alertmanager.url={} {id}",
             self.connection.display_url()
         );

@@ -14,12 +14,12 @@ use crate::model::MatcherMode;
 
 #[derive(Debug, Args)]
 pub(super) struct CheckConfig {
-    /// Files to check, each a prometheus.yml or an alertmanager.yml; standard input if there are
-    /// none.
+    /// Files to check, each a prometheus.yml or an alertmanager.yml. Default: standard input.
     #[arg(value_name = "FILE")]
     files: Vec<PathBuf>,
-    /// How matchers and label names are read: classic-mode or utf8-strict-mode.
-    #[arg(long = "enable-feature", value_name = "FEATURES", default_value = "", value_parser = matcher_mode)]
+    /// Syntax of matchers and label names: classic-mode or utf8-strict-mode.
+    #[arg(long = "enable-feature", value_name = "FEATURES", default_value = "",
+        value_parser = matcher_mode)]
     mode: MatcherMode,
 }
 
@@ -28,7 +28,7 @@ impl CheckConfig {
         let mut files = self.files;
         if files.is_empty() {
             if std::io::stdin().is_terminal() {
-                bail!("give a file, or a configuration on standard input");
+                bail!("no configuration to check: pass a file, or pipe one to standard input");
             }
             files.push(PathBuf::from("/dev/stdin"));
         }
@@ -112,7 +112,8 @@ mod tests {
     fn prints_what_amtool_prints() {
         let receivers = "receivers: [{name: a, webhook_configs: [{url: 'http://x/'}]}, {name: b}]";
         let (output, is_valid) = report(&format!(
-            "route: {{receiver: a}}\n{receivers}\ninhibit_rules: [null]\ntemplates: ['g*.tmpl', none]\n"
+            "route: {{receiver: a}}\n{receivers}\ninhibit_rules: [null]\ntemplates: ['g*.tmpl', \
+             none]\n"
         ));
         let expected = "  SUCCESS\nFound:\n - global config\n - route\n - 1 inhibit rules\n - 2 receivers\n \
                         - 2 templates\n  SUCCESS\n";
@@ -123,16 +124,19 @@ mod tests {
         assert_eq!((output.as_str(), is_valid), (expected, false));
         let (output, is_valid) =
             report("route: {receiver: a}\nreceivers: [{name: a}]\ntemplates: ['*.tmpl']\n");
-        let expected = "  FAILED: failed to parse templates: bad.tmpl: template: bad.tmpl:1: missing value for if\n";
+        let expected = "  FAILED: failed to parse templates: bad.tmpl: template: bad.tmpl:1: \
+                        missing value for if\n";
         assert_eq!((output.as_str(), is_valid), (expected, false));
     }
 
     #[test]
     fn invalid_templates_cause_warnings_without_secrets() {
-        let webhook = "{url: 'http://x/{{ hunter2', headers: {X-A: '{{ hunter2'}, payload: {a: ['{{ .B.. }}']}}";
-        let others = "discord_configs: [{webhook_url: 'http://x/', username: '{{', title: '{{ template \"mine\" . }}'}], \
-                      hipchat_configs: [{room_id: '{{ x }}', auth_token: x, from: '{{ template \"none\" }}'}], \
-                      email_configs: [{to: a, from: b, smarthost: 'c:1', html: '{{ template \"none\" }}'}]";
+        let webhook = "{url: 'http://x/{{ hunter2', headers: {X-A: '{{ hunter2'}, payload: {a: \
+                       ['{{ .B.. }}']}}";
+        let others = "discord_configs: [{webhook_url: 'http://x/', username: '{{', title: '{{ \
+                      template \"mine\" . }}'}], hipchat_configs: [{room_id: '{{ x }}', \
+                      auth_token: x, from: '{{ template \"none\" }}'}], email_configs: [{to: a, \
+                      from: b, smarthost: 'c:1', html: '{{ template \"none\" }}'}]";
         let (output, is_valid) = report(&format!(
             "route: {{receiver: a, labels: {{x: '{{{{ end }}}}'}}}}\nreceivers: [{{name: a, webhook_configs: [{webhook}], {others}}}]\n\
              templates: [good.tmpl]\n"

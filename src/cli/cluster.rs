@@ -11,7 +11,7 @@ use crate::model::printable;
 
 #[derive(Debug, Subcommand)]
 pub(super) enum Cluster {
-    /// Show the cluster as a member sees it.
+    /// Show the cluster's status and peers.
     Show(Show),
 }
 

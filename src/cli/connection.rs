@@ -19,8 +19,8 @@ const MAX_RESPONSE_BYTES: usize = 64 << 20;
 /// The flags that locate the server.
 #[derive(Debug, Args)]
 pub(super) struct Connection {
-    /// Where the running tocsin is: http://HOST:PORT, also with USER:PASSWORD@ before the host, or
-    /// unix:PATH.
+    /// URL of the running tocsin: http://HOST:PORT, optionally with USER:PASSWORD@ before the host,
+    /// or unix:PATH.
     #[arg(
         long = "tocsin.url",
         alias = "alertmanager.url",
@@ -28,8 +28,9 @@ pub(super) struct Connection {
         default_value = "http://127.0.0.1:9095"
     )]
     url: String,
-    /// How long to wait for its answer.
-    #[arg(long, value_name = "DURATION", default_value = "10s", value_parser = crate::model::parse_duration)]
+    /// Timeout for a response.
+    #[arg(long, value_name = "DURATION", default_value = "10s",
+        value_parser = crate::model::parse_duration)]
     timeout: Duration,
 }
 
@@ -85,7 +86,7 @@ impl Connection {
                 let response = response.whole().await.with_context(|| self.no_response())?;
                 let error =
                     self.read(&response, path)?["error"].as_str().unwrap_or_default().to_owned();
-                bail!("{} answered {}: {error}", self.display_url(), response.status);
+                bail!("{} returned {}: {error}", self.display_url(), response.status);
             }
             loop {
                 let next = tokio::time::timeout(self.timeout, response.chunk());
@@ -125,7 +126,7 @@ impl Connection {
     fn read(&self, response: &Response, path: &str) -> anyhow::Result<Value> {
         serde_json::from_slice(&response.body).with_context(|| {
             format!(
-                "{} answered {}{}",
+                "{} returned {}{}",
                 self.display_url(),
                 response.status_text(),
                 hint(response.status, path)
@@ -134,7 +135,7 @@ impl Connection {
     }
 
     fn no_response(&self) -> String {
-        format!("no answer from {} (--tocsin.url names another tocsin)", self.display_url())
+        format!("no response from {} (set the address with --tocsin.url)", self.display_url())
     }
 
     /// The URL with its password redacted.
@@ -151,11 +152,10 @@ fn runtime() -> std::io::Result<Runtime> {
 fn hint(status: StatusCode, path: &str) -> String {
     match status {
         StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => {
-            ": write the user and the password into --tocsin.url, as http://USER:PASSWORD@HOST:PORT"
-                .to_owned()
+            ": add credentials to --tocsin.url, as in http://USER:PASSWORD@HOST:PORT".to_owned()
         }
         _ if status.is_success() || status == StatusCode::NOT_FOUND => {
-            format!(", and is no tocsin that knows {path}")
+            format!("; it is not a tocsin, or too old to have {path}")
         }
         _ => String::new(),
     }

@@ -13,28 +13,28 @@ use super::selector::selector;
 use super::time::{format_local, parse_time, zone};
 use crate::model::{printable, printable_line};
 
-/// Say whether anybody was notified of an alert, and why (not).
+/// Explain whether an alert was notified, and why.
 ///
-/// Exit code 0: somebody was notified; 1: nobody; 2: no answer, an error says why; 3: it is not
-/// known, for example because Alertmanagers decide it.
+/// Exit codes: 0 notified; 1 not notified; 2 error; 3 unknown, for example because the
+/// Alertmanagers decide.
 #[derive(Debug, Args)]
 pub(super) struct Explain {
     #[command(flatten)]
     connection: Connection,
-    /// The alert: its name, matchers of its labels, or both as in PromQL.
+    /// The alert: a name, label matchers, or both as in PromQL.
     #[arg(value_name = "ALERT", required = true)]
     matchers: Vec<String>,
-    /// Only what concerns this receiver.
+    /// Only consider this receiver.
     #[arg(long, value_name = "NAME")]
     receiver: Option<String>,
-    /// As it was then: 03:12, -3h or 2026-12-17T03:12:00Z.
+    /// Explain the state at this time: 03:12, -3h or 2026-12-17T03:12:00Z. Default: now.
     #[arg(long, value_name = "TIME", value_parser = parse_time, allow_hyphen_values = true)]
     at: Option<Timestamp>,
-    /// Also show the routes and inhibition rules that do not match, and the first matcher that
-    /// fails.
+    /// Also list the routes and inhibition rules that do not match, each with its first failing
+    /// matcher.
     #[arg(short, long)]
     verbose: bool,
-    /// Print the answer as JSON.
+    /// Print JSON.
     #[arg(long)]
     json: bool,
 }
@@ -48,7 +48,7 @@ impl Explain {
         let (status, response) = self.connection.get("/api/v1/explain", &query)?;
         if status != StatusCode::OK && status != StatusCode::NOT_FOUND {
             bail!(
-                "{} answered {status}: {}",
+                "{} returned {status}: {}",
                 self.connection.display_url(),
                 text(&response["error"])
             );
@@ -143,7 +143,8 @@ fn render(response: &Value, is_past: bool) -> String {
         lines.push(String::new());
         let match_too = if others == 1 { "alert matches" } else { "alerts match" };
         lines.push(format!(
-            "{others} more {match_too}. Shown first is what fires and nobody knows, then what fires, then the newest."
+            "{others} more {match_too}. Shown first is what fires and nobody knows, then what \
+             fires, then the newest."
         ));
     }
     lines.iter().map(|line| printable_line(line) + "\n").collect()

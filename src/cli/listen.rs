@@ -55,7 +55,10 @@ fn default_addresses(config_files: &[PathBuf]) -> Vec<ListenAddress> {
     if writable {
         addresses.push(ListenAddress::Unix(directory.join("tocsin.sock")));
     } else {
-        tracing::info!(directory = %directory.display(), "No Unix socket: its directory cannot be written");
+        tracing::info!(
+            directory = %directory.display(),
+            "Not listening on the default Unix socket: its directory is not writable"
+        );
     }
     addresses
 }

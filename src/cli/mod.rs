@@ -50,13 +50,13 @@ use crate::model::printable;
 
 const EXAMPLES: &str = "\
 Examples:
-  tocsin demo                                    see it at work
-  tocsin --config.file=prometheus.yml            forward to the Alertmanagers of this file
-  tocsin --config.file=alertmanager.yml          notify people, instead of Alertmanager
-  tocsin explain alertname=DiskFull --at 03:12   why was somebody (not) notified?";
+  tocsin demo                                    Try tocsin with simulated alerts
+  tocsin --config.file=prometheus.yml            Forward alerts to this file's Alertmanagers
+  tocsin --config.file=alertmanager.yml          Notify receivers, in place of Alertmanager
+  tocsin explain alertname=DiskFull --at 03:12   Find out why an alert did or did not page";
 
-/// A Prometheus-side notifier sidecar: takes alerts from rule engines, keeps them on disk, and
-/// delivers them to every Alertmanager.
+/// A Prometheus-side notifier sidecar: accepts alerts from rule engines, stores them on disk, and
+/// forwards them to every Alertmanager. It can also notify receivers itself.
 #[derive(Debug, Parser)]
 #[command(
     name = "tocsin",
@@ -75,40 +75,39 @@ pub struct CommandLine {
 // A command without a doc comment here takes its help from its argument struct.
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// See tocsin at work on a small shop's day, which takes five minutes.
+    /// Run tocsin with simulated alerts, Alertmanager and receivers.
     ///
-    /// A rule engine, an Alertmanager and two receivers are played by the same process, on
-    /// loopback. It goes on until Ctrl-C and leaves nothing behind. Without a terminal on standard
-    /// input it ends as soon as an alert has been notified as firing and as resolved: with 0, or
-    /// with 1 if that takes longer than two minutes.
+    /// Everything runs in one process on loopback. A simulated day takes five minutes and repeats
+    /// until Ctrl-C, and the demo deletes its files afterwards. If standard input is not a
+    /// terminal, it exits 0 once an alert has been notified as firing and as resolved, or 1 after
+    /// two minutes.
     Demo(demo::Demo),
-    /// Check configuration files as a start or a reload would, and say where they are wrong.
+    /// Validate configuration files exactly as startup and reload do.
     CheckConfig(check_config::CheckConfig),
-    /// Show and add alerts (amtool's flags, configuration file and output).
+    /// List, add and resolve alerts (amtool-compatible).
     #[command(subcommand)]
     Alert(alert::Alert),
     Ack(ack::Ack),
-    /// Show, add, change and end silences (as amtool).
+    /// List, add, update and expire silences (amtool-compatible).
     #[command(subcommand)]
     Silence(silence::Silence),
-    /// Show the configuration in use, and try its routes (as amtool).
+    /// Show the running configuration and test its routes (amtool-compatible).
     #[command(subcommand)]
     Config(config::Config),
-    /// Show the cluster (as amtool).
+    /// Show the cluster's status (amtool-compatible).
     #[command(subcommand)]
     Cluster(cluster::Cluster),
-    /// Show the queue of every Alertmanager: its length, its last answer, what was given up and
-    /// why.
+    /// Show each Alertmanager's queue, last response and rejected alerts.
     Queues(queues::Queues),
     Rejected(rejected::Rejected),
     Explain(explain::Explain),
     History(history::History),
-    /// Work with receivers.
+    /// Send test notifications.
     #[command(subcommand)]
     Notify(notify_test::Notify),
     Test(test::Test),
     Replay(replay::Replay),
-    /// Work with notification templates.
+    /// Render notification templates.
     #[command(subcommand)]
     Template(template_render::Template),
 }
@@ -206,7 +205,7 @@ fn reject_ignored_flags(
         |argument: &&Arg| !argument.is_global_set() && is_given(argument.get_id().as_str());
     let ignored = command.get_arguments().find(is_ignored).map(ToString::to_string);
     if let Some(ignored) = ignored {
-        let message = format!("{name} does not read '{ignored}'");
+        let message = format!("'{ignored}' cannot be used with the subcommand '{name}'");
         return Err(command.error(ErrorKind::ArgumentConflict, message));
     }
     command
@@ -269,7 +268,7 @@ mod tests {
         {
             let error = parse(&ignored).unwrap_err().to_string();
             assert!(
-                error.contains("does not read")
+                error.contains("cannot be used with the subcommand")
                     && error.contains(ignored[1].split('=').next().unwrap()),
                 "{error}"
             );

@@ -23,38 +23,38 @@ use crate::template::Zone;
 
 #[derive(Debug, Subcommand)]
 pub(super) enum Notify {
-    /// Send a notification that is marked as a test to a receiver, and print what the services
-    /// answer.
+    /// Send a test notification to a receiver and print the responses.
+    ///
+    /// A firing test leaves an open incident at services such as PagerDuty. Close it with
+    /// --state=resolved.
     Test(Test),
 }
 
-/// Send a notification that is marked as a test to a receiver, and print what the services answer.
-///
-/// A firing test stays open at the service: `--state=resolved` closes it.
 #[derive(Debug, Args)]
 pub(super) struct Test {
-    /// The receiver. A route need not lead to it.
+    /// Receiver to test. It does not need a route.
     #[arg(long, value_name = "NAME")]
     receiver: String,
 
-    /// The alertmanager.yml. May be given twice, as to the sidecar.
+    /// The alertmanager.yml. As with the server, a prometheus.yml may be passed too.
     #[arg(long = "config.file", value_name = "FILE", default_value = "alertmanager.yml")]
     config_file: Vec<PathBuf>,
 
-    /// What the notification holds: an alert that fires, one that is resolved, or one of each.
+    /// State of the test alert. mixed sends one firing and one resolved alert.
     #[arg(long, value_name = "STATE", default_value = "firing")]
     state: State,
 
-    /// What links in the notification begin with.
+    /// Base URL of links in the notification.
     #[arg(long = "web.external-url", value_name = "URL", default_value = "http://localhost:9093")]
     external_url: String,
 
-    /// Let `exec_configs` run programs.
+    /// Allow `exec_configs` to run programs.
     #[arg(long = "notify.allow-exec")]
     allow_exec: bool,
 
-    /// How matchers and label names are read: classic-mode or utf8-strict-mode.
-    #[arg(long = "enable-feature", value_name = "FEATURES", default_value = "", value_parser = matcher_mode)]
+    /// Syntax of matchers and label names: classic-mode or utf8-strict-mode.
+    #[arg(long = "enable-feature", value_name = "FEATURES", default_value = "",
+        value_parser = matcher_mode)]
     mode: MatcherMode,
 }
 
@@ -98,7 +98,7 @@ impl Test {
         let environment = |name: &str| std::env::var(name).ok();
         let config = Config::load(&self.config_file, &environment, self.mode)?;
         let Some(file) = &config.alertmanager else {
-            bail!("receivers stand in an alertmanager.yml, and none was given (--config.file)");
+            bail!("no receivers to test: pass an alertmanager.yml with --config.file");
         };
         let receiver = self.find(file)?;
         let context = Arc::new(Context {
@@ -110,7 +110,7 @@ impl Test {
         });
         let integrations = build_receiver_integrations(receiver, &context)?;
         if integrations.is_empty() {
-            bail!("receiver {:?} has no integrations: nobody is notified", receiver.name);
+            bail!("receiver {:?} has no integrations to test", receiver.name);
         }
         let mut report = TestReport { output: String::new(), failed: false };
         for (integration, result) in integrations.iter().zip(self.attempts(&integrations).await?) {
@@ -124,7 +124,11 @@ impl Test {
         let Some(receiver) = wanted else {
             let names: Vec<_> =
                 file.receivers.iter().map(|receiver| receiver.name.as_str()).collect();
-            bail!("there is no receiver {:?}; there are: {}", self.receiver, names.join(", "));
+            bail!(
+                "unknown receiver {:?}; available receivers: {}",
+                self.receiver,
+                names.join(", ")
+            );
         };
         Ok(receiver)
     }
@@ -158,20 +162,20 @@ impl Test {
 impl TestReport {
     fn add(&mut self, integration: &Integration, result: Option<Result<Delivered, Failure>>) {
         let outcome = match result {
-            None => "skipped: it does not want resolved alerts (send_resolved: false)".to_owned(),
+            None => "skipped: send_resolved is false".to_owned(),
             Some(Ok(delivered)) => match delivered.answer() {
                 response if response.is_empty() => "delivered".to_owned(),
                 response => format!("delivered: {response}"),
             },
             Some(Err(Failure { retry, error, .. })) => {
                 self.failed = true;
-                let retryability = if retry { "would be tried again" } else { "for good" };
+                let retryability = if retry { "retryable" } else { "permanent" };
                 format!("FAILED ({retryability}): {error}")
             }
         };
         self.line(&format!("{}: {outcome}", integration.id()));
         for failed in integration.failing_templates() {
-            self.line(&format!("  the template of {} fails: {}", failed.field, failed.error));
+            self.line(&format!("  template error in {}: {}", failed.field, failed.error));
         }
     }
 

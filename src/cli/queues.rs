@@ -13,7 +13,7 @@ use crate::model::{printable, printable_line};
 pub(super) struct Queues {
     #[command(flatten)]
     connection: Connection,
-    /// Print the answer as JSON.
+    /// Print JSON.
     #[arg(long)]
     json: bool,
 }
@@ -22,7 +22,7 @@ impl Queues {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
         let (status, response) = self.connection.get("/api/v1/queues", &[])?;
         if !status.is_success() {
-            bail!("{} answered {status}", self.connection.display_url());
+            bail!("{} returned {status}", self.connection.display_url());
         }
         let queues = &response["data"];
         if self.json {
@@ -41,25 +41,27 @@ fn render(queues: &Value) -> String {
     let waiting = queues["undiscovered"].as_u64().unwrap_or(0);
     if queues["forwards"] == false && queues["shadow"] == true {
         lines.push(
-            "Nothing is forwarded, and nobody is notified: this is a shadow. `tocsin history` says who would have been."
+            "No queues: tocsin runs in shadow mode and neither forwards nor notifies. `tocsin \
+             history` shows what it would have sent."
                 .to_owned(),
         );
     } else if queues["forwards"] == false {
         lines.push(
-            "Nothing is forwarded: people are notified from here. `tocsin history` says of what."
+            "No queues: tocsin notifies receivers itself and forwards nothing. `tocsin history` \
+             lists the notifications."
                 .to_owned(),
         );
     } else if alertmanagers.is_empty() || waiting > 0 {
         let problem = if alertmanagers.is_empty() {
-            "No Alertmanager is discovered"
+            "No Alertmanager discovered"
         } else {
-            "An entry of alertmanagers has none discovered"
+            "An entry of alerting.alertmanagers has no discovered Alertmanager"
         };
-        lines.push(format!("{problem}. {waiting} changes of alerts wait for it."));
+        lines.push(format!("{problem}. {waiting} alert changes are pending."));
     }
     for queue in alertmanagers {
         lines.push(text(&queue["alertmanager"]));
-        let behind = if queue["behind"] == true { ", behind: more wait in the store" } else { "" };
+        let behind = if queue["behind"] == true { ", more pending in the store" } else { "" };
         lines.push(format!(
             "  queued     {} of {}, {} in flight{behind}",
             queue["length"], queue["capacity"], queue["inFlight"]
@@ -71,18 +73,18 @@ fn render(queues: &Value) -> String {
         if response.is_object() {
             let at = text(&response["at"]);
             lines.push(match response["delivered"] == true {
-                true => format!("  answer     delivered at {at}"),
-                false => format!("  answer     failed at {at}: {}", text(&response["error"])),
+                true => format!("  response   delivered at {at}"),
+                false => format!("  response   failed at {at}: {}", text(&response["error"])),
             });
         }
         if let Some(until) = queue["backOffUntil"].as_str() {
-            lines.push(format!("  next try   {until}"));
+            lines.push(format!("  next retry {until}"));
         }
         if let Some(dropped) =
             queue["outcomes"]["suppressed"].as_u64().filter(|dropped| *dropped > 0)
         {
             lines.push(format!(
-                "  dropped    {dropped} changes, by the alert_relabel_configs of its entry"
+                "  dropped    {dropped} changes, by this entry's alert_relabel_configs"
             ));
         }
         for rejected in queue["rejected"].as_array().unwrap_or(&none) {
@@ -132,18 +134,18 @@ mod tests {
         assert_eq!(
             render(&queues),
             "http://am:9093/api/v2/alerts\n  \
-               queued     3 of 100, 2 in flight, behind: more wait in the store\n  \
+               queued     3 of 100, 2 in flight, more pending in the store\n  \
                oldest     2026-01-01T00:00:00.000Z\n  \
-               answer     failed at 2026-01-01T00:00:01.000Z: bad response status 503\n  \
-               next try   2026-01-01T00:00:05.000Z\n  \
-               dropped    7 changes, by the alert_relabel_configs of its entry\n  \
+               response   failed at 2026-01-01T00:00:01.000Z: bad response status 503\n  \
+               next retry 2026-01-01T00:00:05.000Z\n  \
+               dropped    7 changes, by this entry's alert_relabel_configs\n  \
                rejected   {\"alertname\":\"x\"} (2 times, last at then): no\n\
              dropped by alert_relabel_configs[1]: {a=\"b\"} (4 times, last at then)\n"
         );
-        assert!(render(&json!({ "forwards": false })).contains("people are notified from here"));
+        assert!(render(&json!({ "forwards": false })).contains("tocsin notifies receivers itself"));
         assert_eq!(
             render(&json!({})),
-            "No Alertmanager is discovered. 0 changes of alerts wait for it.\n"
+            "No Alertmanager discovered. 0 alert changes are pending.\n"
         );
     }
 }

@@ -13,15 +13,16 @@ use super::selector::selector;
 use super::time::{format_local, zone};
 use crate::model::{LabelSet, Matchers, printable, printable_line};
 
-/// Show the alerts that Alertmanagers refuse, and send them once more.
+/// List or retry the alerts that Alertmanagers rejected.
 ///
-/// One that is taken later leaves the list.
+/// An alert leaves the list once it is accepted.
 #[derive(Debug, Args)]
-#[command(mut_arg("url", |url| url.global(true)), mut_arg("timeout", |timeout| timeout.global(true)))]
+#[command(mut_arg("url", |url| url.global(true)),
+    mut_arg("timeout", |timeout| timeout.global(true)))]
 pub(super) struct Rejected {
     #[command(flatten)]
     wanted: Selection,
-    /// Print the list as JSON.
+    /// Print JSON.
     #[arg(long)]
     json: bool,
     #[command(subcommand)]
@@ -30,8 +31,8 @@ pub(super) struct Rejected {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Send what is true now of these alerts, once what was wrong is corrected. Nobody is sent an
-    /// alert that is over.
+    /// Resend the current state of rejected alerts after you have fixed the cause. Alerts that no
+    /// longer fire are skipped.
     Retry(Selection),
 }
 
@@ -39,7 +40,7 @@ enum Command {
 struct Selection {
     #[command(flatten)]
     connection: Connection,
-    /// Only these alerts: their name, matchers of their labels, or both as in PromQL.
+    /// Only these alerts: a name, label matchers, or both as in PromQL.
     #[arg(value_name = "ALERT")]
     matchers: Vec<String>,
 }
@@ -52,7 +53,7 @@ impl Rejected {
         let Selection { connection, matchers } = &self.wanted;
         let (status, response) = connection.get("/api/v1/queues", &[])?;
         if !status.is_success() {
-            bail!("{} answered {status}", connection.display_url());
+            bail!("{} returned {status}", connection.display_url());
         }
         let rejected = rejected(&response["data"], &selector(matchers)?);
         if self.json {
@@ -70,16 +71,14 @@ fn retry(wanted: &Selection) -> anyhow::Result<ExitCode> {
     let (status, response) =
         wanted.connection.post("/api/v1/rejected/retry", &[("filter", filter)], &())?;
     if !status.is_success() {
-        bail!("{} answered {status}: {}", wanted.connection.display_url(), response["error"]);
+        bail!("{} returned {status}: {}", wanted.connection.display_url(), response["error"]);
     }
     let over = match response["over"].as_u64().unwrap_or_default() {
         0 => String::new(),
-        over => format!(
-            " {over} more no longer fire, or the Alertmanager that refused them is gone: there is nothing to send."
-        ),
+        over => format!(" Skipped {over} that no longer fire or whose Alertmanager is gone."),
     };
     println!(
-        "{} sent again; `tocsin rejected` says whether they are refused once more.{over}",
+        "{} resent. Run `tocsin rejected` to see whether they are rejected again.{over}",
         response["retried"]
     );
     Ok(ExitCode::SUCCESS)
@@ -105,18 +104,24 @@ fn rejected(queues: &Value, wanted: &Matchers) -> Vec<Value> {
 
 fn render(rejected: &[Value]) -> String {
     if rejected.is_empty() {
-        return "No Alertmanager refuses an alert.\n".to_owned();
+        return "No rejected alerts.\n".to_owned();
     }
     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-    let mut table =
-        Table::new(&[&format!("Last ({})", zone()), "Times", "By", "Alert", "Now", "Why"]);
+    let mut table = Table::new(&[
+        &format!("Last ({})", zone()),
+        "Count",
+        "Alertmanager",
+        "Alert",
+        "State",
+        "Reason",
+    ]);
     for alert in rejected {
         let cells = [
             format_local(&text(&alert["at"])),
             alert["times"].to_string(),
             text(&alert["alertmanager"]),
             labels(&alert["labels"]),
-            if alert["firing"] == true { "firing" } else { "over" }.to_owned(),
+            if alert["firing"] == true { "firing" } else { "resolved" }.to_owned(),
             text(&alert["reason"]),
         ];
         table.row(cells.map(|cell| printable_line(&cell)));

@@ -12,7 +12,8 @@ pub(super) fn selector(arguments: &[String]) -> anyhow::Result<Matchers> {
         let read = parse_selector(text.trim(), index == 0);
         matchers.extend(read.with_context(|| {
             format!(
-                "{text:?} names no alerts: write DiskFull, team=db or 'DiskFull{{team=\"db\"}}'"
+                "invalid alert selector {text:?}: write DiskFull, team=db or \
+                 'DiskFull{{team=\"db\"}}'"
             )
         })?);
     }
@@ -46,7 +47,7 @@ mod tests {
         for (arguments, part) in [
             (&["a=~\"(\""][..], "regex"),
             (&["X{a=\"b\""], "closing brace"),
-            (&["X", "Y"], "\"Y\" names no alerts"),
+            (&["X", "Y"], "invalid alert selector \"Y\""),
         ] {
             let error = read(arguments).unwrap_err();
             assert!(error.contains(part) && error.contains("write DiskFull"), "{error}");

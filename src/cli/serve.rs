@@ -41,7 +41,7 @@ pub(super) fn until_signalled<T>(
         .enable_all()
         .thread_name("tocsin")
         .build()
-        .context("cannot start the threads of the runtime")?;
+        .context("cannot start the runtime's threads")?;
     let ended = runtime.block_on(async {
         // Exceeding the file size limit (`ulimit -f`) should fail the write, not kill the process.
         let _ignored = signal(SignalKind::from_raw(SIGXFSZ))?;
@@ -59,7 +59,7 @@ async fn signalled(stop: CancellationToken) {
     let (Ok(mut terminate), Ok(mut interrupt)) =
         (signal(SignalKind::terminate()), signal(SignalKind::interrupt()))
     else {
-        tracing::error!("Cannot listen for SIGTERM; stop with SIGKILL");
+        tracing::error!("Cannot handle SIGTERM and SIGINT; graceful shutdown is unavailable");
         return;
     };
     let name = tokio::select! {
@@ -121,7 +121,7 @@ pub(super) async fn serve_on(
     stop_serving.cancel();
     let finished = async { while servers.join_next().await.is_some() {} };
     if tokio::time::timeout(REQUESTS_DEADLINE, finished).await.is_err() {
-        tracing::warn!(component = "web", "Requests were cut off: they took too long to finish");
+        tracing::warn!(component = "web", "Aborted requests that were still running at shutdown");
     }
     daemon.stop(options.drain_deadline).await;
     tracing::info!("See you next time!");

@@ -14,13 +14,13 @@ use crate::template::{Environment, Time, Zone};
 
 #[derive(Debug, Subcommand)]
 pub(super) enum Template {
-    /// Print what a template gives. The default templates are there to be called.
+    /// Render a template and print the result. It can call the built-in templates.
     Render(Render),
 }
 
 #[derive(Debug, Args)]
 pub(super) struct Render {
-    /// Template files, as a pattern. May be repeated; what matches nothing is no error.
+    /// Glob of template files to load. Repeatable, and may match nothing.
     #[arg(long = "template.glob", value_name = "PATTERN", required = true)]
     globs: Vec<PathBuf>,
 
@@ -28,12 +28,11 @@ pub(super) struct Render {
     #[arg(long = "template.text", value_name = "TEMPLATE")]
     text: String,
 
-    /// Whether it is rendered as text, or as HTML with escaping.
+    /// Render as plain text, or as HTML with escaping.
     #[arg(long = "template.type", value_name = "TYPE", default_value = "text")]
     kind: Kind,
 
-    /// A JSON file with the notification to render it on, in the form of the webhook's body.
-    /// Default: two alerts made up for it.
+    /// JSON file with the notification data, in the webhook's format. Default: two sample alerts.
     #[arg(long = "template.data", value_name = "FILE")]
     data: Option<PathBuf>,
 }

@@ -14,7 +14,7 @@ pub(super) fn parse_time(text: &str) -> Result<Timestamp, String> {
 }
 
 fn parse_time_at(text: &str, now: &Zoned) -> Result<Timestamp, String> {
-    let invalid = || format!("{text:?} is no time: expected 03:12, -3h or 2026-12-17T03:12:00Z");
+    let invalid = || format!("invalid time {text:?}: expected 03:12, -3h or 2026-12-17T03:12:00Z");
     if let Some(ago) = text.strip_prefix('-') {
         let ago = parse_duration(ago).map_err(|_error| invalid())?;
         return back(now.timestamp(), ago).ok_or_else(invalid);

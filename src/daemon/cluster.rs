@@ -63,7 +63,7 @@ impl Broadcaster {
 
 fn broadcast(channel: &Channel, bytes: Bytes) {
     if let Err(err) = channel.broadcast(bytes) {
-        tracing::error!(component = "cluster", %err, "A change cannot be sent to the peers");
+        tracing::error!(component = "cluster", %err, "Cannot broadcast a change to the peers");
     }
 }
 
@@ -104,12 +104,14 @@ impl ClusterPeer {
             component = "cluster",
             peer = peer.view().name,
             address = %peer.listening(),
-            "Listening for the cluster"
+            "Listening for cluster peers"
         );
         if options.cluster.tls_config.is_none() && !peer.listening().ip().is_loopback() {
             tracing::info!(
                 component = "cluster",
-                "Whoever reaches this port can silence alerts: --cluster.tls-config guards it, --cluster.listen-address= closes it"
+                "The cluster port is unauthenticated, so anyone who can reach it can silence \
+                 alerts. Secure it with --cluster.tls-config, or disable it with \
+                 --cluster.listen-address="
             );
         }
         registry.register(Box::new(ClusterCollector::new(peer.clone())?))?;
@@ -153,7 +155,7 @@ impl ClusterPeer {
         engine: EngineHandle,
         settle_timeout: Duration,
     ) -> anyhow::Result<AbortOnDropHandle<()>> {
-        let state = engine.shared_state().await.context("the engine has ended")?;
+        let state = engine.shared_state().await.context("the engine has stopped")?;
         self.peer.restore(entries(&state)).await?;
         let this = self.clone();
         Ok(AbortOnDropHandle::new(tokio::spawn(async move {
@@ -193,7 +195,7 @@ impl ClusterPeer {
 fn disabled_gauge() -> Result<IntGauge, prometheus::Error> {
     IntGauge::new(
         "alertmanager_cluster_enabled",
-        "Indicates whether the clustering is enabled or not.",
+        "1 if this instance is a cluster peer, otherwise 0.",
     )
 }
 
@@ -216,7 +218,11 @@ fn entries(state: &SharedState) -> Vec<Entry> {
     let entries = silences.chain(log).map(|(key, bytes)| Entry::decode(key, bytes));
     let decoded: Result<Vec<Entry>, statepb::StateError> = entries.collect();
     decoded.unwrap_or_else(|err| {
-        tracing::error!(component = "cluster", %err, "Silences and log are not shared: they cannot be encoded");
+        tracing::error!(
+            component = "cluster",
+            %err,
+            "Cannot encode silences and the notification log; they are not shared with peers"
+        );
         Vec::new()
     })
 }
@@ -234,7 +240,12 @@ async fn forward_updates(
                 Ok(Ok(event)) => engine.send_event(Event::Delivery(event)).await,
                 Err(_stopping) => return,
                 Ok(Err(err)) => {
-                    tracing::warn!(component = "cluster", key = %entry.key, %err, "an entry of a peer means nothing here");
+                    tracing::warn!(
+                        component = "cluster",
+                        key = %entry.key,
+                        %err,
+                        "Ignoring an invalid entry from a peer"
+                    );
                 }
             }
         }
@@ -280,7 +291,12 @@ fn write_contact(path: &Path, contact: Timestamp) {
         .and_then(|mut file| file.write_all(line.as_bytes()))
         .and_then(|()| std::fs::rename(&partial, path));
     if let Err(err) = written {
-        tracing::warn!(component = "cluster", file = %path.display(), %err, "The time of the last contact was not kept");
+        tracing::warn!(
+            component = "cluster",
+            file = %path.display(),
+            %err,
+            "Cannot save the time of the last peer contact"
+        );
     }
 }
 

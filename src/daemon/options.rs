@@ -37,262 +37,307 @@ pub const BOOLEAN_FLAGS: [&str; 9] = [
     "web.systemd-socket",
 ];
 
+// The headings of `--help`.
+const CONFIGURATION: &str = "Configuration";
+const WEB: &str = "Web server";
+const STORAGE: &str = "Storage";
+const ALERTS: &str = "Alerts";
+const FORWARDING: &str = "Forwarding to Alertmanagers";
+const DELIVERY: &str = "Local delivery and fallback";
+const NOTIFICATIONS: &str = "Notifications and silences";
+const LOGGING: &str = "Logging";
+const IGNORED: &str = "Accepted for Alertmanager compatibility";
+
 /// The server's flags. Those that Prometheus or Alertmanager also has keep its name and default.
 #[derive(Debug, Clone, Args)]
 pub struct Options {
-    /// A prometheus.yml, whose `alerting` part says where alerts go, or an alertmanager.yml, by
-    /// which they are notified from here. May be given twice: one of each.
-    #[arg(long = "config.file", value_name = "FILE", default_value = "prometheus.yml")]
+    /// Configuration file: a prometheus.yml (forward to the Alertmanagers in its `alerting`
+    /// section) or an alertmanager.yml (notify its receivers). Pass the flag twice to use both.
+    #[arg(long = "config.file", help_heading = CONFIGURATION, value_name = "FILE",
+        default_value = "prometheus.yml")]
     pub config_files: Vec<PathBuf>,
 
-    /// The directory of the journal, and of Alertmanager's files `silences` and `nflog`.
-    #[arg(long = "storage.path", value_name = "DIR", default_value = "data/")]
-    pub storage_path: PathBuf,
+    /// Reload automatically when a configuration file changes, after 2s without further writes.
+    #[arg(long = "config.auto-reload", help_heading = CONFIGURATION, num_args = 0..=1,
+        require_equals = true, default_missing_value = "true", default_value_t = true,
+        action = clap::ArgAction::Set, value_name = "BOOL")]
+    pub auto_reload: bool,
 
-    /// Where to listen: HOST:PORT, or unix:PATH for a socket file. May be repeated. Default:
-    /// 127.0.0.1:9095 and, where its directory can be written, unix:/run/tocsin/tocsin.sock (in
-    /// $RUNTIME_DIRECTORY under systemd).
-    #[arg(long = "web.listen-address", value_name = "ADDRESS")]
+    /// Comma-separated Alertmanager features. classic-mode and utf8-strict-mode select the syntax
+    /// of matchers and label names. receiver-name-in-metrics adds a receiver label to notification
+    /// metrics. event-recorder enables the event_recorder section. Alertmanager's other features
+    /// are accepted and ignored.
+    #[arg(long = "enable-feature", help_heading = CONFIGURATION, value_name = "FEATURES",
+        default_value = "", hide_default_value = true, value_parser = Features::parse)]
+    pub features: Features,
+
+    /// Address to listen on: HOST:PORT or unix:PATH. Repeatable. Default with only an
+    /// alertmanager.yml: port 9093 on all interfaces. Otherwise: 127.0.0.1:9095, and
+    /// unix:/run/tocsin/tocsin.sock (or tocsin.sock in $RUNTIME_DIRECTORY) if that directory is
+    /// writable.
+    #[arg(long = "web.listen-address", help_heading = WEB, value_name = "ADDRESS")]
     pub listen_addresses: Vec<ListenAddress>,
 
-    /// Use the sockets that systemd passes instead of listening.
-    #[arg(long = "web.systemd-socket", num_args = 0..=1, require_equals = true, default_missing_value = "true",
-        default_value_t = false, action = clap::ArgAction::Set, value_name = "BOOL")]
+    /// Use systemd socket activation instead of --web.listen-address.
+    #[arg(long = "web.systemd-socket", help_heading = WEB, num_args = 0..=1, require_equals = true,
+        default_missing_value = "true", default_value_t = false, action = clap::ArgAction::Set,
+        value_name = "BOOL")]
     pub systemd_socket: bool,
 
-    /// The file mode of Unix sockets, in octal.
-    #[arg(long = "web.socket-mode", value_name = "MODE", default_value = "0660", value_parser = parse_mode)]
+    /// File mode of Unix sockets, in octal.
+    #[arg(long = "web.socket-mode", help_heading = WEB, value_name = "MODE",
+        default_value = "0660", value_parser = parse_mode)]
     pub socket_mode: u32,
 
-    /// The group of Unix sockets, by name or number.
-    #[arg(long = "web.socket-group", value_name = "GROUP")]
+    /// Group that owns Unix sockets, by name or ID.
+    #[arg(long = "web.socket-group", help_heading = WEB, value_name = "GROUP")]
     pub socket_group: Option<String>,
 
-    /// The file that enables TLS or authentication (the format of Prometheus's exporter-toolkit).
-    #[arg(long = "web.config.file", value_name = "FILE")]
+    /// File that configures TLS and authentication, in Prometheus's exporter-toolkit format.
+    #[arg(long = "web.config.file", help_heading = WEB, value_name = "FILE")]
     pub web_config_file: Option<PathBuf>,
 
-    /// The URL under which tocsin is reached from outside.
-    #[arg(long = "web.external-url", value_name = "URL")]
+    /// URL at which users reach tocsin, for links in notifications. Default: the host name and the
+    /// listening port.
+    #[arg(long = "web.external-url", help_heading = WEB, value_name = "URL")]
     pub external_url: Option<String>,
 
-    /// The pages that may use the API from a browser, beside our own: a regular expression for
-    /// their whole origin, such as https?://karma\.example\.org(:\d+)?
-    #[arg(long = "web.cors.origin", value_name = "REGEX", value_parser = Regex::matcher)]
+    /// Regex for the other origins that may call the API from a browser, such as
+    /// https?://karma\.example\.org(:\d+)? It must match the whole origin. Default: none.
+    #[arg(long = "web.cors.origin", help_heading = WEB, value_name = "REGEX",
+        value_parser = Regex::matcher)]
     pub cors_origin: Option<Regex>,
 
-    /// The prefix of all paths; by default the path of the external URL.
-    #[arg(long = "web.route-prefix", value_name = "PATH")]
+    /// Path prefix of all HTTP routes. Default: the path of --web.external-url.
+    #[arg(long = "web.route-prefix", help_heading = WEB, value_name = "PATH")]
     pub route_prefix: Option<String>,
 
-    /// What the web page may do: full, or read-only, which changes nothing.
-    #[arg(long = "web.page", value_name = "MODE", default_value = "full")]
+    /// Web UI mode: full or read-only.
+    #[arg(long = "web.page", help_heading = WEB, value_name = "MODE", default_value = "full")]
     pub ui_mode: PageMode,
 
-    /// Serve the web page from this folder, for whoever changes it.
-    #[arg(long = "web.page-folder", value_name = "DIR", hide = true)]
+    /// Serve the web UI from this directory, for development.
+    #[arg(long = "web.page-folder", help_heading = WEB, value_name = "DIR", hide = true)]
     pub ui_folder: Option<PathBuf>,
 
-    /// How many connections may be open at once. Beyond that idle ones make room, and slow ones.
-    #[arg(long = "web.max-connections", value_name = "N", default_value_t = 512)]
+    /// Maximum open connections. At the limit, idle and slow connections are closed first.
+    #[arg(long = "web.max-connections", help_heading = WEB, value_name = "N",
+        default_value_t = 512)]
     pub max_connections: usize,
 
-    /// How many GET requests are answered at once; 0 for as many as there are processors, but at
-    /// least 8.
-    #[arg(long = "web.get-concurrency", value_name = "N", default_value_t = 0)]
+    /// Maximum concurrent GET requests. 0 means the number of CPUs, but at least 8.
+    #[arg(long = "web.get-concurrency", help_heading = WEB, value_name = "N", default_value_t = 0)]
     pub get_concurrency: usize,
 
-    /// How long a request may take; 0 for any time.
-    #[arg(long = "web.timeout", value_name = "DURATION", default_value = "0s", value_parser = parse_duration)]
+    /// Timeout for handling a request. 0 means none.
+    #[arg(long = "web.timeout", help_heading = WEB, value_name = "DURATION", default_value = "0s",
+        value_parser = parse_duration)]
     pub request_timeout: Duration,
 
-    /// How long the body of a request may take to come.
-    #[arg(long = "web.read-timeout", value_name = "DURATION", default_value = "1m", value_parser = parse_duration)]
+    /// Timeout for reading a request body.
+    #[arg(long = "web.read-timeout", help_heading = WEB, value_name = "DURATION",
+        default_value = "1m", value_parser = parse_duration)]
     pub read_timeout: Duration,
 
-    /// The largest request body, in bytes.
-    #[arg(long = "web.max-body-size", value_name = "BYTES", default_value_t = 32 << 20)]
+    /// Maximum size of a request body.
+    #[arg(long = "web.max-body-size", help_heading = WEB, value_name = "BYTES",
+        default_value_t = 32 << 20)]
     pub max_body_size: usize,
 
-    /// How many alerts may wait for one Alertmanager. What does not fit stays in the store and
-    /// follows.
-    #[arg(
-        long = "alertmanager.notification-queue-capacity",
-        value_name = "N",
-        default_value_t = 10_000
-    )]
-    pub queue_capacity: usize,
+    /// Data directory for the journal, the history, and Alertmanager's `silences` and `nflog`
+    /// files.
+    #[arg(long = "storage.path", help_heading = STORAGE, value_name = "DIR",
+        default_value = "data/")]
+    pub storage_path: PathBuf,
 
-    /// How many alerts one request to an Alertmanager carries at most.
-    #[arg(long = "alertmanager.notification-batch-size", value_name = "N", default_value_t = 256)]
-    pub batch_size: usize,
+    /// Maximum size of old journal segments.
+    #[arg(long = "journal.retention.size", help_heading = STORAGE, value_name = "BYTES",
+        default_value_t = 1_000_000_000)]
+    pub journal_size: u64,
 
-    /// Send what is queued before stopping.
-    #[arg(long = "alertmanager.drain-notification-queue-on-shutdown", num_args = 0..=1, require_equals = true,
-        default_missing_value = "true", default_value_t = true, action = clap::ArgAction::Set, value_name = "BOOL")]
-    pub drain: bool,
+    /// Maximum age of old journal segments.
+    #[arg(long = "journal.retention.time", help_heading = STORAGE, value_name = "DURATION",
+        default_value = "7d", value_parser = parse_duration)]
+    pub journal_time: Duration,
 
-    /// How long stopping may take for that. What is left is in the journal and is sent after the
-    /// next start.
-    #[arg(long = "alertmanager.drain-deadline", value_name = "DURATION", default_value = "10s",
-        value_parser = parse_duration)]
-    pub drain_deadline: Duration,
+    /// Record alerts and notifications for `tocsin explain`, `tocsin history` and `tocsin replay`.
+    #[arg(long = "history.enabled", help_heading = STORAGE, num_args = 0..=1,
+        require_equals = true, default_missing_value = "true", default_value_t = true,
+        action = clap::ArgAction::Set, value_name = "BOOL")]
+    pub history: bool,
 
-    /// How long a resolved alert is still sent to an Alertmanager that has not acknowledged it.
-    #[arg(long = "alertmanager.resolved-retention", value_name = "DURATION", default_value = "1d",
-        value_parser = parse_duration)]
-    pub resolved_retention: Duration,
+    /// Maximum size of the history.
+    #[arg(long = "history.retention.size", help_heading = STORAGE, value_name = "BYTES",
+        default_value_t = 1_000_000_000)]
+    pub history_size: u64,
 
-    /// How many alerts the store holds. Beyond that resolved ones make room; if all fire, a push
-    /// with an unknown alert is answered 503.
-    #[arg(long = "alerts.max", value_name = "N", default_value_t = 1_000_000)]
+    /// How long to keep the history.
+    #[arg(long = "history.retention.time", help_heading = STORAGE, value_name = "DURATION",
+        default_value = "90d", value_parser = parse_positive)]
+    pub history_time: Duration,
+
+    /// How long to keep expired silences. Also the maximum age of notification log entries.
+    #[arg(long = "data.retention", help_heading = STORAGE, value_name = "DURATION",
+        default_value = "120h", value_parser = parse_positive)]
+    pub retention: Duration,
+
+    /// Interval for removing expired data and writing the `silences` and `nflog` files.
+    #[arg(long = "data.maintenance-interval", help_heading = STORAGE, value_name = "DURATION",
+        default_value = "15m", value_parser = parse_positive)]
+    pub maintenance_interval: Duration,
+
+    /// Maximum alerts in the store. At the limit, resolved alerts are evicted. If all are firing, a
+    /// push with a new alert gets a 503.
+    #[arg(long = "alerts.max", help_heading = ALERTS, value_name = "N",
+        default_value_t = 1_000_000)]
     pub alerts_max: usize,
 
-    /// How much memory the store may take, in bytes; beyond that as above. Default: half of what
-    /// the container or the machine has.
-    #[arg(long = "alerts.max-bytes", value_name = "BYTES")]
+    /// Memory limit of the alert store, enforced like --alerts.max. Default: half of the
+    /// container's or the machine's memory.
+    #[arg(long = "alerts.max-bytes", help_heading = ALERTS, value_name = "BYTES")]
     pub alerts_max_bytes: Option<usize>,
 
-    /// How many alerts of one name may fire at the same time; 0 for any number. Alertmanager's
-    /// flag: unknown alerts beyond that are dropped, and counted.
+    /// Maximum firing alerts per alert name. Further new alerts are dropped and counted. 0 means
+    /// unlimited.
     #[arg(
-        long = "alerts.per-alertname-limit",
+        long = "alerts.per-alertname-limit", help_heading = ALERTS,
         value_name = "N",
         default_value_t = 0,
         allow_hyphen_values = true
     )]
     pub per_alertname_limit: i64,
 
-    /// Apply external labels and alert_relabel_configs. Turn off when the Prometheus in front has
-    /// done it.
-    #[arg(long = "alerts.relabel", num_args = 0..=1, require_equals = true, default_missing_value = "true",
-        default_value_t = true, action = clap::ArgAction::Set, value_name = "BOOL")]
+    /// Apply external_labels and alert_relabel_configs. Disable this if Prometheus has already
+    /// applied them.
+    #[arg(long = "alerts.relabel", help_heading = ALERTS, num_args = 0..=1, require_equals = true,
+        default_missing_value = "true", default_value_t = true, action = clap::ArgAction::Set,
+        value_name = "BOOL")]
     pub alerts_relabel: bool,
 
-    /// Reload when a configuration file has changed and none of them has been written for two
-    /// seconds.
-    #[arg(long = "config.auto-reload", num_args = 0..=1, require_equals = true, default_missing_value = "true",
-        default_value_t = true, action = clap::ArgAction::Set, value_name = "BOOL")]
-    pub auto_reload: bool,
-
-    /// How many bytes of old journal to keep.
-    #[arg(long = "journal.retention.size", value_name = "BYTES", default_value_t = 1_000_000_000)]
-    pub journal_size: u64,
-
-    /// How long to keep old journal.
-    #[arg(long = "journal.retention.time", value_name = "DURATION", default_value = "7d", value_parser = parse_duration)]
-    pub journal_time: Duration,
-
-    /// Keep a history of alerts and notifications: `tocsin explain` and `tocsin history` read it.
-    #[arg(long = "history.enabled", num_args = 0..=1, require_equals = true, default_missing_value = "true",
-        default_value_t = true, action = clap::ArgAction::Set, value_name = "BOOL")]
-    pub history: bool,
-
-    /// How many bytes of history to keep.
-    #[arg(long = "history.retention.size", value_name = "BYTES", default_value_t = 1_000_000_000)]
-    pub history_size: u64,
-
-    /// How long to keep history.
-    #[arg(long = "history.retention.time", value_name = "DURATION", default_value = "90d", value_parser = parse_positive)]
-    pub history_time: Duration,
-
-    /// How long silences are kept after their end, and at most entries of the notification log.
-    #[arg(long = "data.retention", value_name = "DURATION", default_value = "120h", value_parser = parse_positive)]
-    pub retention: Duration,
-
-    /// How often what has expired is removed, and Alertmanager's files `silences` and `nflog` are
-    /// written.
-    #[arg(long = "data.maintenance-interval", value_name = "DURATION", default_value = "15m", value_parser = parse_positive)]
-    pub maintenance_interval: Duration,
-
-    /// How long resolved alerts are kept. Default: 20m.
-    #[arg(long = "alerts.gc-interval", value_name = "DURATION", value_parser = parse_positive)]
+    /// How long to keep resolved alerts. Default: 20m.
+    #[arg(long = "alerts.gc-interval", help_heading = ALERTS, value_name = "DURATION",
+        value_parser = parse_positive)]
     pub alerts_gc_interval: Option<Duration>,
 
-    /// How many silences there may be, expired ones included; 0 for any number.
-    #[arg(long = "silences.max-silences", value_name = "N", default_value_t = 0)]
-    pub max_silences: usize,
+    /// Queue capacity per Alertmanager, in alerts. Alerts that overflow stay in the store and are
+    /// sent later.
+    #[arg(
+        long = "alertmanager.notification-queue-capacity", help_heading = FORWARDING,
+        value_name = "N",
+        default_value_t = 10_000
+    )]
+    pub queue_capacity: usize,
 
-    /// How large one silence may be, in bytes; 0 for any size.
-    #[arg(long = "silences.max-silence-size-bytes", value_name = "BYTES", default_value_t = 0)]
-    pub max_silence_size: usize,
+    /// Maximum alerts per request to an Alertmanager.
+    #[arg(long = "alertmanager.notification-batch-size", help_heading = FORWARDING,
+        value_name = "N", default_value_t = 256)]
+    pub batch_size: usize,
 
-    /// Log who sets, changes and ends silences.
-    #[arg(long = "log.silences", num_args = 0..=1, require_equals = true, default_missing_value = "true",
-        default_value_t = false, action = clap::ArgAction::Set, value_name = "BOOL")]
-    pub log_silences: bool,
+    /// Send queued alerts before shutting down.
+    #[arg(long = "alertmanager.drain-notification-queue-on-shutdown", help_heading = FORWARDING,
+        num_args = 0..=1, require_equals = true, default_missing_value = "true",
+        default_value_t = true, action = clap::ArgAction::Set, value_name = "BOOL")]
+    pub drain: bool,
 
-    /// Alertmanager's features, separated by commas. classic-mode and utf8-strict-mode say how
-    /// matchers and names of labels are read, receiver-name-in-metrics adds the receiver to the
-    /// metrics of notifications, event-recorder writes what event_recorder of the configuration
-    /// says; the others change nothing here.
-    #[arg(long = "enable-feature", value_name = "FEATURES", default_value = "", hide_default_value = true,
-        value_parser = Features::parse)]
-    pub features: Features,
+    /// How long shutdown waits for queued alerts and notifications in flight. The rest is sent
+    /// after the next startup.
+    #[arg(long = "alertmanager.drain-deadline", help_heading = FORWARDING, value_name = "DURATION",
+        default_value = "10s", value_parser = parse_duration)]
+    pub drain_deadline: Duration,
 
-    /// Accepted for compatibility with Alertmanager, whose garbage collector it restrains. Here
-    /// there is none.
-    #[arg(long = "auto-gomemlimit.ratio", value_name = "RATIO", default_value_t = 0.9)]
-    pub _gomemlimit_ratio: f64,
-
-    /// How long after a start all notifications are held back.
-    #[arg(long = "dispatch.start-delay", value_name = "DURATION", default_value = "0s", value_parser = parse_duration)]
-    pub start_delay: Duration,
-
-    /// Accepted for compatibility with Alertmanager, where groups that have lost their alerts are
-    /// removed so often. Here they are removed at once: there is nothing left to do.
-    #[arg(long = "dispatch.maintenance-interval", value_name = "DURATION", default_value = "30s",
-        value_parser = parse_positive)]
-    pub _dispatch_maintenance_interval: Duration,
-
-    /// How many aggregation groups there may be; 0 for any number. Alerts beyond wait until a group
-    /// is gone.
-    #[arg(long = "dispatch.max-aggregation-groups", value_name = "N", default_value_t = 0)]
-    pub max_aggregation_groups: usize,
-
-    /// Notify as resolved whatever was notified as firing, although it is silenced, inhibited or
-    /// muted by then.
-    #[arg(long = "notify.resolve-when-muted", num_args = 0..=1, require_equals = true, default_missing_value = "true",
-        default_value_t = false, action = clap::ArgAction::Set, value_name = "BOOL")]
-    pub resolve_when_muted: bool,
-
-    /// Let `exec_configs` run programs. Without it their notifications fail.
-    #[arg(long = "notify.allow-exec", num_args = 0..=1, require_equals = true, default_missing_value = "true",
-        default_value_t = false, action = clap::ArgAction::Set, value_name = "BOOL")]
-    pub allow_exec: bool,
+    /// How long to retry a resolved alert that an Alertmanager has not accepted.
+    #[arg(long = "alertmanager.resolved-retention", help_heading = FORWARDING,
+        value_name = "DURATION", default_value = "1d", value_parser = parse_duration)]
+    pub resolved_retention: Duration,
 
     /// When tocsin notifies receivers itself, given both a prometheus.yml and an alertmanager.yml.
-    /// fallback: for alerts that no Alertmanager takes. always: for all alerts. shadow: never, but
-    /// `tocsin history` shows what it would have sent.
-    #[arg(long = "delivery.local", value_name = "WHEN", default_value = "fallback")]
+    /// fallback: only for alerts that no Alertmanager accepts. always: for all alerts. shadow:
+    /// never, but `tocsin history` shows what it would have sent.
+    #[arg(long = "delivery.local", help_heading = DELIVERY, value_name = "WHEN",
+        default_value = "fallback")]
     pub local: DeliveryMode,
 
     /// How long an Alertmanager may accept nothing, or an alert may stay unaccepted, before the
     /// fallback notifies.
-    #[arg(long = "delivery.fallback-after", value_name = "DURATION", default_value = "2m", value_parser = parse_positive)]
+    #[arg(long = "delivery.fallback-after", help_heading = DELIVERY, value_name = "DURATION",
+        default_value = "2m", value_parser = parse_positive)]
     pub fallback_after: Duration,
 
     /// The name in the group label tocsin="fallback:NAME" of fallback notifications. Instances with
     /// the same name share their incidents. Default: the host name and four random characters, kept
     /// in --storage.path; in a cluster, --cluster.label or else "cluster".
-    #[arg(long = "delivery.fallback-name", value_name = "NAME", value_parser = fallback_name::parse)]
+    #[arg(long = "delivery.fallback-name", help_heading = DELIVERY, value_name = "NAME",
+        value_parser = fallback_name::parse)]
     pub fallback_name: Option<Arc<str>>,
 
     /// Notify all alerts by fallback while a matching alert fires, such as
     /// AlertmanagerClusterFailedToSendAlerts or 'Name{label="value"}'. Repeatable.
-    #[arg(long = "delivery.fallback-on", value_name = "SELECTOR", value_parser = parse_trigger)]
+    #[arg(long = "delivery.fallback-on", help_heading = DELIVERY, value_name = "SELECTOR",
+        value_parser = parse_trigger)]
     pub fallback_on: Vec<Matchers>,
+
+    /// Maximum number of silences, including expired ones. 0 means unlimited.
+    #[arg(long = "silences.max-silences", help_heading = NOTIFICATIONS, value_name = "N",
+        default_value_t = 0)]
+    pub max_silences: usize,
+
+    /// Maximum size of one silence. 0 means unlimited.
+    #[arg(long = "silences.max-silence-size-bytes", help_heading = NOTIFICATIONS,
+        value_name = "BYTES", default_value_t = 0)]
+    pub max_silence_size: usize,
+
+    /// Delay all notifications for this long after startup.
+    #[arg(long = "dispatch.start-delay", help_heading = NOTIFICATIONS, value_name = "DURATION",
+        default_value = "0s", value_parser = parse_duration)]
+    pub start_delay: Duration,
+
+    /// Maximum number of aggregation groups. Alerts that need a new group wait until one is
+    /// removed. 0 means unlimited.
+    #[arg(long = "dispatch.max-aggregation-groups", help_heading = NOTIFICATIONS, value_name = "N",
+        default_value_t = 0)]
+    pub max_aggregation_groups: usize,
+
+    /// Send the resolve for an alert that was notified as firing, even if it has since been
+    /// silenced, inhibited or muted.
+    #[arg(long = "notify.resolve-when-muted", help_heading = NOTIFICATIONS, num_args = 0..=1,
+        require_equals = true, default_missing_value = "true", default_value_t = false,
+        action = clap::ArgAction::Set, value_name = "BOOL")]
+    pub resolve_when_muted: bool,
+
+    /// Allow `exec_configs` to run programs. Without this flag the configuration loads with a
+    /// warning, and their notifications fail.
+    #[arg(long = "notify.allow-exec", help_heading = NOTIFICATIONS, num_args = 0..=1,
+        require_equals = true, default_missing_value = "true", default_value_t = false,
+        action = clap::ArgAction::Set, value_name = "BOOL")]
+    pub allow_exec: bool,
 
     #[command(flatten)]
     pub cluster: ClusterOptions,
 
-    /// The least important messages to log: debug, info, warn or error.
-    #[arg(long = "log.level", value_name = "LEVEL", default_value = "info")]
+    /// Minimum log level: debug, info, warn or error.
+    #[arg(long = "log.level", help_heading = LOGGING, value_name = "LEVEL", default_value = "info")]
     pub log_level: LogLevel,
 
-    /// The form of the log: logfmt or json.
-    #[arg(long = "log.format", value_name = "FORMAT", default_value = "logfmt")]
+    /// Log format: logfmt or json.
+    #[arg(long = "log.format", help_heading = LOGGING, value_name = "FORMAT",
+        default_value = "logfmt")]
     pub log_format: LogFormat,
+
+    /// Log each silence that is created, updated or expired.
+    #[arg(long = "log.silences", help_heading = LOGGING, num_args = 0..=1, require_equals = true,
+        default_missing_value = "true", default_value_t = false, action = clap::ArgAction::Set,
+        value_name = "BOOL")]
+    pub log_silences: bool,
+
+    /// Ignored: tocsin has no Go garbage collector.
+    #[arg(long = "auto-gomemlimit.ratio", help_heading = IGNORED, value_name = "RATIO",
+        default_value_t = 0.9)]
+    pub _gomemlimit_ratio: f64,
+
+    /// Ignored: tocsin removes empty aggregation groups at once, not at an interval.
+    #[arg(long = "dispatch.maintenance-interval", help_heading = IGNORED, value_name = "DURATION",
+        default_value = "30s", value_parser = parse_positive)]
+    pub _dispatch_maintenance_interval: Duration,
 }
 
 /// The default of every flag.
@@ -388,9 +433,9 @@ impl std::str::FromStr for DeliveryMode {
             "always" => Ok(Self::Always),
             "fallback" => Ok(Self::Fallback),
             "shadow" => Ok(Self::Shadow),
-            _ => Err(format!(
-                "{text:?} is not a way of local delivery: expected always, fallback or shadow"
-            )),
+            _ => {
+                Err(format!("unknown delivery mode {text:?}: expected always, fallback or shadow"))
+            }
         }
     }
 }
@@ -411,7 +456,7 @@ impl std::str::FromStr for PageMode {
         match text {
             "full" => Ok(Self::Full),
             "read-only" => Ok(Self::ReadOnly),
-            _ => Err(format!("{text:?} is not a mode of the page: expected full or read-only")),
+            _ => Err(format!("unknown web UI mode {text:?}: expected full or read-only")),
         }
     }
 }
@@ -425,7 +470,8 @@ fn parse_trigger(text: &str) -> Result<Matchers, String> {
     }
     if matchers.iter().all(|matcher| matcher.matches_value("")) {
         return Err(format!(
-            "it matches alerts without any of its labels, so the fallback might never end; {example}"
+            "it matches alerts without any of its labels, so the fallback might never end; \
+             {example}"
         ));
     }
     Ok(Matchers::from(matchers))

@@ -182,7 +182,8 @@ impl Daemon {
         if notified.is_err() {
             tracing::warn!(
                 component = "delivery",
-                "Notifications without an answer are sent again at the next start"
+                "Notifications were still in flight at --alertmanager.drain-deadline; they are \
+                 retried after the next startup"
             );
         }
         if let Some(peer) = cluster {
@@ -190,18 +191,18 @@ impl Daemon {
         }
         self.background.clear();
         if tokio::time::timeout(STATE_FILE_TIMEOUT, self.maintenance.write()).await.is_err() {
-            tracing::error!(component = "state", "Alertmanager's state was not written in time");
+            tracing::error!(component = "state", "Timed out writing the silences and nflog files");
         }
         match tokio::time::timeout(SNAPSHOT_DEADLINE, engine.stop()).await {
             Ok(Some(Durability::Synced)) => tracing::info!(component = "journal", "Journal closed"),
             Ok(_) => {
                 tracing::error!(
                     component = "journal",
-                    "The journal was not written: the disk does not work"
+                    "Cannot write the journal at shutdown; changes since the disk failed are lost"
                 )
             }
             Err(_elapsed) => {
-                tracing::error!(component = "journal", "The journal was not closed in time")
+                tracing::error!(component = "journal", "Timed out closing the journal")
             }
         }
         if let Some(history) = self.handle.history.clone() {
@@ -221,7 +222,13 @@ fn start_history(
     is_behind: bool,
 ) -> Option<History> {
     History::start(&options.history()?, prepared.rules.clone(), is_behind)
-        .inspect_err(|err| tracing::error!(component = "history", %err, "There is no history: its thread cannot start"))
+        .inspect_err(|err| {
+            tracing::error!(
+                component = "history",
+                %err,
+                "Cannot start the history thread; running without history"
+            )
+        })
         .ok()
 }
 

@@ -20,7 +20,12 @@ pub fn page_folder(folder: &Path) -> Vec<(String, Bytes)> {
         Ok(files)
     };
     read().unwrap_or_else(|error| {
-        tracing::error!(component = "web", folder = %folder.display(), err = %error, "The page cannot be read");
+        tracing::error!(
+            component = "web",
+            folder = %folder.display(),
+            err = %error,
+            "Cannot read the web UI from --web.page-folder"
+        );
         Vec::new()
     })
 }

@@ -186,7 +186,7 @@ async fn queues_shows_pending_alerts_and_the_last_error() {
         assert_eq!(lines[0], format!("http://{}/api/v2/alerts", sink.address()));
         assert!(lines[1].starts_with("queued     3 of 10000, "), "{stdout_text}");
         assert!(
-            stdout_text.contains("answer     failed at 2")
+            stdout_text.contains("response   failed at 2")
                 && stdout_text.contains("503 Service Unavailable"),
             "{stdout_text}"
         );
@@ -205,7 +205,7 @@ async fn queues_shows_pending_alerts_and_the_last_error() {
     eventually("the delivery is shown", || async {
         let (_, stdout_text, _) = run(&here, &["queues", &by_tcp]).await;
         (stdout_text.contains("queued     0 of 10000, 0 in flight")
-            && stdout_text.contains("answer     delivered at 2"))
+            && stdout_text.contains("response   delivered at 2"))
         .then_some(())
     })
     .await;
@@ -215,9 +215,9 @@ async fn queues_shows_pending_alerts_and_the_last_error() {
 #[tokio::test]
 async fn the_help_of_a_command_names_its_exit_codes() {
     for (command, code) in [
-        ("explain", "3: it is not known"),
+        ("explain", "3 unknown"),
         ("test", "1 if a test fails"),
-        ("replay", "1 if nobody"),
+        ("replay", "1 if the new config drops an alert"),
     ] {
         let (_, help, _) = run(Path::new("."), &[command, "--help"]).await;
         assert!(help.replace("\n", " ").contains(code), "{help}");
@@ -230,13 +230,13 @@ async fn queues_exits_with_1_without_a_tocsin() {
         run(Path::new("."), &["queues", &format!("--tocsin.url=http://127.0.0.1:{}", free_port())])
             .await;
     assert_eq!((code, output.as_str()), (Some(1), ""));
-    assert!(errors.starts_with("tocsin: no answer from http://127.0.0.1:"), "{errors}");
+    assert!(errors.starts_with("tocsin: no response from http://127.0.0.1:"), "{errors}");
     let sink = Sink::start().await;
     sink.set_reply(Reply::Status(404));
     let (code, _, errors) =
         run(Path::new("."), &["queues", &format!("--tocsin.url=http://{}", sink.address())]).await;
     assert_eq!(code, Some(1));
-    assert!(errors.contains("answered 404"), "{errors}");
+    assert!(errors.contains("returned 404"), "{errors}");
 }
 
 #[tokio::test]

@@ -234,7 +234,7 @@ async fn every_situation_is_explained_with_the_line_that_decided() {
     let muted = tocsin.json("/api/v1/groups?state=muted&filter=alertname=Inactive").await;
     assert_eq!(muted["groups"][0]["notifications"][0]["outside"], true, "{muted:#}");
     let ready = tocsin.get("/-/ready?verbose").await.expect("a response");
-    assert!(ready.contains("--alerts.per-alertname-limit=1 dropped 1"), "{ready}");
+    assert!(ready.contains("1 dropped by --alerts.per-alertname-limit=1"), "{ready}");
 
     let request =
         || tocsin.request(reqwest::Method::GET, "/api/v1/explain?filter=alertname=%22Muted%22");
@@ -289,8 +289,11 @@ async fn every_situation_is_explained_with_the_line_that_decided() {
     let text = String::from_utf8(misspelt.stderr).unwrap();
     assert!(text.contains("no receiver \"teem\": there are team"), "{text}");
     let newest = tocsin.printed(&["history", "--limit=2"]).await;
-    assert!(newest.lines().count() == 4 && newest.contains("older ones are not shown"), "{newest}");
-    assert!(tocsin.printed(&["history", "--until=-1h"]).await.ends_with("nothing.\n"));
+    assert!(
+        newest.lines().count() == 4 && newest.contains("older entries are not shown"),
+        "{newest}"
+    );
+    assert!(tocsin.printed(&["history", "--until=-1h"]).await.ends_with("No notifications.\n"));
 
     follow(&tocsin).await;
     let then = jiff::Timestamp::now().to_string();
@@ -401,7 +404,7 @@ async fn follow(tocsin: &Tocsin) {
     let mut lines = BufReader::new(following.stdout.take().expect("stdout")).lines();
     let mut next = async || lines.next_line().await.expect("a line").unwrap_or_default();
     assert!(next().await.starts_with("ID"));
-    assert_eq!(next().await, "nothing.");
+    assert_eq!(next().await, "No notifications.");
     tocsin.push(&firing("New")).await.expect("a response");
     let line = next().await;
     assert!(line.contains("team  New ×1  first notification  "), "{line}");
@@ -773,7 +776,7 @@ async fn a_locked_history_delays_no_notification() {
         tocsin
             .get("/-/ready?verbose")
             .await
-            .filter(|output| output.contains("history: not written"))
+            .filter(|output| output.contains("history: not recording"))
     })
     .await;
     let more = if full() { 60 } else { 0 };

@@ -119,7 +119,7 @@ async fn an_acknowledged_alert_is_not_repeated() {
         "{output}"
     );
     let (code, output) = acknowledge("Up").await;
-    assert!(code == Some(1) && output.contains("no alert fires that matches"), "{output}");
+    assert!(code == Some(1) && output.contains("no firing alert matches"), "{output}");
 
     // Another group's repeats show that enough time has passed for one.
     let before = received(&sink).len();
@@ -319,7 +319,7 @@ async fn with_both_kinds_of_file_an_alert_is_forwarded_and_notified() {
     tocsin.push(&firing("Down")).await.unwrap();
     wait_notified(&hook, 1).await;
     alertmanager.wait_for(1).await;
-    assert!(tocsin.log().contains("gets every message twice"), "{}", tocsin.log());
+    assert!(tocsin.log().contains("in the Alertmanagers get duplicates"), "{}", tocsin.log());
     tocsin.assert_balance().await;
 }
 

@@ -50,8 +50,8 @@ async fn the_response_of_every_integration_is_printed() {
     assert_eq!(
         printed,
         "team/webhook/0: delivered: 200 OK\n\
-         team/webhook/1: FAILED (for good): unexpected status code 400: no: <redacted>\n  \"Basic <redacted>\"\n\
-         team/webhook/2: FAILED (would be tried again): unexpected status code 503: busy\n\
+         team/webhook/1: FAILED (permanent): unexpected status code 400: no: <redacted>\n  \"Basic <redacted>\"\n\
+         team/webhook/2: FAILED (retryable): unexpected status code 503: busy\n\
          team/webhook/3: delivered: 200 OK: taken\n"
     );
     let body = &good.bodies()[0];
@@ -62,12 +62,7 @@ async fn the_response_of_every_integration_is_printed() {
     );
 
     let (_, printed, _) = notify_test(here, &["--receiver=team", "--state=resolved"]).await;
-    assert!(
-        printed.ends_with(
-            "team/webhook/3: skipped: it does not want resolved alerts (send_resolved: false)\n"
-        ),
-        "{printed}"
-    );
+    assert!(printed.ends_with("team/webhook/3: skipped: send_resolved is false\n"), "{printed}");
     assert_eq!(good.bodies()[1]["status"], "resolved");
 
     // The receiver needs no route. A template error is reported, and the notification is still
@@ -77,7 +72,7 @@ async fn the_response_of_every_integration_is_printed() {
     let mut lines = printed.lines();
     assert_eq!(lines.next(), Some("unrouted/webhook/0: delivered: 200 OK: taken"));
     let error = lines.next().unwrap_or_default();
-    assert!(error.starts_with("  the template of payload.a fails: template: "), "{error}");
+    assert!(error.starts_with("  template error in payload.a: template: "), "{error}");
 }
 
 #[tokio::test]
@@ -88,9 +83,12 @@ async fn it_fails_without_an_integration_to_test() {
     write("alertmanager.yml", "route: {receiver: a}\nreceivers: [{name: a}, {name: b}]\n");
     write("prometheus.yml", "alerting: {}\n");
     for (arguments, message) in [
-        (&["--receiver=c"][..], "there is no receiver \"c\"; there are: a, b"),
+        (&["--receiver=c"][..], "unknown receiver \"c\"; available receivers: a, b"),
         (&["--receiver=a"], "receiver \"a\" has no integrations"),
-        (&["--receiver=a", "--config.file=prometheus.yml"], "none was given (--config.file)"),
+        (
+            &["--receiver=a", "--config.file=prometheus.yml"],
+            "pass an alertmanager.yml with --config.file",
+        ),
         (&["--receiver=a", "--config.file=missing.yml"], "missing.yml"),
     ] {
         let (code, printed, errors) = notify_test(directory.path(), arguments).await;

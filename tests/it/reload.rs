@@ -75,7 +75,10 @@ async fn an_invalid_file_changes_nothing_and_errors_have_a_position() {
         assert!(expected.iter().all(|part| response.contains(part)), "{response}");
         assert_eq!(tocsin.metric(SUCCESSFUL, &[]).await, Some(0.0));
         let ready = tocsin.get("/-/ready?verbose").await.expect("a response");
-        assert!(ready.starts_with("OK\n") && ready.contains("nothing was changed: "), "{ready}");
+        assert!(
+            ready.starts_with("OK\n") && ready.contains("the previous one is active: "),
+            "{ready}"
+        );
         let queues = tocsin.json("/api/v1/queues").await;
         assert!(
             queues["data"]["reloadError"]
@@ -124,8 +127,8 @@ async fn a_broken_web_configuration_fails_the_reload() {
 async fn tocsin_is_ready_without_a_discovered_alertmanager() {
     let tocsin = TocsinBuilder::forwarding_to(&[]).start().await;
     let ready = tocsin.get("/-/ready?verbose").await.expect("a response");
-    assert!(ready.starts_with("OK\n") && ready.contains("nobody is notified meanwhile"), "{ready}");
-    tocsin.wait_for_log(&["level=WARN", "No Alertmanager is discovered"]).await;
+    assert!(ready.starts_with("OK\n") && ready.contains("nothing notifies meanwhile"), "{ready}");
+    tocsin.wait_for_log(&["level=WARN", "No Alertmanager discovered"]).await;
 }
 
 #[tokio::test]
@@ -282,7 +285,7 @@ async fn a_config_whose_only_alertmanager_is_tocsin_itself_is_rejected() {
     assert_eq!(status, 500);
     let received = "prometheus.yml:7:11: the only Alertmanager is this tocsin itself";
     assert!(
-        response.contains(received) && response.contains("a prometheus.yml of its own"),
+        response.contains(received) && response.contains("its own prometheus.yml"),
         "{response}"
     );
     assert_eq!(version_at(&tocsin, &sink, 0).await, "a");
@@ -296,9 +299,12 @@ async fn a_config_whose_only_alertmanager_is_tocsin_itself_is_rejected() {
 #[tokio::test]
 async fn a_config_without_a_destination_causes_a_warning() {
     let tocsin = TocsinBuilder::new("global: {external_labels: {a: b}}").start().await;
-    tocsin.wait_for_log(&["level=WARN", "alerts reach nobody"]).await;
+    tocsin.wait_for_log(&["level=WARN", "alerts are not delivered anywhere"]).await;
     let ready = tocsin.get("/-/ready?verbose").await.expect("a response");
-    assert!(ready.contains("\nconfiguration: as in the files; alerts reach nobody: "), "{ready}");
+    assert!(
+        ready.contains("\nconfiguration: loaded; alerts are not delivered anywhere: "),
+        "{ready}"
+    );
 }
 
 /// The entry of `target` in a list of Alertmanagers.

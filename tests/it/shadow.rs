@@ -50,7 +50,9 @@ async fn shadow_mode_records_notifications_without_sending_them() {
     assert_eq!(groups["groups"][0]["notifications"][0]["state"], "withheld", "{groups:#}");
     assert_eq!(shadow.metric("tocsin_notifications_withheld_total", &["webhook"]).await, Some(2.0));
     assert_eq!(shadow.metric("alertmanager_notifications_total", &["webhook"]).await, Some(0.0));
-    assert!(shadow.get("/-/ready?verbose").await.unwrap().contains("nobody is notified from here"));
+    assert!(
+        shadow.get("/-/ready?verbose").await.unwrap().contains("tocsin sends no notifications")
+    );
     shadow.assert_balance().await;
 
     // A peer that really notifies joins, and ignores what the shadow has withheld.

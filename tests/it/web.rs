@@ -97,7 +97,7 @@ async fn basic_auth_is_enforced_and_every_response_has_the_configured_headers() 
         assert_eq!(rejected.text().await.expect("a body"), "Unauthorized\n");
     }
     let stranger = String::from_utf8(tocsin.command(&["queues"]).await.stderr).expect("UTF-8");
-    assert!(stranger.contains("401 Unauthorized: write the user and the password"), "{stranger}");
+    assert!(stranger.contains("401 Unauthorized: add credentials to --tocsin.url"), "{stranger}");
     assert_eq!(allowed.headers()["x-frame-options"], "deny");
     assert_eq!(allowed.headers()["strict-transport-security"], "max-age=60");
 }

@@ -11,19 +11,19 @@ use crate::client::{ApiTime, PostableAlert};
 pub(in crate::cli) struct Add {
     #[command(flatten)]
     amtool: Amtool,
-    /// Labels as NAME=VALUE; a first one without a name is the name of the alert.
+    /// Labels as NAME=VALUE. A bare first value is the alert name.
     #[arg(value_name = "LABEL")]
     labels: Vec<String>,
-    /// Where the alert comes from.
+    /// URL of the alert's source.
     #[arg(long = "generator-url", value_name = "URL", default_value = "")]
     generator_url: String,
-    /// Since when it fires (RFC 3339); now if not given.
+    /// Start time (RFC 3339). Default: now.
     #[arg(long, value_name = "TIME", value_parser = ApiTime::parse_rfc3339)]
     start: Option<ApiTime>,
-    /// When it ends (RFC 3339); by itself if not given.
+    /// End time (RFC 3339). Default: after the server's resolve_timeout.
     #[arg(long, value_name = "TIME", value_parser = ApiTime::parse_rfc3339)]
     end: Option<ApiTime>,
-    /// An annotation as NAME=VALUE; may be given more than once.
+    /// Annotation to add. Repeatable.
     #[arg(long = "annotation", value_name = "NAME=VALUE")]
     annotations: Vec<String>,
 }

@@ -15,7 +15,7 @@ const MAX_BATCH_ALERTS: usize = 1_000;
 pub(in crate::cli) struct Expire {
     #[command(flatten)]
     amtool: Amtool,
-    /// Matchers; a first one without an operator is the name of an alert.
+    /// Label matchers. A bare first value is an alert name.
     #[arg(value_name = "MATCHER")]
     matchers: Vec<String>,
 }
@@ -23,7 +23,7 @@ pub(in crate::cli) struct Expire {
 impl Expire {
     pub(super) fn run(mut self) -> anyhow::Result<ExitCode> {
         if self.matchers.is_empty() {
-            bail!("no matchers: alertname=~\".+\" stands for every alert");
+            bail!("no matchers specified; use alertname=~\".+\" to match every alert");
         }
         imply_alert_name(&mut self.matchers, self.amtool.mode);
         let query = AlertQuery {

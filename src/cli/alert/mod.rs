@@ -10,12 +10,12 @@ use clap::Subcommand;
 
 #[derive(Debug, Subcommand)]
 pub(super) enum Alert {
-    /// Show alerts, by default those that are notified.
+    /// List alerts. Shows only active ones by default.
     Query(query::Query),
     /// Add an alert.
     Add(add::Add),
-    /// Resolve alerts, as their rule engine would. One that still fires there is back with its next
-    /// repeat.
+    /// Resolve alerts by hand. An alert that still fires in its rule engine returns with the next
+    /// resend.
     Expire(expire::Expire),
 }
 

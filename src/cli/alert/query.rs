@@ -12,7 +12,7 @@ use crate::model::printable;
 pub(in crate::cli) struct Query {
     #[command(flatten)]
     amtool: Amtool,
-    /// Matchers; a first one without an operator is the name of an alert.
+    /// Label matchers. A bare first value is an alert name.
     #[arg(value_name = "MATCHER")]
     matchers: Vec<String>,
     /// Show inhibited alerts.
@@ -27,7 +27,7 @@ pub(in crate::cli) struct Query {
     /// Show unprocessed alerts.
     #[arg(short, long)]
     unprocessed: bool,
-    /// Show alerts of receivers whose whole name matches this regular expression.
+    /// Only show alerts whose receiver's full name matches this regex.
     #[arg(short, long, value_name = "REGEX", default_value = "")]
     receiver: String,
 }

@@ -33,43 +33,45 @@ const NEGATIVE_MATCHERS_VERSION: [u32; 2] = [0, 22];
 /// `--output`
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(super) enum Output {
-    /// A table of what matters most.
+    /// A table of the main fields.
     Simple,
-    /// A table of all.
+    /// A table of all fields.
     Extended,
-    /// What the API answers.
+    /// The API's JSON.
     Json,
 }
 
 /// The flags of every amtool-compatible command.
 #[derive(Debug, Args)]
 pub(super) struct Amtool {
-    /// How times are printed, as Go's layouts say it.
+    /// Time format, as a Go layout.
     #[arg(long = "date.format", value_name = "LAYOUT", default_value = "2006-01-02 15:04:05 MST")]
     date_format: String,
-    /// Say more.
+    /// Print the server's URL first.
     #[arg(short, long, num_args = 0..=1, require_equals = true, default_missing_value = "true",
         default_value_t = false, action = clap::ArgAction::Set, value_name = "BOOL")]
     verbose: bool,
-    /// Where the tocsin or the Alertmanager is: http://HOST:PORT, also with USER:PASSWORD@ before
-    /// the host, or unix:PATH.
+    /// URL of tocsin or Alertmanager: http://HOST:PORT, optionally with USER:PASSWORD@ before the
+    /// host, or unix:PATH.
     #[arg(long = "alertmanager.url", alias = "tocsin.url", value_name = "URL")]
     pub(super) url: Option<String>,
-    /// What is printed.
+    /// Output format.
     #[arg(short, long, value_enum, default_value = "simple")]
     pub(super) output: Output,
-    /// How long the whole command may take.
+    /// Timeout for the whole command.
     #[arg(long, value_name = "DURATION", default_value = "30s", value_parser = parse_duration)]
     timeout: Duration,
-    /// A file with the keys of an http_config: how to talk to the server.
+    /// File with HTTP client settings, in http_config format.
     #[arg(long = "http.config.file", value_name = "FILE")]
     http_config: Option<PathBuf>,
-    /// Warn of an Alertmanager that is too old for some silences.
-    #[arg(long = "version-check", num_args = 0..=1, require_equals = true, default_missing_value = "true",
-        default_value_t = true, action = clap::ArgAction::Set, value_name = "BOOL")]
+    /// Warn if the Alertmanager is too old for negative matchers.
+    #[arg(long = "version-check", num_args = 0..=1, require_equals = true,
+        default_missing_value = "true", default_value_t = true, action = clap::ArgAction::Set,
+        value_name = "BOOL")]
     version_check: bool,
-    /// How matchers and label names are read: classic-mode or utf8-strict-mode.
-    #[arg(long = "enable-feature", value_name = "FEATURES", default_value = "", value_parser = matcher_mode)]
+    /// Syntax of matchers and label names: classic-mode or utf8-strict-mode.
+    #[arg(long = "enable-feature", value_name = "FEATURES", default_value = "",
+        value_parser = matcher_mode)]
     pub(super) mode: MatcherMode,
 }
 
@@ -122,7 +124,8 @@ impl Amtool {
         let version = status.version_info.version;
         if is_older(&version, NEGATIVE_MATCHERS_VERSION) {
             eprintln!(
-                "Warning: this is Alertmanager {}. Before 0.22 the matchers != and !~ of a silence are taken for = and =~.",
+                "Warning: this is Alertmanager {}. Versions before 0.22 treat the silence \
+                 matchers != and !~ as = and =~.",
                 printable(&version)
             );
         }

@@ -11,9 +11,9 @@ use clap::Subcommand;
 
 #[derive(Debug, Subcommand)]
 pub(super) enum Config {
-    /// Show the configuration that a server uses.
+    /// Show a server's running configuration.
     Show(show::Show),
-    /// Show and try routes.
+    /// Show and test the routing tree.
     #[command(subcommand)]
     Routes(Routes),
 }
@@ -22,7 +22,7 @@ pub(super) enum Config {
 pub(super) enum Routes {
     /// Show the routing tree.
     Show(routes_show::Show),
-    /// Show which receivers an alert with these labels goes to.
+    /// Show which receivers an alert with these labels is routed to.
     Test(routes_test::Test),
 }
 

@@ -14,7 +14,7 @@ use crate::engine::{Options, PlanDefinition, Route, RouteTree};
 pub(super) struct Source {
     #[command(flatten)]
     pub(super) amtool: Amtool,
-    /// An alertmanager.yml, instead of the configuration that a server uses.
+    /// Read the routes from this alertmanager.yml instead of a server.
     #[arg(long = "config.file", value_name = "FILE")]
     pub(super) file: Option<PathBuf>,
 }

@@ -16,16 +16,17 @@ use crate::model::{LabelSet, MatchType, MatcherMode, printable};
 pub(in crate::cli) struct Test {
     #[command(flatten)]
     source: Source,
-    /// The labels of an alert as NAME=VALUE.
+    /// The alert's labels as NAME=VALUE.
     #[arg(value_name = "LABEL")]
     labels: Vec<String>,
-    /// The receivers that are expected, separated by commas; the exit code is 1 if they are others.
+    /// Expected receivers, comma-separated. Exits 1 if the result differs.
     #[arg(long = "verify.receivers", value_name = "NAMES", default_value = "")]
     expected: String,
-    /// Run the tests of a file instead, as `tocsin test` does.
-    #[arg(long = "test-file", value_name = "FILE", conflicts_with_all = ["labels", "expected", "tree"])]
+    /// Run this test file instead, like `tocsin test`.
+    #[arg(long = "test-file", value_name = "FILE",
+        conflicts_with_all = ["labels", "expected", "tree"])]
     tests: Option<PathBuf>,
-    /// Draw the routes that the alert takes.
+    /// Also draw the matching routes.
     #[arg(long)]
     tree: bool,
 }

@@ -1,5 +1,5 @@
-# Whom tocsin notifies in `tocsin demo`. The times are short, so that there is something to see; usual are a group_wait
-# of 30s and a group_interval of 5m.
+# The routes and receivers of `tocsin demo`. The intervals are short so that results appear quickly.
+# Typical values are group_wait: 30s and group_interval: 5m.
 
 route:
   receiver: chat
@@ -12,13 +12,13 @@ route:
       receiver: pager
 
 inhibit_rules:
-  # Who knows that a machine is down need not hear that its pods are.
+  # While a node is down, mute the warnings about its pods.
   - source_matchers: [alertname="NodeDown"]
     target_matchers: [severity="warning"]
     equal: [node]
 
 receivers:
-  # Both are stand-ins of the demo. Instead of them put in your own: slack_configs, pagerduty_configs, email_configs …
+  # Both are mocks. Replace them with your own slack_configs, pagerduty_configs and so on.
   - name: pager
     webhook_configs:
       - url: http://127.0.0.1:19093/pager

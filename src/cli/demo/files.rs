@@ -49,7 +49,7 @@ impl TemporaryDirectory {
 impl Drop for TemporaryDirectory {
     fn drop(&mut self) {
         if let Err(error) = std::fs::remove_dir_all(&self.0) {
-            eprintln!("tocsin: {} stays behind: {error}", self.0.display());
+            eprintln!("tocsin: cannot delete {}: {error}", self.0.display());
         }
     }
 }

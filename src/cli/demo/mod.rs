@@ -42,10 +42,12 @@ const fn loopback(port: u16) -> SocketAddr {
 
 #[derive(Debug, Args)]
 pub(super) struct Demo {
-    /// Write the configuration into this directory, say how to start tocsin on it, and end.
+    /// Write the demo's configuration to this directory, print how to start tocsin with it, and
+    /// exit.
     #[arg(long, value_name = "DIR")]
     write: Option<PathBuf>,
-    /// Play the others only: tocsin is started by you, on the files of --write.
+    /// Run only the simulated rule engine, Alertmanager and receivers. Start tocsin yourself with
+    /// the files from --write.
     #[arg(long, conflicts_with = "write")]
     stand_ins: bool,
 }
@@ -149,8 +151,8 @@ async fn simulate(
         never = rule_engine(tocsin) => never,
         () = stop.cancelled() => Ok(if is_interactive { ExitCode::SUCCESS } else { ExitCode::FAILURE }),
         seen = tokio::time::timeout(DEADLINE, seen), if !is_interactive => {
-            seen.context("no alert was notified as firing and as resolved in time")??;
-            print_line("An alert has been notified as firing and as resolved. In a terminal the day goes on until Ctrl-C.");
+            seen.context("timed out waiting for a firing and a resolved notification")??;
+            print_line("An alert was notified as firing and as resolved. In a terminal, the demo runs until Ctrl-C.");
             Ok(ExitCode::SUCCESS)
         }
     }
@@ -177,7 +179,7 @@ async fn check_ui(tocsin: SocketAddr) -> anyhow::Result<()> {
     let url = Endpoint::parse(&format!("http://{tocsin}"))?.url("/");
     let response =
         client.send(Request::new(Method::GET, url.clone(), Duration::from_secs(10))).await?;
-    anyhow::ensure!(response.status.is_success(), "{url} answered {}", response.status_text());
+    anyhow::ensure!(response.status.is_success(), "{url} returned {}", response.status_text());
     Ok(())
 }
 
@@ -191,29 +193,30 @@ fn what_to_try(tocsin: SocketAddr, stand_ins: SocketAddr, directory: &Path) -> S
     let directory = directory.display();
     format!(
         "\
-tocsin runs between a rule engine, an Alertmanager and two receivers, the pager and the chat. An hour of their day takes
-twelve seconds. Ctrl-C ends it, and nothing stays behind.
+tocsin is running with a simulated rule engine, Alertmanager and two receivers, pager and chat.
+One simulated hour takes 12 seconds. Press Ctrl-C to stop; the demo deletes its files.
 
-Open http://{tocsin}/ to see what fires and who was notified. In another terminal:
+Open http://{tocsin}/ to see firing alerts and notifications. In another terminal, try:
 
   {program} queues --tocsin.url=http://{tocsin}
-      what the Alertmanager has, and what the configuration dropped
+      Show the Alertmanager's queue and the alerts that relabelling dropped.
   {program} alert query --alertmanager.url=http://{tocsin}
-      what fires now
+      List the firing alerts.
   {program} explain PodNotReady --tocsin.url=http://{tocsin}
-      why nobody is notified of the pods on worker-3, from half a minute after the start on
-  {program} alert add Mine severity=critical --annotation=summary=Hello --alertmanager.url=http://{tocsin}
-      an alert of your own: the pager is notified after a second
+      See why the pods on worker-3 cause no notification. They start firing after 30 seconds.
+  {program} alert add Mine severity=critical --annotation=summary=Hello \
+--alertmanager.url=http://{tocsin}
+      Add your own alert. It reaches the pager after a second.
   {program} silence add service=checkout --comment=Known --alertmanager.url=http://{tocsin}
-      payments fail again two minutes after the start, and nobody is notified
+      Silence the payment failures that return two minutes into the demo.
   curl -X POST http://{stand_ins}/pager/fail
-      the pager refuses everything, until it is sent to /pager/work: then what it missed arrives
+      Break the pager. POST to /pager/work to fix it, and the missed notifications arrive.
   curl -X POST http://{stand_ins}/alertmanager/fail
-      so does the Alertmanager, until /alertmanager/work; look at the queues meanwhile
+      Break the Alertmanager and watch its queue. POST to /alertmanager/work to fix it.
   $EDITOR {directory}/alertmanager.yml
-      who is notified of what; read again as you save it
+      Change the routes. tocsin reloads the file when you save it.
 
-What arrives where:
+Received alerts:
 "
     )
 }
@@ -223,16 +226,18 @@ fn how_to_start(directory: &Path) -> String {
     let directory = directory.display();
     format!(
         "\
-The configuration of the demo is in {directory}. This plays everybody but tocsin:
+Wrote the demo's configuration to {directory}. Start the simulated environment:
 
   {program} demo --stand-ins
 
-And this is tocsin, in another terminal:
+Then start tocsin in another terminal:
 
-  {program} --config.file={directory}/prometheus.yml --config.file={directory}/alertmanager.yml \\
+  {program} --config.file={directory}/prometheus.yml \
+--config.file={directory}/alertmanager.yml \\
     --storage.path={directory}/data --web.listen-address={TOCSIN} --delivery.local=always
 
-For your own: your Alertmanagers are listed in examples/alertmanagers.yml, your receivers in alertmanager.yml."
+To use your own setup, list your Alertmanagers in examples/alertmanagers.yml and your receivers
+in alertmanager.yml."
     )
 }
 

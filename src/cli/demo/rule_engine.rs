@@ -31,7 +31,7 @@ const INCIDENTS: [Incident; 14] = [
         severity: "none",
         labels: &[],
         expression: "vector(1)",
-        summary: "Fires all the time, to show that alerts arrive",
+        summary: "Always fires, to prove that alerting works",
         hours: -24.0..24.0,
     },
     Incident {
@@ -47,7 +47,7 @@ const INCIDENTS: [Incident; 14] = [
         severity: "warning",
         labels: &[("service", "database"), ("node", "db-1"), ("mountpoint", "/var/lib/postgresql")],
         expression: "node_filesystem_avail_bytes / node_filesystem_size_bytes < 0.05",
-        summary: "db-1 has 4 % of /var/lib/postgresql left",
+        summary: "/var/lib/postgresql on db-1 has 4% free",
         hours: -2.5..9.0,
     },
     // A bad release that is rolled back at once.
@@ -57,7 +57,7 @@ const INCIDENTS: [Incident; 14] = [
         severity: "critical",
         labels: &[("service", "cluster"), ("node", "worker-3")],
         expression: "up{job=\"node\"} == 0",
-        summary: "worker-3 has not answered for 5 minutes",
+        summary: "worker-3 has been unreachable for 5 minutes",
         hours: 2.0..5.0,
     },
     pod_not_ready(&[("service", "catalogue"), ("node", "worker-3"), ("pod", "catalogue-7d9f")]),
@@ -68,7 +68,7 @@ const INCIDENTS: [Incident; 14] = [
         severity: "warning",
         labels: &[("service", "checkout")],
         expression: "histogram_quantile(0.99, rate(http_request_duration_seconds_bucket[5m])) > 2",
-        summary: "One request in a hundred to checkout takes longer than 2.3 s",
+        summary: "p99 latency of checkout is 2.3s",
         hours: 8.5..11.0,
     },
     payments_fail(9.2..10.5),
@@ -77,15 +77,15 @@ const INCIDENTS: [Incident; 14] = [
         severity: "warning",
         labels: &[("service", "database"), ("node", "db-2")],
         expression: "pg_replication_lag_seconds > 30",
-        summary: "db-2 is 48 s behind db-1",
+        summary: "db-2 is 48s behind db-1",
         hours: 13.0..14.0,
     },
     Incident {
-        name: "QueueGrows",
+        name: "QueueGrowing",
         severity: "warning",
         labels: &[("service", "mail"), ("queue", "outgoing")],
         expression: "deriv(queue_messages[30m]) > 0 and queue_messages > 1000",
-        summary: "12,000 mails wait to be sent",
+        summary: "12,000 emails are waiting to be sent",
         hours: 16.5..20.0,
     },
     Incident {
@@ -93,7 +93,7 @@ const INCIDENTS: [Incident; 14] = [
         severity: "warning",
         labels: &[("service", "search"), ("node", "search-1"), ("mountpoint", "/data")],
         expression: "node_filesystem_avail_bytes / node_filesystem_size_bytes < 0.05",
-        summary: "search-1 has 3 % of /data left",
+        summary: "/data on search-1 has 3% free",
         hours: 18.0..23.0,
     },
     Incident {
@@ -108,11 +108,11 @@ const INCIDENTS: [Incident; 14] = [
 
 const fn payments_fail(hours: Range<f32>) -> Incident {
     Incident {
-        name: "PaymentsFail",
+        name: "PaymentsFailing",
         severity: "critical",
         labels: &[("service", "checkout")],
         expression: "rate(payments_failed_total[5m]) / rate(payments_total[5m]) > 0.05",
-        summary: "7 % of all payments fail",
+        summary: "7% of payments are failing",
         hours,
     }
 }

@@ -112,10 +112,10 @@ impl StandIns {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         if fails {
             state.failing.insert(name);
-            format!("{name} refuses everything from now on\n")
+            format!("{name} is failing all requests\n")
         } else {
             state.failing.remove(name);
-            format!("{name} works again\n")
+            format!("{name} is working again\n")
         }
     }
 
@@ -142,7 +142,7 @@ impl StandIns {
             }
         }
         if fails {
-            (StatusCode::SERVICE_UNAVAILABLE, "out of order".to_owned())
+            (StatusCode::SERVICE_UNAVAILABLE, "simulated outage".to_owned())
         } else {
             (StatusCode::OK, String::new())
         }
@@ -186,7 +186,7 @@ impl ReceivedAlert {
     fn line(&self, name: &str, has_failed: bool) -> String {
         let time = clock::now().to_rfc3339_millis();
         let state = match (has_failed, self.fires) {
-            (true, _) => "refused",
+            (true, _) => "failed",
             (false, true) => "firing",
             (false, false) => "resolved",
         };

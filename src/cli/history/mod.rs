@@ -26,36 +26,37 @@ const FOLLOW_WINDOW: Duration = Duration::from_mins(15);
 /// The most events that `--follow` requests per poll.
 const MAX_FOLLOW_EVENTS: usize = 1000;
 
-/// Show who was notified of what, when, and with what result.
+/// List past notifications and their results.
 #[derive(Debug, Args)]
-#[command(mut_arg("url", |url| url.global(true)), mut_arg("timeout", |timeout| timeout.global(true)))]
+#[command(mut_arg("url", |url| url.global(true)),
+    mut_arg("timeout", |timeout| timeout.global(true)))]
 pub(super) struct History {
     #[command(flatten)]
     connection: Connection,
-    /// Only these alerts: their name, matchers of their labels, or both as in PromQL.
+    /// Only these alerts: a name, label matchers, or both as in PromQL.
     #[arg(value_name = "ALERT")]
     matchers: Vec<String>,
-    /// For how long back, from the end.
+    /// How far to look back from --until.
     #[arg(long, value_name = "DURATION", default_value = "1d", value_parser = parse_ago,
         allow_hyphen_values = true)]
     since: Duration,
-    /// Not after this time: 03:12, -3h or 2026-12-17T03:12:00Z.
+    /// End of the period: 03:12, -3h or 2026-12-17T03:12:00Z. Default: now.
     #[arg(long, value_name = "TIME", value_parser = parse_time, allow_hyphen_values = true,
         conflicts_with = "follow")]
     until: Option<jiff::Timestamp>,
-    /// How many lines at most; the newest are shown.
+    /// Show at most this many of the newest entries.
     #[arg(long, value_name = "N", default_value_t = 100)]
     limit: usize,
     /// Only this receiver.
     #[arg(long, value_name = "NAME")]
     receiver: Option<String>,
-    /// Only what failed.
+    /// Only failed notifications.
     #[arg(long)]
     failed: bool,
-    /// Go on until Ctrl-C, with what happens from now on.
+    /// Keep printing new entries until Ctrl-C.
     #[arg(short, long, conflicts_with = "json")]
     follow: bool,
-    /// Print the answer as JSON.
+    /// Print JSON.
     #[arg(long)]
     json: bool,
     #[command(subcommand)]
@@ -64,15 +65,15 @@ pub(super) struct History {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Write a copy of the whole history, an SQLite file. docs/history.md describes its tables.
+    /// Export the whole history as an SQLite file. docs/history.md describes its tables.
     Export(Export),
-    /// Show one notification with its alerts, also as a test for tocsin test.
+    /// Show one notification with its alerts, or print it as a case for `tocsin test`.
     Show(show::Show),
 }
 
 #[derive(Debug, Args)]
 struct Export {
-    /// The copy; there must be no such file yet.
+    /// File to create. It must not exist.
     #[arg(value_name = "FILE")]
     file: PathBuf,
     #[command(flatten)]
@@ -81,7 +82,7 @@ struct Export {
 
 impl Export {
     fn run(&self) -> anyhow::Result<ExitCode> {
-        let write_error = || format!("{} was not written", self.file.display());
+        let write_error = || format!("cannot write {}", self.file.display());
         let mut copied = history::Copied::create(&self.file).with_context(write_error)?;
         self.connection
             .stream("/api/v1/history/copy", |chunk| copied.take(chunk).with_context(write_error))?;
@@ -138,7 +139,7 @@ impl History {
         let (status, response) = self.connection.get("/api/v1/history", &query)?;
         if status != StatusCode::OK {
             bail!(
-                "{} answered {status}: {}",
+                "{} returned {status}: {}",
                 self.connection.display_url(),
                 text(&response["error"])
             );
@@ -235,12 +236,14 @@ fn render(response: &Value, only_failed: bool) -> String {
     let counts: Vec<String> = counts.map(|(outcome, count)| format!("{count} {outcome}")).collect();
     let counts = match text(&response["notifies"]) {
         _ if !counts.is_empty() => counts.join(", "),
-        "alertmanagers" | "fallback" => "nothing from here: the Alertmanagers notify".to_owned(),
-        _ => "nothing".to_owned(),
+        "alertmanagers" | "fallback" => {
+            "No notifications from tocsin: the Alertmanagers send them".to_owned()
+        }
+        _ => "No notifications".to_owned(),
     };
     let more = match response["more"].as_u64().unwrap_or_default() {
         0 => String::new(),
-        more => format!(" {more} older ones are not shown (--limit)."),
+        more => format!(" {more} older entries are not shown (--limit)."),
     };
     format!("{}{counts}.{more}\n", table.text())
 }
@@ -257,7 +260,10 @@ mod tests {
 
     #[test]
     fn only_what_is_listed_is_counted() {
-        assert!(render(&json!({ "counts": { "notified": 2 } }), true).ends_with("\nnothing.\n"));
+        assert!(
+            render(&json!({ "counts": { "notified": 2 } }), true)
+                .ends_with("\nNo notifications.\n")
+        );
         assert!(
             render(&json!({ "counts": { "notified": 2, "failed": 1 } }), true)
                 .ends_with("\n1 failed.\n")

@@ -22,10 +22,10 @@ const MIN_LATE_ARRIVAL: Duration = Duration::from_secs(1);
 pub(super) struct Show {
     #[command(flatten)]
     connection: Connection,
-    /// The number that tocsin history shows.
+    /// The notification's ID, as listed by `tocsin history`.
     #[arg(value_name = "ID")]
     id: i64,
-    /// Print it as a test for tocsin test: what happened to its alerts, and who was notified.
+    /// Print a case for `tocsin test` that reproduces the notification.
     #[arg(long)]
     as_test: bool,
 }
@@ -36,13 +36,14 @@ impl Show {
             self.connection.get(&format!("/api/v1/history/{}", self.id), &[])?;
         if status != StatusCode::OK {
             bail!(
-                "{} answered {status}: {}",
+                "{} returned {status}: {}",
                 self.connection.display_url(),
                 text(&response["error"])
             );
         }
-        let report = NotificationReport::read(&response)
-            .context("the answer is none that this tocsin knows")?;
+        let report = NotificationReport::read(&response).context(
+            "unexpected response format; check that the server runs the same tocsin version",
+        )?;
         print!(
             "{}",
             if self.as_test { printable(&report.as_test()).into_owned() } else { report.render() }

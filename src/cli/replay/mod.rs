@@ -23,46 +23,50 @@ use super::virtual_run::{load, max_notify_delay};
 use crate::history::{Recorded, Recording, Rules};
 use crate::model::{LabelSet, printable};
 
-/// Say what another alertmanager.yml would have changed in the recorded past.
+/// Show how another alertmanager.yml would have changed past notifications.
 ///
-/// Without --config.file it checks itself: the journal must bring what the history says. Exit code
-/// 1 if nobody would be notified of an alert of which somebody was, or if the two differ.
+/// Exits 1 if the new config drops an alert that the old one delivered.
+///
+/// Without --config.file, runs a self-check instead: it replays the journal and exits 1 unless that
+/// reproduces exactly the notifications in the history.
 #[derive(Debug, Args)]
 pub(super) struct Replay {
-    /// A copy of the history (tocsin history export), instead of that in --storage.path.
+    /// A file from `tocsin history export`, to use instead of the history in --storage.path.
     #[arg(value_name = "FILE", requires = "new")]
     copy: Option<PathBuf>,
-    /// The directory where tocsin keeps its data.
+    /// tocsin's data directory.
     #[arg(long = "storage.path", value_name = "DIR", default_value = "data/")]
     storage_path: PathBuf,
     /// The new alertmanager.yml.
     #[arg(long = "config.file", value_name = "FILE")]
     new: Option<PathBuf>,
-    /// The alertmanager.yml of now, if it is not where the history says.
+    /// The baseline alertmanager.yml. Default: the running config, at the path recorded in the
+    /// history.
     #[arg(long = "old.file", value_name = "FILE")]
     old: Option<PathBuf>,
-    /// For how long back, from the last that is recorded.
-    #[arg(long, value_name = "DURATION", default_value = "24h", value_parser = parse_ago, allow_hyphen_values = true)]
+    /// How much to replay, counting back from the last recorded event.
+    #[arg(long, value_name = "DURATION", default_value = "24h", value_parser = parse_ago,
+        allow_hyphen_values = true)]
     since: Duration,
-    /// Show every alert, and not one for each reason.
+    /// List every affected alert, not just one per cause.
     #[arg(long)]
     all: bool,
-    /// Print the result as JSON, with every alert.
+    /// Print JSON, with every affected alert.
     #[arg(long)]
     json: bool,
-    /// Print the result as Markdown, for a comment on a pull request.
+    /// Print Markdown, for a pull request comment.
     #[arg(long, conflicts_with = "json")]
     markdown: bool,
-    /// What makes the exit code 1.
+    /// When to exit 1.
     #[arg(long, value_name = "WHAT", default_value = "lost")]
     fail_on: FailOn,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum FailOn {
-    /// Nobody would be notified of an alert of which somebody was.
+    /// When an alert would no longer be notified, or the self-check fails.
     Lost,
-    /// Nothing does.
+    /// Never.
     None,
 }
 
@@ -93,12 +97,14 @@ impl Replay {
         let (old, md5) = match &self.old {
             Some(file) => (file.clone(), None),
             None => recording.configuration()?.map(|(file, md5)| (file, Some(md5))).context(
-                "the history names no alertmanager.yml: give the one of now with --old.file",
+                "the history does not record an alertmanager.yml: pass the baseline with \
+                 --old.file",
             )?,
         };
         if matches!((new.canonicalize(), old.canonicalize()), (Ok(new), Ok(old)) if new == old) {
             bail!(
-                "{} is the file of now: give another one, or that of before with --old.file",
+                "{} is the running config. Pass the new one with --config.file, or a baseline \
+                 with --old.file",
                 old.display()
             );
         }
@@ -113,7 +119,8 @@ fn is_as_loaded(file: &Path, md5: &str) -> anyhow::Result<()> {
     let text = std::fs::read(file).with_context(|| file.display().to_string())?;
     if format!("{:x}", md5::compute(text)) != md5 {
         bail!(
-            "{} has changed since tocsin loaded it: give the file of now with --old.file",
+            "{} has changed since tocsin loaded it: pass a copy of the running config with \
+             --old.file",
             file.display()
         );
     }

@@ -37,26 +37,34 @@ impl Comparison<'_> {
     pub(super) fn text(&self, all: bool, format_table: TableFormat) -> String {
         let length = format_duration(self.recorded.until.since(self.recorded.since));
         let heading = format!("{length}, alerts: {}, silences: {}", self.alerts, self.silences());
-        let names = if self.checked.is_some() { ["RECORDED", "REPLAYED"] } else { ["NOW", "NEW"] };
+        let names = if self.checked.is_some() { ["RECORDED", "REPLAYED"] } else { ["OLD", "NEW"] };
         // In a self-check, a peer or an Alertmanager may have notified instead. A comparison
         // simulates one instance that notifies everything.
         let unnotified =
-            if self.checked.is_some() { "not notified from here" } else { "notified nobody" };
+            if self.checked.is_some() { "not notified by tocsin" } else { "not notified" };
         let counts = self.counts().chain([(unnotified, self.unnotified)]);
         let counts = counts
             .map(|(to, [one, other])| vec![format!("  {to}"), one.to_string(), other.to_string()]);
         let counts = format_table(&[&heading, names[0], names[1]], counts.collect());
         let differ: usize = self.causes.iter().map(Vec::len).sum();
         let result = match (differ, self.checked) {
-            (0, None) if self.is_same => "The same people are notified of the same alerts, at the same time.".to_owned(),
-            (0, None) => "Who first hears of each alert does not change, but notifications do: repeats, resolves or groups.".to_owned(),
-            (_, None) => format!("{differ} of {} alerts would be notified otherwise.", self.alerts),
+            (0, None) if self.is_same => "No differences: the same receivers get the same alerts \
+                                          at the same times."
+                .to_owned(),
+            (0, None) => "Each alert's first notification is unchanged, but repeats, resolves or \
+                          grouping differ."
+                .to_owned(),
+            (_, None) => {
+                format!("{differ} of {} alerts would be notified differently.", self.alerts)
+            }
             (_, Some((same, unknown))) => {
                 let unknown = match unknown {
                     0 => String::new(),
-                    _ => format!(" {unknown} cannot be checked: the journal does not have their time."),
+                    _ => format!(
+                        " {unknown} cannot be checked: the journal does not cover their time."
+                    ),
                 };
-                format!("{same} notifications are as recorded, {differ} are not.{unknown}")
+                format!("{same} notifications match the history, {differ} do not.{unknown}")
             }
         };
         let table = if differ == 0 {
@@ -64,8 +72,11 @@ impl Comparison<'_> {
         } else {
             format!("{}\n", format_table(&[], self.rows(all)))
         };
-        let assumption =
-            if self.checked.is_some() { "" } else { "Deliveries are taken to succeed.\n" };
+        let assumption = if self.checked.is_some() {
+            ""
+        } else {
+            "The replay assumes that every delivery succeeds.\n"
+        };
         format!("{counts}\n{table}{result}\n{assumption}")
     }
 

@@ -104,12 +104,11 @@ fn each_reason_is_named_once_with_its_line() {
     let (text, has_lost) = compared(&day, OLD, NEW);
     let format_local = |minutes| crate::cli::time::format_local(&at(minutes).to_rfc3339_millis());
     let [gone, errors, disk, slow, lab] = [120, 20, 70, 100, 140].map(format_local);
-    let expected = format!(
-        "\
-1d, alerts: 9, silences: 1 | NOW | NEW
+    let expected = format!("\
+1d, alerts: 9, silences: 1 | OLD | NEW
 chat/webhook[0] | 0 | 3
 oncall/webhook[0] | 11 | 6
-notified nobody | 2 | 3
+not notified | 2 | 3
 
 LOST | {gone} | Gone{{}} | was oncall; now nobody, which has no integrations | new.yml:7 (was old.yml:3)
 LOST | {errors} | Errors{{severity=\"warning\"}} | was oncall; now inhibited by Down | new.yml:10 (was old.yml:3)
@@ -119,9 +118,8 @@ LATER | {slow} | Slow{{}} | by 4m30s: group_wait 30s → 5m | new.yml:6 (was old
 and 1 more (--all)
 FOUND | {lab} | Lab{{team=\"lab\"}} | was muted by always; now oncall | new.yml:3 (was old.yml:7)
 
-7 of 9 alerts would be notified otherwise.
-Deliveries are taken to succeed."
-    );
+7 of 9 alerts would be notified differently.
+The replay assumes that every delivery succeeds.");
     assert!(has_lost);
     assert_eq!(text, expected);
     assert!(!compared(&day, OLD, OLD).1);
@@ -130,10 +128,15 @@ Deliveries are taken to succeed."
 #[test]
 fn changed_repeats_count_as_a_difference() {
     let day = recorded(vec![fired(&[("alertname", "Long")], 10, None)]);
-    assert!(compared(&day, OLD, OLD).0.contains("The same people"));
+    assert!(compared(&day, OLD, OLD).0.contains("No differences"));
     let (text, has_lost) =
         compared(&day, OLD, &OLD.replace("  routes:", "  repeat_interval: 100h\n  routes:"));
-    assert!(text.contains("but notifications do") && !text.contains("same") && !has_lost, "{text}");
+    assert!(
+        text.contains("but repeats, resolves or grouping differ")
+            && !text.contains("same")
+            && !has_lost,
+        "{text}"
+    );
 }
 
 #[test]
@@ -141,7 +144,7 @@ fn an_alert_that_began_earlier_can_be_lost() {
     let day =
         Recorded { since: at(60), ..recorded(vec![fired(&[("alertname", "Gone")], 10, None)]) };
     let (text, has_lost) = compared(&day, OLD, NEW);
-    assert!(has_lost && text.contains("1 of 1 alerts would be notified otherwise."), "{text}");
+    assert!(has_lost && text.contains("1 of 1 alerts would be notified differently."), "{text}");
 }
 
 #[test]

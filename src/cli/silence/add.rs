@@ -16,30 +16,31 @@ use crate::net::now;
 pub(in crate::cli) struct Add {
     #[command(flatten)]
     amtool: Amtool,
-    /// Matchers; a first one without an operator is the name of an alert.
+    /// Label matchers. A bare first value is an alert name.
     #[arg(value_name = "MATCHER")]
     matchers: Vec<String>,
-    /// Who makes it; by default the user who runs this.
+    /// Creator of the silence. Default: the current user.
     #[arg(short, long, value_name = "NAME")]
     author: Option<String>,
-    /// Why.
+    /// Reason for the silence.
     #[arg(short, long, value_name = "TEXT", default_value = "")]
     comment: String,
-    /// How long it holds.
+    /// Duration of the silence.
     #[arg(short, long, value_name = "DURATION", default_value = "1h")]
     duration: String,
-    /// From when on it holds (RFC 3339); from now on if not given.
+    /// Start time (RFC 3339). Default: now.
     #[arg(long, value_name = "TIME", value_parser = ApiTime::parse_rfc3339)]
     start: Option<ApiTime>,
-    /// Until when it holds (RFC 3339), instead of a duration.
+    /// End time (RFC 3339). Overrides --duration.
     #[arg(long, value_name = "TIME", value_parser = ApiTime::parse_rfc3339)]
     end: Option<ApiTime>,
-    /// An annotation as NAME=VALUE; may be given more than once.
+    /// Annotation to add. Repeatable.
     #[arg(long = "annotation", value_name = "NAME=VALUE")]
     annotations: Vec<String>,
-    /// Refuse a silence without a comment.
+    /// Reject a silence without a comment.
     #[arg(long = "require-comment", hide = true, num_args = 0..=1, require_equals = true,
-        default_missing_value = "true", default_value_t = true, action = clap::ArgAction::Set, value_name = "BOOL")]
+        default_missing_value = "true", default_value_t = true, action = clap::ArgAction::Set,
+        value_name = "BOOL")]
     require_comment: bool,
 }
 

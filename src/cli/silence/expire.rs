@@ -11,7 +11,7 @@ use crate::cli::amtool::Amtool;
 pub(in crate::cli) struct Expire {
     #[command(flatten)]
     amtool: Amtool,
-    /// Ids of silences.
+    /// IDs of the silences to expire.
     #[arg(value_name = "ID")]
     ids: Vec<String>,
 }

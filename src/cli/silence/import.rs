@@ -16,14 +16,13 @@ use crate::model::printable;
 pub(in crate::cli) struct Import {
     #[command(flatten)]
     amtool: Amtool,
-    /// A file with a JSON array of silences, as `silence query -o json` prints it; standard input
-    /// if not given.
+    /// JSON array of silences, as printed by `silence query -o json`. Default: standard input.
     #[arg(value_name = "FILE")]
     file: Option<PathBuf>,
-    /// Make new silences instead of changing those of the same id.
+    /// Create new silences instead of updating those with the same ID.
     #[arg(short, long)]
     force: bool,
-    /// How many requests to make at once.
+    /// Number of concurrent requests.
     #[arg(short, long, value_name = "N", default_value_t = 8)]
     worker: usize,
 }

@@ -19,15 +19,15 @@ use crate::model::parse_duration;
 
 #[derive(Debug, Subcommand)]
 pub(super) enum Silence {
-    /// Show silences, by default those that have not ended.
+    /// List silences. Shows only unexpired ones by default.
     Query(query::Query),
-    /// Make a silence.
+    /// Create a silence.
     Add(add::Add),
-    /// End silences.
+    /// Expire silences.
     Expire(expire::Expire),
-    /// Change silences.
+    /// Update silences.
     Update(update::Update),
-    /// Make the silences that a file lists as JSON.
+    /// Import silences from JSON.
     Import(import::Import),
 }
 

@@ -15,23 +15,23 @@ use crate::net::now;
 pub(in crate::cli) struct Query {
     #[command(flatten)]
     amtool: Amtool,
-    /// Matchers that a silence has as they are; a first one without an operator is the name of an
-    /// alert.
+    /// Matchers that a silence must contain. A bare first value is an alert name.
     #[arg(value_name = "MATCHER")]
     matchers: Vec<String>,
-    /// Show silences that have ended instead of the others.
+    /// Show expired silences instead.
     #[arg(long)]
     expired: bool,
-    /// Show ids only.
+    /// Print only IDs.
     #[arg(short, long)]
     quiet: bool,
-    /// Show silences of this author.
+    /// Only silences by this creator.
     #[arg(long = "created-by", value_name = "NAME", default_value = "")]
     created_by: String,
-    /// Show the silence with this id.
+    /// Only the silence with this ID.
     #[arg(long, value_name = "ID", default_value = "")]
     id: String,
-    /// Show silences that end, or have ended, within this time.
+    /// Only silences that end within this duration or, with --expired, ended within it. 0s means no
+    /// limit.
     #[arg(long, value_name = "DURATION", default_value = "0s", value_parser = parse_duration)]
     within: Duration,
 }

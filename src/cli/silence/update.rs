@@ -15,22 +15,22 @@ use crate::model::printable;
 pub(in crate::cli) struct Update {
     #[command(flatten)]
     amtool: Amtool,
-    /// Ids of silences.
+    /// IDs of the silences to update.
     #[arg(value_name = "ID")]
     ids: Vec<String>,
-    /// Show ids only.
+    /// Print only IDs.
     #[arg(short, long)]
     quiet: bool,
-    /// How long it holds from its start on.
+    /// New duration, counted from the silence's start.
     #[arg(short, long, value_name = "DURATION", default_value = "")]
     duration: String,
-    /// From when on it holds (RFC 3339).
+    /// New start time (RFC 3339).
     #[arg(long, value_name = "TIME", value_parser = ApiTime::parse_rfc3339)]
     start: Option<ApiTime>,
-    /// Until when it holds (RFC 3339), instead of a duration.
+    /// New end time (RFC 3339). Overrides --duration.
     #[arg(long, value_name = "TIME", value_parser = ApiTime::parse_rfc3339)]
     end: Option<ApiTime>,
-    /// Why.
+    /// New comment.
     #[arg(short, long, value_name = "TEXT", default_value = "")]
     comment: String,
 }

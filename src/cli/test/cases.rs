@@ -97,7 +97,8 @@ impl Case {
             |alert: &TestAlert| alert.receivers.is_some() || alert.is_inhibited.is_some();
         if !is_expected && !case.alerts.iter().any(has_expectation) {
             fields.value().fault(
-                "the test expects nothing: expected_notifications, or something of an alert",
+                "the test expects nothing: add expected_notifications, or an alert's \
+                 expected_receivers or expected_inhibited",
             );
         }
         case
@@ -168,7 +169,7 @@ impl Expected {
         if expected.firing.is_empty() && expected.resolved.is_empty() {
             fields
                 .value()
-                .fault("a notification has alerts: say which are firing, and which resolved");
+                .fault("an expected notification needs alerts: list them under firing or resolved");
         }
         expected
     }
@@ -179,7 +180,7 @@ fn span(fields: &mut Fields<'_>) -> (Duration, Option<Duration>) {
     let from: Duration = fields.get_or_default("from");
     let until: Option<Duration> = fields.get("until");
     if until.is_some_and(|until| until <= from) {
-        fields.value().fault("until is not after from");
+        fields.value().fault("until must be later than from");
     }
     (from, until)
 }

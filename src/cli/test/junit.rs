@@ -30,7 +30,8 @@ fn suite(Suite { file, cases }: &Suite) -> String {
     let shown = shown.collect::<String>();
     let failures = cases.iter().filter(|(_, failures)| !failures.is_empty()).count();
     format!(
-        "  <testsuite name=\"{file}\" tests=\"{tests}\" failures=\"{failures}\" errors=\"0\">\n{shown}  </testsuite>\n"
+        "  <testsuite name=\"{file}\" tests=\"{tests}\" failures=\"{failures}\" \
+         errors=\"0\">\n{shown}  </testsuite>\n"
     )
 }
 

@@ -25,25 +25,24 @@ use crate::model::{LabelSet, Timestamp, format_duration, printable, quote};
 /// How long a test waits for a time interval to end. Every date occurs within a year.
 const MAX_MUTE_WAIT: Duration = Duration::from_hours(366 * 24);
 
-/// Test an alertmanager.yml: who is notified of which alerts, and when.
+/// Run unit tests for an alertmanager.yml: routing, inhibition and notification timing.
 ///
-/// Exit code 1 if a test fails.
+/// Exits 1 if a test fails.
 #[derive(Debug, Args)]
 pub(super) struct Test {
-    /// Files with tests.
+    /// Test files.
     #[arg(value_name = "FILE", required = true)]
     files: Vec<PathBuf>,
-    /// The alertmanager.yml to test, instead of the one that a file names.
+    /// The alertmanager.yml to test. Overrides config_file in the test files.
     #[arg(long = "config.file", value_name = "FILE")]
     config: Option<PathBuf>,
-    /// Only tests with this text in their name.
+    /// Only run tests whose name contains this text.
     #[arg(long, value_name = "TEXT", default_value = "")]
     run: String,
-    /// Write the results to this file too, as JUnit's XML.
+    /// Also write the results to this file as JUnit XML.
     #[arg(long, value_name = "FILE")]
     junit: Option<PathBuf>,
-    /// Say which routes and inhibition rules no test has met, and fail if fewer than this share of
-    /// them are met.
+    /// Report the coverage of routes and inhibition rules, and fail if it is below this percentage.
     #[arg(long, value_name = "PERCENT")]
     fail_under: Option<usize>,
 }
@@ -68,10 +67,10 @@ impl Test {
         let all: Vec<_> = suites.iter().flat_map(|suite| &suite.cases).collect();
         let passed = all.iter().filter(|(_, failures)| failures.is_empty()).count();
         if all.is_empty() && self.run.is_empty() {
-            bail!("there are no tests in these files");
+            bail!("no tests found in these files");
         }
         if all.is_empty() {
-            bail!("there is no test with {:?} in its name", self.run);
+            bail!("no test name contains {:?}", self.run);
         }
         println!("{passed} passed, {} failed", all.len() - passed);
         let mut is_enough = true;
@@ -91,7 +90,10 @@ impl Test {
         let text = std::fs::read_to_string(path).with_context(|| path.display().to_string())?;
         let file = TestFile::parse(path, &text)?;
         let Some(config) = self.config.as_ref().or(file.config.as_ref()) else {
-            bail!("{}: config_file is missing; or give --config.file", path.display());
+            bail!(
+                "{}: no configuration to test: set config_file, or pass --config.file",
+                path.display()
+            );
         };
         let coverage = match known.entry(config.clone()) {
             Entry::Occupied(known) => known.into_mut(),
@@ -121,13 +123,13 @@ fn show_coverage(config: &Path, coverage: &Coverage) -> usize {
     let covered = all - missing.len();
     let share = covered * 100 / all;
     println!(
-        "{}: the tests meet {covered} of {all} routes and inhibition rules ({share}%)",
+        "{}: the tests cover {covered} of {all} routes and inhibition rules ({share}%)",
         config.display()
     );
     for rule in missing {
         println!(
             "{}",
-            printable(&format!("  {}:{}: no test meets {}", rule.file, rule.line, rule.text))
+            printable(&format!("  {}:{}: no test covers {}", rule.file, rule.line, rule.text))
         );
     }
     share
@@ -170,7 +172,7 @@ fn check_alert(alert: &TestAlert, view: &DeliveryView, now: Timestamp) -> Vec<St
         expected.sort_unstable();
         found.sort_unstable();
         if found != expected {
-            failure(format!("goes to {}, not to {}", found.join(", "), expected.join(", ")));
+            failure(format!("is routed to {}, expected {}", found.join(", "), expected.join(", ")));
         }
     }
     let by = view.inhibitors(&alert.labels, now);
@@ -178,7 +180,7 @@ fn check_alert(alert: &TestAlert, view: &DeliveryView, now: Timestamp) -> Vec<St
         (Some(true), true) => failure("is not inhibited".to_owned()),
         (Some(false), false) => failure("is inhibited".to_owned()),
         (None, false) if alert.receivers.is_some() => {
-            failure("is inhibited: nobody is notified of it".to_owned());
+            failure("is inhibited, so its receivers are not notified".to_owned());
         }
         _ => {}
     }
@@ -196,7 +198,7 @@ fn check_notifications(
         match sent.iter().position(|sent| is_match(expected, sent)) {
             Some(index) => drop(sent.remove(index)),
             None => failures.push(format!(
-                "{}: did not come: {}",
+                "{}: missing notification: {}",
                 expected.position,
                 format_notification(
                     expected.at,
@@ -209,7 +211,7 @@ fn check_notifications(
     }
     let unexpected = sent.iter().map(|sent| {
         let line = format_notification(sent.at, &sent.receiver, &sent.firing, &sent.resolved);
-        format!("{}: not expected: {line}", case.position)
+        format!("{}: unexpected notification: {line}", case.position)
     });
     failures.extend(unexpected);
     failures

@@ -61,8 +61,8 @@ fn routes_and_inhibition_without_a_clock() {
       - {labels: {alertname: A, severity: warning}, expected_receivers: [chat]}
       - {labels: {alertname: B}, expected_inhibited: true}";
     let wrong = [
-        r#"{alertname: "A", severity: "critical"} goes to pager, not to chat"#,
-        r#"{alertname: "A", severity: "warning"} is inhibited: nobody is notified of it"#,
+        r#"{alertname: "A", severity: "critical"} is routed to pager, expected chat"#,
+        r#"{alertname: "A", severity: "warning"} is inhibited, so its receivers are not notified"#,
         r#"{alertname: "B"} is not inhibited"#,
     ];
     assert_eq!(failures(alerts), wrong);
@@ -86,10 +86,12 @@ fn notifications_on_a_clock() {
     let second = "{at: 7h0m30s, receiver: chat, resolved: [{instance: db1}]}";
     assert_eq!(night(&format!("[{first}, {second}]")), [""; 0]);
     let labels = r#"{alertname: "DiskFull", instance: "db1", severity: "warning"}"#;
-    let firing = format!("not expected: {{at: 5h30s, receiver: chat, firing: [{labels}]}}");
-    let resolved = format!("not expected: {{at: 7h30s, receiver: chat, resolved: [{labels}]}}");
+    let firing =
+        format!("unexpected notification: {{at: 5h30s, receiver: chat, firing: [{labels}]}}");
+    let resolved =
+        format!("unexpected notification: {{at: 7h30s, receiver: chat, resolved: [{labels}]}}");
     assert_eq!(night("[]"), [&*firing, &*resolved]);
-    let early = "did not come: {at: 30s, receiver: chat, firing: [{instance: \"db1\"}]}";
+    let early = "missing notification: {at: 30s, receiver: chat, firing: [{instance: \"db1\"}]}";
     let wrong = night(&format!("[{}, {second}]", first.replace("5h0m30s", "30s")));
     assert_eq!(wrong, [early, &*firing]);
 }
@@ -124,7 +126,8 @@ receivers: [{name: chat, webhook_configs: [{url: 'http://localhost/1'}]}]";
     start_timestamp: 2026-12-23T00:00:00Z
     alerts: [{labels: {alertname: A}}]
     expected_notifications: []";
-    let page = r#"not expected: {at: 9d30s, receiver: chat, firing: [{alertname: "A"}]}"#;
+    let page =
+        r#"unexpected notification: {at: 9d30s, receiver: chat, firing: [{alertname: "A"}]}"#;
     assert_eq!(failures_with(test, &mut coverage_of(config)), [page]);
 }
 
@@ -179,7 +182,7 @@ fn invalid_tests_are_rejected() {
         ("alerts: [{labels: {a: b}}]", "the test expects nothing"),
         (
             "{alerts: [{labels: {a: b}, from: 2m, until: 1m}], expected_notifications: []}",
-            "until is not after from",
+            "until must be later than from",
         ),
         (
             "{silences: [{matchers: ['a=~\".*\"']}], expected_notifications: []}",

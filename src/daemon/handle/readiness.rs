@@ -7,6 +7,7 @@ use super::Handle;
 use crate::daemon::reload::reloader::NO_DELIVERY_WARNING;
 use crate::engine::Notifying;
 use crate::journal::Status;
+use crate::model::format_duration;
 
 /// How long `/-/ready?verbose` waits for the engine.
 const ENGINE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -28,78 +29,15 @@ impl Handle {
 
     #[must_use]
     pub fn readiness(&self) -> Readiness {
-        let mut journal = match self.journal.status() {
-            Status::Durable => "durable".to_owned(),
-            Status::NotDurable { reason, since } => {
-                format!(
-                    "not durable for {} s: {reason}; alerts are kept in memory",
-                    since.elapsed().as_secs()
-                )
-            }
-            Status::Closed => "closed".to_owned(),
-        };
-        let stats = self.journal.stats();
-        if stats.damaged_records > 0 {
-            journal = format!(
-                "{journal}; {} records were damaged: their alerts were lost until pushed again",
-                stats.damaged_records
-            );
-        }
-        if let Some(aside) = stats.set_aside {
-            journal.push_str("; ");
-            journal.push_str(&aside);
-        }
-        let reload = self.reloader.status();
-        let state = match &reload.last_error {
-            None => "as in the files".to_owned(),
-            Some(error) => format!("the last reload failed, nothing was changed: {error}"),
-        };
-        let is_shadow = self.prepared.borrow().is_shadow();
-        let configuration = if is_shadow {
-            format!("{state}; nobody is notified from here (--delivery.local=shadow)")
-        } else if reload.delivers {
-            state
-        } else {
-            format!("{state}; alerts reach nobody: {NO_DELIVERY_WARNING}")
-        };
-        let found = self.manager.alertmanagers();
-        let nobody = if !self.lacks_alertmanagers() {
-            ""
-        } else if self.prepared.borrow().plan.is_some() && !is_shadow {
-            ": alerts wait for one; people are notified from here"
-        } else {
-            ": alerts wait for one, and nobody is notified meanwhile"
-        };
-        let failing = match found.failing() {
-            0 => String::new(),
-            count => format!(" ({count} take nothing)"),
-        };
-        let active = found.active.len();
-        let dropped = found.dropped.len();
-        let alertmanagers = format!("{active} active{failing}, {dropped} dropped{nobody}");
-        let silent = self.engine.silent_rule_engines();
-        let silent: Vec<String> = silent
-            .iter()
-            .map(|silent| {
-                let heard_at = silent.heard_at.to_rfc3339_millis();
-                format!(
-                    "{} is silent since {heard_at}, when {} of its alerts fired",
-                    silent.name, silent.alerts
-                )
-            })
-            .collect();
-        let rule_engines =
-            if silent.is_empty() { "none is silent".to_owned() } else { silent.join("; ") };
         let mut details = vec![
-            ("journal".to_owned(), journal),
-            ("configuration".to_owned(), configuration),
-            ("alertmanagers".to_owned(), alertmanagers),
-            ("rule engines".to_owned(), rule_engines),
+            ("journal".to_owned(), self.journal_state()),
+            ("configuration".to_owned(), self.configuration_state()),
+            ("alertmanagers".to_owned(), self.alertmanagers_state()),
+            ("rule engines".to_owned(), self.rule_engines_state()),
             ("history".to_owned(), self.history_state()),
         ];
-        details.extend(
-            self.unreadable.borrow().describe().map(|files| ("unreadable files".to_owned(), files)),
-        );
+        let unreadable = self.unreadable.borrow().describe();
+        details.extend(unreadable.map(|files| ("unreadable files".to_owned(), files)));
         Readiness { ready: self.ready.load(Ordering::Acquire), details }
     }
 
@@ -109,7 +47,10 @@ impl Handle {
         let view =
             tokio::time::timeout(ENGINE_TIMEOUT, self.engine.forwarding()).await.ok().flatten();
         let Some(view) = view else {
-            return vec![("alerts".to_owned(), "the engine does not answer".to_owned())];
+            return vec![(
+                "alerts".to_owned(),
+                "unknown: the engine did not respond in time".to_owned(),
+            )];
         };
         let receivers = view.failing().map(|failing| ("receivers".to_owned(), failing));
         let silences =
@@ -120,12 +61,90 @@ impl Handle {
         fallback.into_iter().chain(silences).chain(receivers).chain([alerts]).collect()
     }
 
+    fn journal_state(&self) -> String {
+        let mut notes = vec![match self.journal.status() {
+            Status::Durable => "durable".to_owned(),
+            Status::NotDurable { reason, since } => {
+                let elapsed = format_duration(Duration::from_secs(since.elapsed().as_secs()));
+                format!("not durable for {elapsed}: {reason}; alerts are kept in memory")
+            }
+            Status::Closed => "closed".to_owned(),
+        }];
+        let stats = self.journal.stats();
+        if stats.damaged_records > 0 {
+            notes.push(format!(
+                "{} records were damaged: their alerts are missing until they are resent",
+                stats.damaged_records
+            ));
+        }
+        notes.extend(stats.set_aside.map(|note| note.to_string()));
+        notes.join("; ")
+    }
+
+    fn configuration_state(&self) -> String {
+        let reload = self.reloader.status();
+        let state = match &reload.last_error {
+            None => "loaded".to_owned(),
+            Some(error) => {
+                format!("the last reload failed, so the previous one is active: {error}")
+            }
+        };
+        if self.prepared.borrow().is_shadow() {
+            format!("{state}; tocsin sends no notifications (--delivery.local=shadow)")
+        } else if reload.delivers {
+            state
+        } else {
+            format!("{state}; {NO_DELIVERY_WARNING}")
+        }
+    }
+
+    fn alertmanagers_state(&self) -> String {
+        let notifies = {
+            let prepared = self.prepared.borrow();
+            prepared.plan.is_some() && !prepared.is_shadow()
+        };
+        let consequence = match (self.lacks_alertmanagers(), notifies) {
+            (false, _) => "",
+            (true, true) => {
+                ": alerts are queued until one is discovered; tocsin notifies meanwhile"
+            }
+            (true, false) => {
+                ": alerts are queued until one is discovered; nothing notifies meanwhile"
+            }
+        };
+        let found = self.manager.alertmanagers();
+        let failing = match found.failing() {
+            0 => String::new(),
+            count => format!(" ({count} failing)"),
+        };
+        format!(
+            "{} active{failing}, {} dropped{consequence}",
+            found.active.len(),
+            found.dropped.len()
+        )
+    }
+
+    fn rule_engines_state(&self) -> String {
+        let silent = self.engine.silent_rule_engines();
+        if silent.is_empty() {
+            return "none is silent".to_owned();
+        }
+        let lines = silent.iter().map(|engine| {
+            let since = engine.heard_at.to_rfc3339_millis();
+            format!(
+                "{} has been silent since {since}, with {} alerts firing",
+                engine.name, engine.alerts
+            )
+        });
+        lines.collect::<Vec<_>>().join("; ")
+    }
+
     fn history_state(&self) -> String {
         match &self.history {
-            None => "off".to_owned(),
+            None => "disabled".to_owned(),
             Some(history) => match history.health().error {
-                None => "written".to_owned(),
-                Some(error) => format!("not written: {error}"),
+                None => "recording".to_owned(),
+                Some(error) => format!("not recording: {error}"),
             },
         }
     }

@@ -18,7 +18,7 @@ pub enum SilenceRefusal {
     #[error(transparent)]
     Refused(#[from] SilenceError),
     /// Nothing was changed, because the daemon is shutting down.
-    #[error("tocsin is stopping")]
+    #[error("tocsin is shutting down")]
     Stopping,
 }
 

@@ -10,7 +10,11 @@ const FILES_PER_REQUEST: u64 = 4;
 /// Raises the open file limit, and returns how many notifications may be in flight at once.
 pub(crate) fn max_requests() -> usize {
     let files = rlimit::increase_nofile_limit(MAX_OPEN_FILES).unwrap_or_else(|error| {
-        tracing::warn!(component = "delivery", %error, "The limit of open files (ulimit -n) cannot be raised");
+        tracing::warn!(
+            component = "delivery",
+            %error,
+            "Cannot raise the open file limit (ulimit -n)"
+        );
         rlimit::Resource::NOFILE.get_soft().unwrap_or(1024)
     });
     usize::try_from(files / FILES_PER_REQUEST).unwrap_or(usize::MAX)

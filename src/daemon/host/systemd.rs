@@ -23,6 +23,6 @@ pub fn stopping() {
 
 fn send(state: &[NotifyState<'_>]) {
     if let Err(error) = sd_notify::notify(state) {
-        tracing::warn!(err = %error, "Cannot tell systemd how we are");
+        tracing::warn!(err = %error, "Cannot send a status notification to systemd");
     }
 }

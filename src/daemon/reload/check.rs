@@ -35,7 +35,7 @@ pub fn check(options: &Options) -> anyhow::Result<CheckedConfig> {
     wiring.coordinator.reload(clock::now())?;
     let mut warnings = wiring.delivery.borrow().warnings();
     if !wiring.coordinator.status().delivers {
-        warnings.push(format!("alerts reach nobody: {NO_DELIVERY_WARNING}"));
+        warnings.push(NO_DELIVERY_WARNING.to_owned());
     }
     Ok(CheckedConfig { config: Arc::clone(wiring.coordinator.current()), warnings })
 }

@@ -43,12 +43,15 @@ pub(crate) fn subscribe(
     let (publish, prepared) = watch::channel(Arc::default());
     coordinator.subscribe(move |config: &Arc<Config>| {
         let prepared = match &config.alertmanager {
-            None => PreparedDelivery { rules: Rules::of(config, None), ..PreparedDelivery::default() },
+            None => {
+                PreparedDelivery { rules: Rules::of(config, None), ..PreparedDelivery::default() }
+            }
             Some(file) => {
                 // Without Alertmanagers there is nothing to fall back from.
                 let definition = if options.local == DeliveryMode::Fallback && config.forwards() {
                     let name = name.get_or_init(|| fallback_name::resolve(&options));
-                    let entries = config.prometheus.iter().flat_map(|file| &file.alerting.alertmanagers);
+                    let entries =
+                        config.prometheus.iter().flat_map(|file| &file.alerting.alertmanagers);
                     PlanDefinition {
                         entries: entries.map(EntryDefinition::from).collect(),
                         ..PlanDefinition::from_config(file, options.fallback(Arc::clone(name)))
@@ -61,16 +64,17 @@ pub(crate) fn subscribe(
             }
         };
         let prepared = Arc::new(prepared);
-let publish = publish.clone();
+        let publish = publish.clone();
         let forwards = config.forwards();
-        let is_fallback = prepared.plan.as_ref().is_some_and(|plan| plan.options().fallback_after.is_some());
+        let is_fallback =
+            prepared.plan.as_ref().is_some_and(|plan| plan.options().fallback_after.is_some());
         let is_trigger_ignored = !is_fallback && !options.fallback_on.is_empty();
         Ok(Box::new(move || {
             if is_trigger_ignored {
                 tracing::warn!(
                     component = "delivery",
-                    "--delivery.fallback-on has no effect: it needs --delivery.local=fallback, a prometheus.yml with \
-                     Alertmanagers and an alertmanager.yml"
+                    "--delivery.fallback-on has no effect: it needs --delivery.local=fallback, a \
+                     prometheus.yml with Alertmanagers and an alertmanager.yml"
                 );
             }
             if let Some(plan) = &prepared.plan {
@@ -132,25 +136,28 @@ fn log_delivery_mode(options: &engine::Options, forwards: bool) {
     match options.fallback_after {
         _ if options.shadow => tracing::warn!(
             component = "delivery",
-            "Nobody is notified from here (--delivery.local=shadow): `tocsin history` says who would have been"
+            "Shadow mode (--delivery.local=shadow): tocsin sends no notifications. `tocsin \
+             history` shows what it would have sent"
         ),
         None if !forwards => {}
         None => tracing::warn!(
             component = "delivery",
-            "Alerts are forwarded and notified from here as well (--delivery.local=always): whoever both the \
-             Alertmanagers and this alertmanager.yml notify gets every message twice"
+            "tocsin forwards alerts and also notifies (--delivery.local=always). Receivers that \
+             are configured both in this alertmanager.yml and in the Alertmanagers get duplicates"
         ),
         Some(after) if after < MIN_FALLBACK_AFTER => tracing::warn!(
             component = "delivery",
             ?after,
-            "--delivery.fallback-after is shorter than the back-off between requests to an Alertmanager, so a \
-             restart of one may cause duplicate notifications. Use {MIN_FALLBACK_AFTER:?} or more"
+            "--delivery.fallback-after is shorter than the backoff between requests to an \
+             Alertmanager, so a restart of one may cause duplicate notifications. Use \
+             {MIN_FALLBACK_AFTER:?} or more"
         ),
         Some(after) => tracing::info!(
             component = "delivery",
             ?after,
             name = options.fallback_name.as_deref(),
-            "tocsin notifies only the alerts that no Alertmanager takes (--delivery.local=fallback)"
+            "tocsin notifies only the alerts that no Alertmanager accepts \
+             (--delivery.local=fallback)"
         ),
     }
 }

@@ -48,7 +48,7 @@ impl Reloader {
 
     /// Reloads after any earlier requests, and returns the result.
     pub(crate) async fn reload(&self) -> Result<(), String> {
-        let stopping = || "tocsin is stopping".to_owned();
+        let stopping = || "tocsin is shutting down".to_owned();
         let (reply, response) = oneshot::channel();
         self.requests.send(reply).await.map_err(|_stopped| stopping())?;
         response.await.unwrap_or_else(|_stopped| Err(stopping()))
@@ -97,7 +97,11 @@ fn reload(coordinator: &mut Coordinator, changed: &[PathBuf]) -> Result<(), Stri
             warn_if_undeliverable(coordinator.status());
         }
         Err(error) => {
-            tracing::error!(component = "configuration", err = %error, "Loading configuration file failed; nothing was changed");
+            tracing::error!(
+                component = "configuration",
+                err = %error,
+                "Loading configuration file failed; the previous configuration stays active"
+            );
         }
     }
     systemd::ready();
@@ -105,12 +109,13 @@ fn reload(coordinator: &mut Coordinator, changed: &[PathBuf]) -> Result<(), Stri
 }
 
 /// The warning for a configuration that neither forwards nor notifies.
-pub(crate) const NO_DELIVERY_WARNING: &str = "there is neither an Alertmanager in alerting.alertmanagers nor a route to a receiver \
-                                 with an integration";
+pub(crate) const NO_DELIVERY_WARNING: &str = "alerts are not delivered anywhere: add an \
+                                              Alertmanager to alerting.alertmanagers, or route \
+                                              them to a receiver with an integration";
 
 fn warn_if_undeliverable(status: &ReloadStatus) {
     if !status.delivers {
-        tracing::warn!(component = "configuration", "alerts reach nobody: {NO_DELIVERY_WARNING}");
+        tracing::warn!(component = "configuration", "{NO_DELIVERY_WARNING}");
     }
 }
 

@@ -185,8 +185,9 @@ fn check_static_targets(
         Err(ConfigError::at(
             position,
             format!(
-                "the only Alertmanager is this tocsin itself ({url}): give tocsin a prometheus.yml of its own that names \
-                 the Alertmanagers, and let only Prometheus's name tocsin"
+                "the only Alertmanager is this tocsin itself ({url}): give tocsin its own \
+                 prometheus.yml that lists the real Alertmanagers, and list tocsin only in \
+                 Prometheus's file"
             ),
         ))
     })
@@ -206,7 +207,8 @@ fn subscribe_status(coordinator: &mut Coordinator) -> watch::Receiver<Arc<str>> 
             (None, Some(prometheus)) => {
                 let alerting = &prometheus.alerting;
                 Arc::from(format!(
-                    "# prometheus.yml: {} external labels, {} alert relabelling rules, {} Alertmanager entries\n",
+                    "# prometheus.yml: {} external labels, {} alert relabelling rules, {} \
+                     Alertmanager entries\n",
                     prometheus.external_labels.len(),
                     alerting.alert_relabel_configs.rules().len(),
                     alerting.alertmanagers.len()

@@ -53,7 +53,8 @@ pub(crate) fn resolve(options: &Options) -> Arc<str> {
             component = "delivery",
             file = %options.storage_path.join(FILE).display(),
             %err,
-            "Cannot store the fallback's name, so a restart opens new incidents. Set --delivery.fallback-name"
+            "Cannot store the fallback's name, so a restart opens new incidents. Set \
+             --delivery.fallback-name"
         );
         new
     })

@@ -55,11 +55,16 @@ impl Maintenance {
         for (file, written) in ["silences", "nflog"].into_iter().zip(written) {
             if let Err(error) = &written {
                 let consequence = if self.journal.status().is_durable() {
-                    "the journal has it"
+                    "the state is safe in the journal"
                 } else {
-                    "it is in memory only"
+                    "the state is in memory only"
                 };
-                tracing::error!(component = "state", file, err = %error, "Cannot write Alertmanager's state; {consequence}");
+                tracing::error!(
+                    component = "state",
+                    file,
+                    err = %error,
+                    "Cannot write a state file; {consequence}"
+                );
             }
             self.metrics.record_write(file, written.ok());
         }

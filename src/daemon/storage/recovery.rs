@@ -96,7 +96,12 @@ impl Replay {
                     recovery.reject_record();
                     self.unreadable += 1;
                     if self.unreadable <= MAX_LOGGED_RECORDS {
-                        tracing::error!(component = "journal", %position, err = %error, "Cannot read a record of the journal");
+                        tracing::error!(
+                            component = "journal",
+                            %position,
+                            err = %error,
+                            "Skipping an unreadable journal record"
+                        );
                     }
                     first_error.get_or_insert_with(|| format!("record {position} {error}"));
                 }

@@ -24,7 +24,12 @@ pub fn merge_set_aside(
             Ok(old) => readable.push((aside, old)),
             Err(err) => {
                 let directory = aside.path().display();
-                tracing::warn!(component = "journal", %directory, %err, "Cannot read a set-aside journal; it is kept");
+                tracing::warn!(
+                    component = "journal",
+                    %directory,
+                    %err,
+                    "Cannot read a set-aside journal; it is kept"
+                );
             }
         }
     }
@@ -70,7 +75,12 @@ pub(crate) async fn mark_recovered(merged: Vec<SetAside>, journal: Journal) {
     for aside in merged {
         if let Err(err) = tokio::fs::write(aside.marker(), "").await {
             let directory = aside.path().display();
-            tracing::warn!(component = "journal", %directory, %err, "Cannot mark a set-aside journal as recovered; delete it");
+            tracing::warn!(
+                component = "journal",
+                %directory,
+                %err,
+                "Cannot mark a set-aside journal as recovered; delete it"
+            );
         }
     }
 }

@@ -118,7 +118,12 @@ fn read<T>(path: &Path, decode: impl Fn(&Bytes) -> Result<T, StateError>) -> Vec
         Ok(data) => Bytes::from(data),
         Err(error) if error.kind() == ErrorKind::NotFound => return Vec::new(),
         Err(error) => {
-            tracing::error!(component = "state", file = %path.display(), err = %error, "Cannot read Alertmanager's state");
+            tracing::error!(
+                component = "state",
+                file = %path.display(),
+                err = %error,
+                "Cannot read a state file"
+            );
             return Vec::new();
         }
     };
@@ -140,7 +145,7 @@ fn read<T>(path: &Path, decode: impl Fn(&Bytes) -> Result<T, StateError>) -> Vec
             readable = read.len(),
             kept_as = %aside.display(),
             kept = kept.is_ok(),
-            "A file of Alertmanager's state is damaged; what can be read of it was taken"
+            "A state file is damaged; loaded its readable entries"
         );
     }
     read

@@ -71,7 +71,7 @@ pub(crate) fn decided(at: Timestamp, report: &Report, receipt: Option<&Receipt>)
             integration = format!("{}[{}]", request.integration.kind, request.integration.index),
             aggrGroup = %request.group.key,
             alerts = format_alerts(&request.alerts, request.flushed_at),
-            "Would have notified, but this is a shadow"
+            "Notification withheld in shadow mode"
         ),
         _ => {}
     }

@@ -82,16 +82,19 @@ const ALWAYS_ZERO: [(&str, &str); 4] = [
     // Alertmanager creates groups concurrently and can lose a race. The engine cannot.
     (
         "alertmanager_dispatcher_aggregation_group_creation_retries_total",
-        "Retries of creating an aggregation group: none here.",
+        "Always 0: tocsin creates aggregation groups without retries.",
     ),
     (
         "alertmanager_dispatcher_aggregation_group_creation_given_up_total",
-        "Alerts dropped because their group could not be created: none here.",
+        "Always 0: tocsin never gives up on creating an aggregation group.",
     ),
-    ("alertmanager_silences_gc_errors_total", "Errors of removing expired silences: none here."),
+    (
+        "alertmanager_silences_gc_errors_total",
+        "Always 0: removing expired silences cannot fail in tocsin.",
+    ),
     (
         "alertmanager_silences_query_silences_skipped_total",
-        "Silences that the index spared a question: not counted here, where only those that can match are looked at.",
+        "Always 0: tocsin does not count the silences that its index rules out.",
     ),
 ];
 
@@ -107,45 +110,57 @@ impl DeliveryMetrics {
         }
         let processing = SummaryVec::new(
             "alertmanager_dispatcher_alert_processing_duration_seconds",
-            "Summary of latencies for the processing of alerts.",
+            "Time spent storing, routing and grouping accepted alerts.",
             &[],
         )?;
         processing.init(&[]);
         Ok(Self {
             alertname_limit: instruments.gauge(
                 "alertmanager_alerts_per_alert_limit",
-                "Current limit on number of alerts per alert name",
+                "The value of --alerts.per-alertname-limit; 0 means unlimited.",
             )?,
             limited: instruments.counter(
                 "alertmanager_alerts_limited_total",
-                "Total number of alerts that were dropped due to per alert name limit",
+                "New alerts dropped by --alerts.per-alertname-limit.",
             )?,
             subscriber_writes: instruments.counters(
                 "alertmanager_alerts_subscriber_channel_writes_total",
-                "Number of times alerts were handed to a subscriber.",
+                "Alert updates passed to the dispatcher and to the inhibitor.",
                 &["subscriber"],
             )?,
             processing: register(registry, processing)?,
-            alerts: instruments.gauges("alertmanager_alerts", "How many alerts by state.", &["state"])?,
-            groups: instruments
-                .gauge("alertmanager_dispatcher_aggregation_groups", "Number of active aggregation groups")?,
+            alerts: instruments.gauges(
+                "alertmanager_alerts",
+                "Firing alerts in local delivery: active, suppressed or unprocessed.",
+                &["state"],
+            )?,
+            groups: instruments.gauge(
+                "alertmanager_dispatcher_aggregation_groups",
+                "Aggregation groups that currently exist.",
+            )?,
             stranded: instruments.gauge(
                 "tocsin_fallback_stranded_alerts",
-                "Firing alerts that no Alertmanager has taken, which tocsin notifies by fallback.",
+                "Firing alerts that no Alertmanager has accepted, which tocsin notifies by \
+                 fallback.",
             )?,
             group_limit_reached: instruments.counter(
                 "alertmanager_dispatcher_aggregation_group_limit_reached_total",
-                "Number of times when dispatcher failed to create new aggregation group due to limit.",
+                "Aggregation groups not created because of --dispatch.max-aggregation-groups.",
             )?,
-            receivers: instruments.gauge("alertmanager_receivers", "Number of configured receivers.")?,
-            integrations: instruments
-                .gauge("alertmanager_integrations", "Number of configured integrations.")?,
-            inhibition_rules: instruments
-                .gauge("alertmanager_inhibition_rules", "Number of configured inhibition rules.")?,
+            receivers: instruments
+                .gauge("alertmanager_receivers", "Receivers that at least one route uses.")?,
+            integrations: instruments.gauge(
+                "alertmanager_integrations",
+                "Integrations of the receivers that at least one route uses.",
+            )?,
+            inhibition_rules: instruments.gauge(
+                "alertmanager_inhibition_rules",
+                "Entries of inhibit_rules in the loaded alertmanager.yml.",
+            )?,
             suppressed: instruments.counters(
                 "alertmanager_notifications_suppressed_total",
-                "The total number of notifications suppressed for being silenced, inhibited, outside of active time \
-                 intervals or within muted time intervals.",
+                "Alerts left out of a notification by a silence, an inhibition rule or a time \
+                 interval.",
                 &["reason"],
             )?,
             by_integration: IntegrationMetrics::new(registry, labels)?,
@@ -219,30 +234,34 @@ impl SilenceMetrics {
     fn new(registry: &Registry) -> Result<Self, prometheus::Error> {
         let instruments = Instruments(registry);
         Ok(Self {
-            state: StateMetrics::new(registry, "silences", "silences")?,
+            state: StateMetrics::new(registry, "silences", "silence store")?,
             by_state: instruments.gauges(
                 "alertmanager_silences",
-                "How many silences by state.",
+                "Stored silences: active, pending or expired.",
                 &["state"],
             )?,
             sizes: [
-                instruments.gauge("alertmanager_silences_state_size", "Silences that are kept.")?,
+                instruments.gauge(
+                    "alertmanager_silences_state_size",
+                    "Stored silences, including expired ones.",
+                )?,
                 instruments.gauge(
                     "alertmanager_silences_matcher_index_size",
-                    "Silences in the index of matchers.",
+                    "Silences in the matcher index.",
                 )?,
                 instruments.gauge(
                     "alertmanager_silences_version_index_size",
-                    "Silences in the order of their coming.",
+                    "Equal to alertmanager_silences_state_size: tocsin has no separate version \
+                     index.",
                 )?,
             ],
             scanned: instruments.counter(
                 "alertmanager_silences_query_silences_scanned_total",
-                "The number of silences looked at to answer which silence an alert.",
+                "Comparisons of a silence with an alert's labels.",
             )?,
             compile_errors: instruments.counters(
                 "alertmanager_silences_matcher_compile_errors_total",
-                "Matchers of silences that do not compile.",
+                "Silence matcher sets that failed to compile.",
                 &["stage"],
             )?,
         })
@@ -279,27 +298,27 @@ impl IntegrationMetrics {
             labels,
             notifications: counters(
                 "alertmanager_notifications_total",
-                "The total number of attempted notifications.",
+                "Notifications started. One notification can take several requests.",
                 &[],
             )?,
             failed: counters(
                 "alertmanager_notifications_failed_total",
-                "The total number of failed notifications.",
+                "Notifications that were not delivered after all retries, by reason.",
                 &["reason"],
             )?,
             requests: counters(
                 "alertmanager_notification_requests_total",
-                "The total number of attempted notification requests.",
+                "Requests sent to integrations, including retries.",
                 &[],
             )?,
             requests_failed: counters(
                 "alertmanager_notification_requests_failed_total",
-                "The total number of failed notification requests.",
+                "Requests to integrations that failed, including those that were retried.",
                 &[],
             )?,
             withheld: counters(
                 "tocsin_notifications_withheld_total",
-                "Notifications that would have been sent, but for --delivery.local=shadow.",
+                "Notifications recorded but not sent because of --delivery.local=shadow.",
                 &[],
             )?,
         })
@@ -348,39 +367,42 @@ impl StateMetrics {
         };
         let duration = HistogramOpts::new(
             name("query_duration_seconds"),
-            format!("Duration of {what} query evaluation."),
+            format!("Latency of lookups in the {what}."),
         );
         Ok(Self {
             snapshot_size: Instruments(registry).gauge(
                 &name("snapshot_size_bytes"),
-                &format!("Size of the last {what} snapshot in bytes."),
+                &format!("Bytes in the `{state}` file when it was last written."),
             )?,
             snapshot_duration: summary(
                 "snapshot_duration_seconds",
-                format!("Duration of the last {what} snapshot."),
+                format!("Time spent writing the `{state}` file."),
             )?,
             gc_duration: summary(
                 "gc_duration_seconds",
-                format!("Duration of the last {what} garbage collection cycle."),
+                format!(
+                    "One observation of 0 per maintenance run: tocsin does not time the cleanup \
+                     of the {what}."
+                ),
             )?,
             maintenance: counter(
                 "maintenance_total",
-                format!("How many maintenances were executed for the {what}."),
+                format!("Attempts to write the `{state}` file."),
             )?,
             maintenance_errors: counter(
                 "maintenance_errors_total",
-                format!("How many maintenances were executed for the {what} that failed."),
+                format!("Failed attempts to write the `{state}` file."),
             )?,
-            queries: counter("queries_total", format!("Number of {what} queries were received."))?,
+            queries: counter("queries_total", format!("Lookups in the {what}."))?,
             query_errors: counter(
                 "query_errors_total",
-                format!("Number of {what} received queries that failed."),
+                format!("Lookups in the {what} that returned an error, such as a missing entry."),
             )?,
             query_duration: register(registry, Histogram::with_opts(duration)?)?,
             propagated: counter(
                 "gossip_messages_propagated_total",
                 format!(
-                    "Number of received gossip messages of the {what} that have been further gossiped."
+                    "Updates to the {what} that came from a peer and were passed on to the others."
                 ),
             )?,
         })

@@ -37,7 +37,12 @@ pub(crate) async fn watch(
     }
     let files: Vec<String> = summary.files.iter().map(|file| file.display().to_string()).collect();
     let alertmanagers = forwards.then(|| active.borrow().len());
-    tracing::info!(files = files.join(", "), storage = %summary.storage.display(), alertmanagers, "Running");
+    tracing::info!(
+        files = files.join(", "),
+        storage = %summary.storage.display(),
+        alertmanagers,
+        "Running"
+    );
 
     let mut was_empty = false;
     loop {
@@ -45,9 +50,10 @@ pub(crate) async fn watch(
         match (was_empty, is_empty) {
             (false, true) => tracing::warn!(
                 component = "notifier",
-                "No Alertmanager is discovered: alerts are accepted and wait for one"
+                "No Alertmanager discovered; alerts are queued until one is. Check \
+                 alerting.alertmanagers"
             ),
-            (true, false) => tracing::info!(component = "notifier", "Alertmanagers are discovered"),
+            (true, false) => tracing::info!(component = "notifier", "Alertmanagers discovered"),
             _ => {}
         }
         was_empty = is_empty;

@@ -48,47 +48,53 @@ impl DaemonMetrics {
         let instruments = Instruments(registry);
         registry.register(Box::new(ProcessMetrics::new()?))?;
         register_build_info(instruments)?;
-        let success = "Whether the last configuration reload attempt was successful.";
-        let success_time = "Timestamp of the last successful configuration reload.";
+        let success = "1 if the latest reload succeeded, 0 if it failed and the previous \
+                       configuration is active.";
+        let success_time = "Unix time at which the active configuration was loaded.";
         Ok(Self {
             journal: JournalMetrics::new(instruments)?,
             changes_accepted: instruments.counter(
                 "tocsin_changes_accepted_total",
-                "Changes accepted (an alert fires, or is resolved), counted once for each destination.",
+                "Accepted changes (an alert firing or resolving), counted once per Alertmanager \
+                 and integration.",
             )?,
             changes: instruments.counters(
                 "tocsin_changes_total",
-                "Changes that have got their outcome, counted once for each destination.",
+                "Changes with a final outcome, counted once per Alertmanager and integration.",
                 &["outcome", "reason"],
             )?,
             changes_pending: instruments.gauge(
                 "tocsin_changes_pending",
-                "Changes that have no outcome yet, counted once for each destination.",
+                "Changes that await delivery, counted once per Alertmanager and integration.",
             )?,
-            alerts: instruments.gauge("tocsin_alerts", "Alerts in the store, resolved ones included.")?,
+            alerts: instruments
+                .gauge("tocsin_alerts", "Alerts in the store, including resolved ones.")?,
             alerts_bytes: instruments
-                .gauge("tocsin_alerts_bytes", "About how much memory the alerts in the store take.")?,
+                .gauge("tocsin_alerts_bytes", "Estimated memory used by the alert store.")?,
             alerts_bytes_max: instruments.gauge(
                 "tocsin_alerts_bytes_max",
-                "How much they may take (--alerts.max-bytes). Beyond it unknown alerts are refused.",
+                "Memory limit of the alert store (--alerts.max-bytes). New alerts are rejected \
+                 above it.",
             )?,
             refused: instruments.counter(
                 "tocsin_alerts_refused_total",
-                "Unknown alerts that were not accepted because the store was full.",
+                "New alerts rejected because the store was full.",
             )?,
             history_dropped: instruments.counter(
                 "tocsin_history_dropped_total",
-                "Facts that the history lacks, because its file could not be written in time.",
+                "Events missing from the history because its database could not be written in \
+                 time.",
             )?,
             silent: instruments.gauges(
                 "tocsin_rule_engine_silent_alerts",
-                "Alerts that timed out while they fired, because their rule engine has fallen silent. There is no series \
-                 for a rule engine that is heard.",
+                "Firing alerts that timed out because their rule engine stopped sending. A rule \
+                 engine that is sending has no series.",
                 &["rule_engine"],
             )?,
             unreadable: instruments.gauges(
                 "tocsin_storage_unreadable_files",
-                "Files in --storage.path that are damaged or from a newer release. They are kept until you delete them.",
+                "Files in --storage.path that are damaged or from a newer release. They are kept \
+                 until you delete them.",
                 &["store"],
             )?,
             reload_successful: [
@@ -96,16 +102,21 @@ impl DaemonMetrics {
                 instruments.gauge("alertmanager_config_last_reload_successful", success)?,
             ],
             reload_seconds: [
-                instruments.float("prometheus_config_last_reload_success_timestamp_seconds", success_time)?,
-                instruments
-                    .float("alertmanager_config_last_reload_success_timestamp_seconds", success_time)?,
+                instruments.float(
+                    "prometheus_config_last_reload_success_timestamp_seconds",
+                    success_time,
+                )?,
+                instruments.float(
+                    "alertmanager_config_last_reload_success_timestamp_seconds",
+                    success_time,
+                )?,
             ],
-            config_hash: instruments
-                .float("alertmanager_config_hash", "Hash of the currently loaded configuration.")?,
-            ready: instruments.gauge(
-                "prometheus_ready",
-                "Whether the first configuration is applied and requests are served.",
+            config_hash: instruments.float(
+                "alertmanager_config_hash",
+                "Checksum of the active configuration, for comparing instances.",
             )?,
+            ready: instruments
+                .gauge("prometheus_ready", "1 from the end of startup until shutdown begins.")?,
         })
     }
 
@@ -172,16 +183,23 @@ impl JournalMetrics {
         Ok(Self {
             durable: instruments.gauge(
                 "tocsin_journal_durable",
-                "1 while the answer 200 to a push means that it is on disk; 0 while it is in memory only.",
+                "1 while accepted alerts are on disk before the 200 response, 0 while they are in \
+                 memory only.",
             )?,
-            bytes: instruments.gauges("tocsin_journal_bytes", "Sizes of the journal.", &["part"])?,
+            bytes: instruments.gauges(
+                "tocsin_journal_bytes",
+                "Journal size in bytes, by part.",
+                &["part"],
+            )?,
             totals: instruments.counters(
                 "tocsin_journal_total",
-                "What the journal has done since the start.",
+                "Journal operations and errors since startup, by event.",
                 &["event"],
             )?,
-            snapshot_seconds: instruments
-                .float("tocsin_journal_snapshot_duration_seconds", "How long the last snapshot took.")?,
+            snapshot_seconds: instruments.float(
+                "tocsin_journal_snapshot_duration_seconds",
+                "Duration of the last journal snapshot.",
+            )?,
         })
     }
 
@@ -218,7 +236,8 @@ impl JournalMetrics {
 /// Registers `alertmanager_build_info` with Alertmanager's labels.
 fn register_build_info(instruments: Instruments<'_>) -> Result<(), prometheus::Error> {
     let labels = ["branch", "goarch", "goos", "goversion", "revision", "tags", "version"];
-    let help = "The version of this program, in the form of Alertmanager's metric.";
+    let help =
+        "Always 1. version is the compatible Alertmanager version, and revision is tocsin's own.";
     let arch = std::env::consts::ARCH;
     let os = std::env::consts::OS;
     let revision = concat!("tocsin-", env!("CARGO_PKG_VERSION"));

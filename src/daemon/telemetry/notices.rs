@@ -34,14 +34,15 @@ pub(crate) fn log(notice: &Notice) {
             component = "silences",
             id = %id,
             err = %error,
-            "A silence of a peer has no effect here"
+            "Ignoring a silence from a peer"
         ),
         Notice::RuleEngineSilent(silent) => tracing::warn!(
             component = "engine",
             rule_engine = silent.name,
             heard_at = %silent.heard_at.to_rfc3339_millis(),
             num_alerts = silent.alerts,
-            "A rule engine has fallen silent: all its alerts timed out while they fired"
+            "A rule engine stopped sending, and all its firing alerts timed out. Check that it is \
+             running and can reach tocsin"
         ),
         Notice::NotifyRecovered { group_key, integration, attempts } => tracing::info!(
             component = "dispatcher",
@@ -60,7 +61,7 @@ pub(crate) fn log_fallback(is_active: bool, delivery: &LocalDelivery) {
         let cause = if delivery.is_fallback_forced() {
             "an alert that matches --delivery.fallback-on fires, so tocsin notifies all alerts"
         } else {
-            "tocsin notifies the alerts that no Alertmanager takes. `tocsin queues` shows why"
+            "tocsin notifies the alerts that no Alertmanager accepts. `tocsin queues` shows why"
         };
         tracing::warn!(
             component = "delivery",

@@ -45,20 +45,16 @@ pub(crate) struct MissedAlerts {
 impl fmt::Display for MissedAlerts {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.unnoticed {
-            0 => f.write_str("none was resolved before anybody could be notified")?,
+            0 => f.write_str("none missed")?,
             count => {
-                let times = if count == 1 { "time" } else { "times" };
-                write!(
-                    f,
-                    "{count} {times} one was resolved before an Alertmanager or a receiver could be notified"
-                )?;
+                write!(f, "{count} missed: resolved before they could be forwarded or notified")?
             }
         }
         if self.refused > 0 {
-            write!(f, "; {} refused by every Alertmanager: see `tocsin rejected`", self.refused)?;
+            write!(f, "; {} rejected by every Alertmanager: see `tocsin rejected`", self.refused)?;
         }
         if self.limited > 0 {
-            write!(f, "; --alerts.per-alertname-limit={} dropped {}", self.limit, self.limited)?;
+            write!(f, "; {} dropped by --alerts.per-alertname-limit={}", self.limited, self.limit)?;
         }
         Ok(())
     }
@@ -189,7 +185,7 @@ impl ForwardingView {
         let receivers = self.receivers();
         let failing = receivers.iter().filter_map(|receiver| {
             let since = receiver.failing_since.as_ref()?;
-            Some(format!("{} fails since {since}: {}", receiver.name, receiver.error))
+            Some(format!("{} has been failing since {since}: {}", receiver.name, receiver.error))
         });
         let failing: Vec<String> = failing.collect();
         let none = || "none is failing".to_owned();

@@ -58,7 +58,13 @@ impl EditLog {
         });
         let edits = read.await.unwrap_or_else(|error| Err(error.into())).unwrap_or_else(|err| {
             if err.kind() != ErrorKind::NotFound {
-                tracing::error!(component = "silences", file = %self.path.display(), %err, "Cannot read the list of silences to hand over; rebuilding it from the journal");
+                tracing::error!(
+                    component = "silences",
+                    file = %self.path.display(),
+                    %err,
+                    "Cannot read the list of silences to hand over; rebuilding it from the \
+                     journal"
+                );
             }
             self.is_dirty.store(true, Ordering::Release);
             silences.iter().filter_map(|(silence, _)| adopt(silence, now)).collect()
@@ -100,7 +106,12 @@ impl EditLog {
         };
         let saved = tokio::time::timeout(DISK_TIMEOUT, save).await;
         if let Err(err) = saved.unwrap_or_else(|elapsed| Err(elapsed.into())) {
-            tracing::error!(component = "silences", file = %self.path.display(), %err, "Cannot write the list of silences to hand over; a restart would lose it");
+            tracing::error!(
+                component = "silences",
+                file = %self.path.display(),
+                %err,
+                "Cannot write the list of silences to hand over; a restart would lose it"
+            );
         }
     }
 }

@@ -34,7 +34,8 @@ impl Upstream {
                 &client,
                 "",
                 &err,
-                "Cannot hand silences over; the Alertmanager may notify alerts that were silenced in tocsin",
+                "Cannot hand silences over; the Alertmanager may notify alerts that were silenced \
+                 in tocsin",
             );
         }
     }
@@ -61,7 +62,12 @@ impl Upstream {
         for id in &plan.expire {
             match client.expire_silence(id).await {
                 Ok(()) => {
-                    tracing::info!(component = "silences", alertmanager = %client.url, silence = id, "Expired a silence at the Alertmanager")
+                    tracing::info!(
+                        component = "silences",
+                        alertmanager = %client.url,
+                        silence = id,
+                        "Expired a silence at the Alertmanager"
+                    )
                 }
                 Err(err) => self.warn(
                     client,
@@ -104,7 +110,13 @@ impl Upstream {
     fn warn(&self, client: &Client, silence: &str, err: &str, message: &str) {
         if self.edits.lock().is_first_failure(&client.url, silence) {
             let silence = Some(silence).filter(|id| !id.is_empty());
-            tracing::warn!(component = "silences", alertmanager = %client.url, silence, err, "{message}");
+            tracing::warn!(
+                component = "silences",
+                alertmanager = %client.url,
+                silence,
+                err,
+                "{message}"
+            );
         }
     }
 

@@ -70,7 +70,11 @@ impl Upstream {
         let everywhere: Vec<SmolStr> =
             first.extract_if(|id| others.iter().all(|lost| lost.contains(id))).collect();
         for id in everywhere {
-            tracing::info!(component = "silences", silence = %id, "No Alertmanager has this silence; deleting tocsin's copy");
+            tracing::info!(
+                component = "silences",
+                silence = %id,
+                "No Alertmanager has this silence; deleting tocsin's copy"
+            );
             self.engine.send_event(Event::Delivery(DeliveryEvent::SilenceGone(id))).await;
         }
     }
@@ -79,7 +83,11 @@ impl Upstream {
     fn set_poll_error(&self, url: &Arc<str>, error: Option<&String>) {
         let Some(err) = error else {
             if self.poll_errors().remove(url).is_some() {
-                tracing::info!(component = "silences", alertmanager = %url, "Reading the Alertmanager's silences again");
+                tracing::info!(
+                    component = "silences",
+                    alertmanager = %url,
+                    "Reading the Alertmanager's silences again"
+                );
             }
             return;
         };
@@ -88,7 +96,8 @@ impl Upstream {
                 component = "silences",
                 alertmanager = %url,
                 err,
-                "Cannot read the Alertmanager's silences; the last copy applies. Check that GET /api/v2/silences reaches it"
+                "Cannot read the Alertmanager's silences; the last copy applies. Check that GET \
+                 /api/v2/silences reaches it"
             );
         }
     }

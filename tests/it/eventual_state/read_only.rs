@@ -21,7 +21,7 @@ async fn a_full_disk_stops_the_journal_and_history_but_not_notifications() {
     assert_eq!(wait_for_notifications(&hook, 1).await, ["Down firing"]);
     tocsin.wait_for_log(&["The history cannot be written"]).await;
     let ready = tocsin.get("/-/ready?verbose").await.expect("a response");
-    assert!(ready.contains("not durable") && ready.contains("history: not written"), "{ready}");
+    assert!(ready.contains("not durable") && ready.contains("history: not recording"), "{ready}");
 }
 
 #[tokio::test]

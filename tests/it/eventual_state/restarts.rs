@@ -264,7 +264,7 @@ async fn a_rule_engine_that_falls_silent_is_reported() {
     };
     eventually("RuleEngineSilent fires", || reported("firing")).await;
     let ready = tocsin.get("/-/ready?verbose").await.expect("a response");
-    assert!(ready.contains("http://prometheus-0:9090 is silent since"), "{ready}");
+    assert!(ready.contains("http://prometheus-0:9090 has been silent since"), "{ready}");
     let rule_engine = &["rule_engine=\"http://prometheus-0:9090\""];
     let silent_alerts = async |wanted: Option<f64>| {
         eventually(&format!("the gauge of silent alerts is {wanted:?}"), || async {

@@ -307,7 +307,7 @@ impl Tocsin {
         let report = String::from_utf8_lossy(&output.stdout);
         println!("{report}");
         assert!(
-            report.contains("as recorded, 0 are not") && !report.contains("\n0 notifications"),
+            report.contains("match the history, 0 do not") && !report.contains("\n0 notifications"),
             "{output:?}"
         );
     }

@@ -57,7 +57,7 @@ impl EngineTask {
                 component = "engine",
                 count = dropped,
                 limit,
-                "Alerts dropped: too many of one name (--alerts.per-alertname-limit)"
+                "Dropped alerts that exceed --alerts.per-alertname-limit"
             );
         }
     }

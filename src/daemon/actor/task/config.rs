@@ -33,7 +33,7 @@ impl EngineTask {
             Some(events) => events.apply_config(event_recorder),
             None if event_recorder.is_some() => tracing::warn!(
                 component = "configuration",
-                "event_recorder does nothing without --enable-feature=event-recorder, as in Alertmanager"
+                "event_recorder has no effect without --enable-feature=event-recorder"
             ),
             None => {}
         }

@@ -26,12 +26,13 @@ impl EngineTask {
                 DeliveryEvent::Gap(length) => tracing::warn!(
                     component = "clock",
                     ?length,
-                    "Nothing ran here for a while, or the clock was set: what fired counts as firing until it is heard of"
+                    "Clock gap: the process was paused or the clock jumped forward. Firing alerts \
+                     are treated as after a restart until their rule engine resends them"
                 ),
                 _ => tracing::warn!(
                     component = "clock",
                     ?step,
-                    "The clock was set back; groups keep their intervals"
+                    "The clock was set back; group timers were adjusted to keep their intervals"
                 ),
             }
             record(&deps.journal, deps.engine.handle(now, Event::Delivery(step)));
