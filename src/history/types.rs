@@ -118,7 +118,7 @@ impl fmt::Display for Gap {
             Self::Dropped(since, end) => {
                 write!(
                     f,
-                    "the history could not keep all between {} and {}",
+                    "some events between {} and {} were not recorded",
                     shown(since),
                     shown(end)
                 )

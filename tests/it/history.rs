@@ -275,7 +275,7 @@ async fn every_situation_is_explained_with_the_line_that_decided() {
     assert_eq!(misspelt_receiver.status.code(), Some(2));
     let tomorrow =
         tocsin.command(&["explain", "Notified", &format!("--at={}", ago(-86_400))]).await;
-    assert!(String::from_utf8(tomorrow.stderr).unwrap().contains("still to come"));
+    assert!(String::from_utf8(tomorrow.stderr).unwrap().contains("is in the future"));
     let other = tocsin.command(&["explain", "Notified", "--receiver=failing"]).await;
     let text = String::from_utf8(other.stdout).unwrap();
     assert!(
@@ -459,7 +459,7 @@ async fn a_gap_that_cannot_be_filled_is_reported() {
     eventually("a note", || async {
         tocsin.json("/api/v1/history").await["notes"]
             .to_string()
-            .contains("could not keep all")
+            .contains("were not recorded")
             .then_some(())
     })
     .await;

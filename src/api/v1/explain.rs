@@ -63,7 +63,7 @@ fn parse_at(query: &Query) -> Result<Option<Timestamp>, Box<Response>> {
     if at.is_some_and(|at| at > clock::now() + MAX_CLOCK_SKEW) {
         return Err(error_response(
             StatusCode::BAD_REQUEST,
-            "That time is still to come: only the past is known.",
+            "That time is in the future. Only the past can be explained.",
         ));
     }
     Ok(at)

@@ -60,7 +60,7 @@ fn notifications_that_are_gone_are_not_denied() {
         })
     };
     says(&with(Gap::Removed(at(20))), "unknown", "have expired (--history.retention.*)");
-    says(&with(Gap::Dropped(at(6), at(20))), "unknown", "could not keep all");
+    says(&with(Gap::Dropped(at(6), at(20))), "unknown", "were not recorded");
     says(&with(Gap::Removed(at(2))), "resolved", "Nobody was notified");
     says(&with(Gap::Downtime(at(6), at(20))), "resolved", "Nobody was notified");
 }
