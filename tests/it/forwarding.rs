@@ -215,7 +215,7 @@ async fn a_rejected_alert_does_not_block_the_others() {
     assert!(retried.starts_with("1 resent."), "{retried}");
     sink.wait_for(256).await;
     eventually("the alert has left the list", || async {
-        tocsin.printed(&["rejected"]).await.starts_with("No Alertmanager").then_some(())
+        tocsin.printed(&["rejected"]).await.starts_with("No rejected alerts.").then_some(())
     })
     .await;
     tocsin.assert_balance().await;
