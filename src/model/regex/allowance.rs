@@ -1,24 +1,23 @@
-//! What regular expressions may cost that come from outside.
+//! Cost limits for untrusted regexes.
 
 use regex_syntax::ParserBuilder;
 use regex_syntax::hir::{Class, Hir, HirKind};
 use regex_syntax::utf8::Utf8Sequences;
 
-use super::RegexError;
-use super::translate::{NEST_LIMIT, Translation, translate};
+use super::error::RegexError;
+use super::rewrite::{NEST_LIMIT, Rewritten, rewrite};
 
-/// Some hundred host names, or a word that may stand anywhere; 20 letters of any script.
+/// Enough for several hundred host names, or for about 20 Unicode letter classes.
 const STEPS: u64 = 50_000;
-/// Thousands of short expressions: a whole configuration file.
-const STEPS_OF_FILE: u64 = 250_000;
-/// What the smallest automaton costs.
-const LEAST: u64 = 80;
-/// The longest expression, in bytes.
-const MOST_TEXT: usize = 64 << 10;
+/// Enough for the thousands of short regexes of a config file.
+const FILE_STEPS: u64 = 250_000;
+/// The cost of even the smallest automaton.
+const MIN_STEPS: u64 = 80;
+const MAX_PATTERN_BYTES: usize = 64 << 10;
 
-/// What the expressions of one request, one silence or one message of a peer may cost together, in steps of the automaton
-/// that they become. An expression of a dozen characters can have millions, and each costs memory for good and time for
-/// every character that is matched.
+/// The remaining budget, in automaton steps, for all regexes of one request, silence or peer
+/// message. A pattern of a dozen characters can have millions of steps. Each costs memory while the
+/// regex exists, and time for every character matched.
 #[derive(Debug, Clone)]
 pub struct Allowance(u64);
 
@@ -29,45 +28,46 @@ impl Default for Allowance {
 }
 
 impl Allowance {
-    /// For all expressions of a configuration file.
+    /// The budget for all regexes of a config file.
     #[must_use]
     pub fn of_file() -> Self {
-        Self(STEPS_OF_FILE)
+        Self(FILE_STEPS)
     }
 
-    /// Reads an expression, and takes the effort off.
-    pub(super) fn read(&mut self, source: &str) -> Result<Translation, RegexError> {
-        // Who fails may have used all.
+    /// Parses a pattern and charges the effort.
+    pub(super) fn parse(&mut self, source: &str) -> Result<Rewritten, RegexError> {
+        // A failed attempt may have used the whole budget.
         let left = std::mem::take(&mut self.0);
-        if source.len() > MOST_TEXT {
+        if source.len() > MAX_PATTERN_BYTES {
             return Err(RegexError::too_large(source));
         }
-        let translated = translate(source, left)?;
-        self.0 = left - translated.effort;
-        Ok(translated)
+        let rewritten = rewrite(source, left)?;
+        self.0 = left - rewritten.effort;
+        Ok(rewritten)
     }
 
-    /// Takes off what the automaton of an expression costs beyond reading it, and gives its steps; `None` if too little is left.
-    pub(super) fn compile(&mut self, translated: &Translation) -> Option<u64> {
-        if translated.texts.is_some() {
+    /// Charges what the automaton costs beyond parsing, and returns its size. Returns `None` if
+    /// that exceeds the budget.
+    pub(super) fn compile(&mut self, rewritten: &Rewritten) -> Option<u64> {
+        if rewritten.literals.is_some() {
             return Some(0);
         }
         let left = std::mem::take(&mut self.0);
         let steps = steps(
-            &ParserBuilder::new().nest_limit(NEST_LIMIT).build().parse(&translated.pattern).ok()?,
+            &ParserBuilder::new().nest_limit(NEST_LIMIT).build().parse(&rewritten.pattern).ok()?,
         );
-        self.0 = left.checked_sub(steps.max(LEAST).saturating_sub(translated.effort))?;
+        self.0 = left.checked_sub(steps.max(MIN_STEPS).saturating_sub(rewritten.effort))?;
         Some(steps)
     }
 
-    /// What is gone of one that began as the default.
+    /// How much of a default budget has been used.
     #[must_use]
     pub fn spent(&self) -> u64 {
         STEPS.saturating_sub(self.0)
     }
 }
 
-/// About how many steps the automaton has.
+/// Estimates the size of the automaton.
 fn steps(expression: &Hir) -> u64 {
     let inner = match expression.kind() {
         HirKind::Empty | HirKind::Look(_) => 0,
@@ -96,7 +96,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_takes_long_to_read_is_too_large() {
+    fn patterns_that_are_slow_to_parse_are_rejected() {
         let folded = |class: &str| format!("(?i){}", class.repeat(10));
         let ranges: String = ('\u{1000}'..).step_by(2).take(10_000).collect();
         let texts = format!("(?:{}{})", "(?:a|b)".repeat(8), "x".repeat(200));
@@ -119,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn expressions_share_what_there_is() {
+    fn regexes_share_one_budget() {
         let hosts: Vec<String> =
             (0..500).map(|number| format!("host-{number}.example.org:9100")).collect();
         for fits in [&hosts.join("|"), ".*disk.*", r"(?i)[a-z\d]+-\w{1,50}", r"\pL{10}"] {
@@ -130,9 +130,9 @@ mod tests {
             assert!(error.to_string().contains("expression too large"), "{error}");
         }
         let mut allowance = Allowance::default();
-        let taken = (0..100)
+        let accepted = (0..100)
             .take_while(|_| Regex::from_outside(r"\pL{10}", &mut allowance).is_ok())
             .count();
-        assert!((1..10).contains(&taken), "{taken}");
+        assert!((1..10).contains(&accepted), "{accepted}");
     }
 }

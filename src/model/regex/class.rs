@@ -1,186 +1,133 @@
-//! Character classes: brackets, `\d`, `[:alpha:]` and `\p{Greek}`, written for the `regex` crate.
+//! Character classes in the syntax of the `regex` crate, which does set operations and folding.
 
-use regex_syntax::hir::{Class, ClassUnicodeRange, Hir, HirKind};
+use regex_syntax::ast::ClassAsciiKind;
+use regex_syntax::hir::{self, HirKind};
 
-use super::RegexError;
-use super::translate::{Cursor, escape_into, parse_escape};
+/// The crate has no `[]`. An empty intersection is valid both alone and inside another class.
+const EMPTY: &str = "[0&&1]";
+const CODE_POINTS: u64 = char::MAX as u64 + 1;
+/// No character after this one has case variants.
+const LAST_CASED: char = '\u{1e943}';
+/// The effort of looking up one Unicode class.
+const UNICODE_EFFORT: u64 = 100;
 
-const BAD_RANGE: &str = "invalid character class range";
+/// The crate also accepts ISO 15924 codes such as `Grek`, which RE2 rejects. All codes have four
+/// letters, and these are the only script names that do too.
+const FOUR_LETTER_SCRIPTS: [&str; 9] =
+    ["ahom", "cham", "kawi", "lisu", "miao", "modi", "newa", "thai", "toto"];
 
-/// A class that matches nothing.
-pub(super) const NOTHING: &str = "[a&&b]";
+/// A union of ranges and named classes.
+#[derive(Debug, Default)]
+pub(super) struct Class {
+    /// What goes between the brackets.
+    body: String,
+    items: u64,
+    unicode_items: u64,
+    /// How many code points the crate visits to make the class case-insensitive.
+    fold_width: u64,
+    is_negated: bool,
+}
 
-/// Perl's classes, all ASCII in Go.
-const PERL: [(char, &str); 6] = [
-    ('d', "[0-9]"),
-    ('D', "[^0-9]"),
-    ('s', r"[\t\n\f\r ]"),
-    ('S', r"[^\t\n\f\r ]"),
-    ('w', "[0-9A-Za-z_]"),
-    ('W', "[^0-9A-Za-z_]"),
-];
-
-/// The names that may stand in `[:name:]` and `[:^name:]`.
-const POSIX: [&str; 14] = [
-    "alnum", "alpha", "ascii", "blank", "cntrl", "digit", "graph", "lower", "print", "punct",
-    "space", "upper", "word", "xdigit",
-];
-
-/// Reads a bracket expression; the cursor stands at its `[`.
-pub(super) fn parse_class(cursor: &mut Cursor<'_>) -> Result<String, RegexError> {
-    let whole = cursor.rest();
-    cursor.skip(1);
-    let mut class = String::from("[");
-    if cursor.accept("^") {
-        class.push('^');
+impl Class {
+    /// The code points from `first` to `last`, without surrogates, which UTF-8 cannot contain.
+    pub(super) fn range(first: u32, last: u32) -> Self {
+        let first = char::from_u32(first).unwrap_or('\u{e000}');
+        let last = char::from_u32(last).unwrap_or('\u{d7ff}');
+        if first > last {
+            return Self::item(EMPTY.to_owned(), 0);
+        }
+        let mut body = String::new();
+        write_char(first, &mut body);
+        if first < last {
+            body.push('-');
+            write_char(last, &mut body);
+        }
+        Self::item(body, fold_width(first, last))
     }
-    let mut first = true;
-    while first || !cursor.rest().starts_with(']') {
-        first = false;
-        // The crate sorts all ranges anew for each one more.
-        cursor.spend(class.len() / 200)?;
-        if let Some(named) = parse_posix(cursor)? {
-            class.push_str(&named);
-        } else if let Some(named) = parse_unicode(cursor)? {
-            class.push_str(&named);
-        } else if let Some(named) = parse_perl(cursor) {
-            class.push_str(named);
+
+    /// `\d`, `\s` or `\w`, by its letter in lower case. They are ASCII-only in RE2.
+    pub(super) fn perl(letter: char) -> Option<Self> {
+        match letter {
+            'd' => Self::posix("digit"),
+            'w' => Self::posix("word"),
+            // Unlike `[:space:]`, this excludes the vertical tab.
+            's' => Some(Self::item(r"\t\n\f\r ".to_owned(), 5)),
+            _ => None,
+        }
+    }
+
+    /// `[:name:]`.
+    pub(super) fn posix(name: &str) -> Option<Self> {
+        ClassAsciiKind::from_name(name).map(|_| Self::item(format!("[:{name}:]"), 0))
+    }
+
+    /// `\p{name}`: a general category, a script, `Any`, `ASCII` or `Assigned`.
+    pub(super) fn unicode(name: &str) -> Option<Self> {
+        let name = name.replace([' ', '_', '-'], "").to_ascii_lowercase();
+        // The crate would ignore a leading `is` and any non-ASCII character.
+        if name.starts_with("is") || !name.bytes().all(|byte| byte.is_ascii_lowercase()) {
+            return None;
+        }
+        if matches!(&*name, "cs" | "surrogate") {
+            return Some(Self::item(EMPTY.to_owned(), 0));
+        }
+        let may_be_script = name.len() != 4 || FOUR_LETTER_SCRIPTS.contains(&&*name);
+        Self::property("gc", &name)
+            .or_else(|| Self::property("sc", &name).filter(|_| may_be_script))
+    }
+
+    fn property(property: &str, value: &str) -> Option<Self> {
+        let body = format!(r"\p{{{property}={value}}}");
+        let width = match regex_syntax::parse(&body).ok()?.kind() {
+            HirKind::Class(hir::Class::Unicode(set)) => {
+                set.iter().map(|range| fold_width(range.start(), range.end())).sum()
+            }
+            _ => 1,
+        };
+        Some(Self { unicode_items: 1, ..Self::item(body, width) })
+    }
+
+    fn item(body: String, fold_width: u64) -> Self {
+        Self { body, items: 1, fold_width, ..Self::default() }
+    }
+
+    pub(super) fn negated_if(self, negate: bool) -> Self {
+        Self { is_negated: self.is_negated != negate, ..self }
+    }
+
+    pub(super) fn add(&mut self, other: &Self) {
+        if other.is_negated {
+            other.write(&mut self.body);
+            self.fold_width += CODE_POINTS;
         } else {
-            parse_range(cursor, whole, &mut class)?;
+            self.body.push_str(&other.body);
         }
+        self.items += other.items;
+        self.unicode_items += other.unicode_items;
+        self.fold_width += other.fold_width;
     }
-    cursor.skip(1);
-    class.push(']');
-    Ok(class)
+
+    /// Estimates the effort of parsing the class. The crate checks the whole set after each item,
+    /// and folds case one code point at a time.
+    pub(super) fn effort(&self, ignore_case: bool) -> u64 {
+        let folding = if ignore_case { self.fold_width / 200 } else { 0 };
+        let merging = self.items.saturating_mul(self.items) / 2000;
+        self.items + merging + self.unicode_items * UNICODE_EFFORT + folding
+    }
+
+    pub(super) fn write(&self, pattern: &mut String) {
+        pattern.extend([if self.is_negated { "[^" } else { "[" }, &self.body, "]"]);
+    }
 }
 
-/// To ignore case, the crate goes through each character of a class, and of each class within it, before it negates them.
-pub(super) fn effort_of_folding(class: &str) -> usize {
-    let positive = class.strip_prefix("[^").map(|rest| format!("[{rest}"));
-    let characters: usize = match regex_syntax::parse(positive.as_deref().unwrap_or(class))
-        .map(Hir::into_kind)
-    {
-        Ok(HirKind::Class(Class::Unicode(class))) => class.iter().map(ClassUnicodeRange::len).sum(),
-        _ => 1,
-    };
-    (characters * (1 + class.matches(r"\p").count())
-        + char::MAX as usize * class.matches(r"\P").count())
-        / 100
+fn fold_width(first: char, last: char) -> u64 {
+    if first > LAST_CASED { 0 } else { u64::from(last) - u64::from(first) + 1 }
 }
 
-/// Reads `\d` and the like, if that is what comes.
-pub(super) fn parse_perl(cursor: &mut Cursor<'_>) -> Option<&'static str> {
-    let letter = cursor.rest().strip_prefix('\\')?.chars().next()?;
-    let (_, class) = PERL.iter().find(|(name, _)| *name == letter)?;
-    cursor.skip(2);
-    Some(class)
-}
-
-/// Reads `\pN`, `\p{Greek}`, `\P{^Greek}`, if that is what comes.
-pub(super) fn parse_unicode(cursor: &mut Cursor<'_>) -> Result<Option<String>, RegexError> {
-    let start = cursor.rest();
-    let Some(mut negated) = start
-        .strip_prefix(r"\p")
-        .map(|_| false)
-        .or_else(|| start.strip_prefix(r"\P").map(|_| true))
-    else {
-        return Ok(None);
-    };
-    let bad = |part: &str| RegexError { code: BAD_RANGE, part: part.to_owned() };
-    let Some(first) = start[2..].chars().next() else {
-        return Err(bad(start));
-    };
-    let (sequence, mut name) = if first == '{' {
-        let end = start.find('}').ok_or_else(|| bad(start))?;
-        (&start[..=end], &start[3..end])
-    } else {
-        let end = 2 + first.len_utf8();
-        (&start[..end], &start[2..end])
-    };
-    if let Some(positive) = name.strip_prefix('^') {
-        negated = !negated;
-        name = positive;
+/// Writes `c` so that it is a literal, inside or outside a class.
+pub(super) fn write_char(c: char, pattern: &mut String) {
+    if regex_syntax::is_meta_character(c) {
+        pattern.push('\\');
     }
-    cursor.skip(sequence.len());
-    cursor.spend(100)?;
-    unicode_class(name, negated).map(Some).ok_or_else(|| bad(sequence))
-}
-
-/// The class of a general category or a script, by any of its names.
-fn unicode_class(name: &str, negated: bool) -> Option<String> {
-    let plain =
-        name.bytes().all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'-' | b' '));
-    if name.is_empty() || !plain {
-        return None;
-    }
-    if matches!(name, "Cs" | "Surrogate") {
-        // No text that is valid UTF-8 holds a surrogate.
-        return Some(if negated { format!("[^{NOTHING}]") } else { NOTHING.to_owned() });
-    }
-    let letter = if negated { 'P' } else { 'p' };
-    ["gc", "sc"]
-        .iter()
-        .map(|property| format!("\\{letter}{{{property}={name}}}"))
-        .find(|class| regex_syntax::parse(class).is_ok())
-}
-
-fn parse_posix(cursor: &mut Cursor<'_>) -> Result<Option<String>, RegexError> {
-    let start = cursor.rest();
-    let Some(inner) = start.strip_prefix("[:") else {
-        return Ok(None);
-    };
-    let Some(end) = inner.find(":]") else {
-        cursor.spend(inner.len() / 200)?;
-        return Ok(None);
-    };
-    let sequence = &start[..end + 4];
-    let name = &inner[..end];
-    if !POSIX.contains(&name.strip_prefix('^').unwrap_or(name)) {
-        return Err(RegexError { code: BAD_RANGE, part: sequence.to_owned() });
-    }
-    cursor.skip(sequence.len());
-    Ok(Some(sequence.to_owned()))
-}
-
-/// A single character or `lo-hi`. A minus before the closing bracket is itself.
-fn parse_range(cursor: &mut Cursor<'_>, whole: &str, class: &mut String) -> Result<(), RegexError> {
-    let start = cursor.rest();
-    let low = parse_character(cursor, whole)?;
-    let mut high = low;
-    let rest = cursor.rest();
-    if rest.len() >= 2 && rest.starts_with('-') && !rest[1..].starts_with(']') {
-        cursor.skip(1);
-        high = parse_character(cursor, whole)?;
-        if high < low {
-            let part = &start[..start.len() - cursor.rest().len()];
-            return Err(RegexError { code: BAD_RANGE, part: part.to_owned() });
-        }
-    }
-    push_range(class, low, high);
-    Ok(())
-}
-
-fn parse_character(cursor: &mut Cursor<'_>, whole: &str) -> Result<u32, RegexError> {
-    if cursor.rest().starts_with('\\') {
-        return parse_escape(cursor);
-    }
-    cursor
-        .next()
-        .map(u32::from)
-        .ok_or_else(|| RegexError { code: "missing closing ]", part: whole.to_owned() })
-}
-
-/// Surrogates, which no text holds, are cut from the ends.
-fn push_range(class: &mut String, low: u32, high: u32) {
-    let low = char::from_u32(low).unwrap_or('\u{e000}');
-    let high = char::from_u32(high).unwrap_or('\u{d7ff}');
-    if low > high {
-        class.push_str(NOTHING);
-        return;
-    }
-    escape_into(class, low);
-    if low != high {
-        class.push('-');
-        escape_into(class, high);
-    }
+    pattern.push(c);
 }

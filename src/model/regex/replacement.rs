@@ -1,95 +1,96 @@
-//! Replacement texts with `$1`, `${1}` and `$name` (Go's `Regexp.Expand`).
+//! Replacement strings with `$1`, `$name` and `${name}`, as in relabeling and `reReplaceAll`.
 
-use super::{Captures, Regex};
+use super::compiled::{Captures, Regex};
 use crate::model::unicode::is_word;
 
-/// A replacement text, parsed for one expression.
+/// A longer run of digits is a group name, not a group number.
+const MAX_NUMBER_DIGITS: usize = 9;
+
+/// A replacement string whose references are resolved against one regex.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Replacement(Vec<Piece>);
+pub struct Replacement {
+    /// The literal text, without the references.
+    text: String,
+    references: Vec<Reference>,
+}
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum Piece {
-    Text(String),
-    /// The first of these groups that took part in the match.
-    Group(Vec<usize>),
+struct Reference {
+    /// Where in the literal text the group is inserted.
+    offset: usize,
+    /// Several groups can share a name. The first that took part in the match is used.
+    groups: Vec<usize>,
 }
 
 impl Replacement {
-    /// Parses `source`. A bare name is the longest run of letters, digits and `_`, Unicode ones included, so
-    /// that `$1x` names a group `1x`; `$$` is a dollar sign; what is malformed stays as it is. Groups that the
-    /// expression does not have are empty.
+    /// Parses `source`. `$$` is a dollar sign, and so is a `$` that starts no reference.
     #[must_use]
     pub fn new(source: &str, regex: &Regex) -> Self {
-        let mut pieces = Vec::new();
         let mut text = String::new();
+        let mut references = Vec::new();
         let mut rest = source;
         while let Some((before, after)) = rest.split_once('$') {
             text.push_str(before);
-            if let Some(escaped) = after.strip_prefix('$') {
-                text.push('$');
-                rest = escaped;
-            } else if let Some((name, after_name)) = split_name(after) {
-                if !text.is_empty() {
-                    pieces.push(Piece::Text(std::mem::take(&mut text)));
-                }
-                pieces.push(Piece::Group(
-                    group_number(name)
-                        .map_or_else(|| regex.groups_named(name).collect(), |number| vec![number]),
-                ));
-                rest = after_name;
+            if let Some((name, after)) = split_name(after) {
+                references.push(Reference { offset: text.len(), groups: resolve(name, regex) });
+                rest = after;
             } else {
                 text.push('$');
-                rest = after;
+                rest = after.strip_prefix('$').unwrap_or(after);
             }
         }
         text.push_str(rest);
-        if !text.is_empty() {
-            pieces.push(Piece::Text(text));
-        }
-        Self(pieces)
+        Self { text, references }
     }
 
-    /// The text, if it is the same for every match.
+    /// The result of every expansion, if the replacement refers to no group.
     #[must_use]
     pub fn constant(&self) -> Option<&str> {
-        match self.0.as_slice() {
-            [] => Some(""),
-            [Piece::Text(text)] => Some(text),
-            _ => None,
-        }
+        self.references.is_empty().then_some(&self.text)
     }
 
-    /// Appends the text for one match.
+    /// Appends the replacement to `expanded`. Unknown and unmatched groups expand to nothing.
     pub fn expand(&self, captures: &Captures<'_>, expanded: &mut String) {
-        for piece in &self.0 {
-            match piece {
-                Piece::Text(text) => expanded.push_str(text),
-                Piece::Group(candidates) => {
-                    let found = candidates.iter().find_map(|group| captures.group(*group));
-                    expanded.push_str(found.unwrap_or_default());
-                }
+        let mut copied = 0;
+        for Reference { offset, groups } in &self.references {
+            expanded.push_str(&self.text[copied..*offset]);
+            expanded.extend(groups.iter().find_map(|group| captures.group(*group)));
+            copied = *offset;
+        }
+        expanded.push_str(&self.text[copied..]);
+    }
+}
+
+impl Regex {
+    /// Replaces every match in `text`. Stops replacing once the result exceeds `limit` bytes.
+    #[must_use]
+    pub fn replace_all(&self, text: &str, replacement: &Replacement, limit: usize) -> String {
+        let mut replaced = String::new();
+        let mut copied = 0;
+        for (found, captures) in self.find_all(text) {
+            replaced.push_str(text.get(copied..found.start).unwrap_or_default());
+            copied = found.end;
+            replacement.expand(&captures, &mut replaced);
+            if replaced.len() > limit {
+                break;
             }
         }
+        replaced.push_str(text.get(copied..).unwrap_or_default());
+        replaced
     }
 }
 
-/// The name after a dollar sign and what follows it; `None` if it is malformed.
+/// Splits `name…` or `{name}…` into the name, which is as long as possible, and the rest.
 fn split_name(text: &str) -> Option<(&str, &str)> {
-    let (inner, braced) = match text.strip_prefix('{') {
-        Some(inner) => (inner, true),
-        None => (text, false),
-    };
-    let end = inner.find(|character| !is_word(character)).unwrap_or(inner.len());
-    let (name, rest) = inner.split_at(end);
-    if name.is_empty() {
-        return None;
-    }
-    if braced { rest.strip_prefix('}').map(|rest| (name, rest)) } else { Some((name, rest)) }
+    let (text, closing) = text.strip_prefix('{').map_or((text, ""), |inner| (inner, "}"));
+    let (name, rest) = text.split_at(text.find(|c| !is_word(c)).unwrap_or(text.len()));
+    rest.strip_prefix(closing).filter(|_| !name.is_empty()).map(|rest| (name, rest))
 }
 
-/// A number without leading zeros, not above Go's bound; anything else is a name.
-fn group_number(name: &str) -> Option<usize> {
-    let leading_zero = name.len() > 1 && name.starts_with('0');
-    let digits = name.bytes().all(|byte| byte.is_ascii_digit());
-    if digits && !leading_zero && name.len() <= 9 { name.parse().ok() } else { None }
+fn resolve(name: &str, regex: &Regex) -> Vec<usize> {
+    let may_be_number = name.len() <= MAX_NUMBER_DIGITS && (name == "0" || !name.starts_with('0'));
+    match name.parse() {
+        Ok(number) if may_be_number => vec![number],
+        _ => regex.groups_named(name).collect(),
+    }
 }

@@ -12,7 +12,7 @@ fn matches(source: &str, text: &str) -> bool {
 }
 
 #[test]
-fn errors_are_those_of_go() {
+fn error_texts_match_go() {
     let cases = [
         ("(", "missing closing ): `^(?:()$`"),
         (")", "unexpected ): `^(?:))$`"),
@@ -112,7 +112,7 @@ fn matches_as_go_does() {
 }
 
 #[test]
-fn relabelling_lets_the_dot_match_everything() {
+fn relabeling_lets_the_dot_match_everything() {
     let regex = Regex::relabel("a.*b").unwrap();
     assert!(regex.is_match("a\n\nb"));
     assert_eq!(regex.source(), "a.*b");
@@ -122,7 +122,7 @@ fn relabelling_lets_the_dot_match_everything() {
 }
 
 #[test]
-fn lists_the_texts_of_simple_expressions() {
+fn enumerates_literal_patterns() {
     let texts = |source: &str| Regex::matcher(source).unwrap().texts().map(<[String]>::to_vec);
     assert_eq!(texts("a|b|c"), Some(vec!["a".to_owned(), "b".to_owned(), "c".to_owned()]));
     assert_eq!(texts("web(1|2)"), Some(vec!["web1".to_owned(), "web2".to_owned()]));
@@ -135,7 +135,7 @@ fn lists_the_texts_of_simple_expressions() {
 }
 
 #[test]
-fn expands_templates_as_go_does() {
+fn expands_replacements_as_go_does() {
     let regex = Regex::relabel("(a+)(b+)?(?P<end>c+)(?<end>d+)?").unwrap();
     let cases = [
         ("$1-$3", "aa-cc"),
@@ -182,7 +182,7 @@ fn replaces_what_half_anchored_expressions_match() {
 }
 
 #[test]
-fn size_and_depth_are_bounded() {
+fn size_and_depth_are_limited() {
     assert!(error(r"\p{L}{100}").starts_with("compiled"));
     assert!(error(r"\p{L}{1000}").starts_with("error parsing regexp: expression too large: "));
     let deep = |depth: usize| error(&["(".repeat(depth), ")".repeat(depth)].concat());
@@ -192,4 +192,52 @@ fn size_and_depth_are_bounded() {
     assert!(deep(1000).starts_with("error parsing regexp: expression nests too deeply: `^(?:((("));
     let large = "((((x{10}){10}){10}y{2}){1}){1}".repeat(4000);
     assert!(error(&large).starts_with("error parsing regexp: expression too large: "));
+}
+
+#[test]
+fn literal_enumeration_respects_anchors_and_limits() {
+    let count = |source: &str| Regex::search(source).unwrap().texts().map(<[String]>::len);
+    assert_eq!(count(r"^up$|\Adown\z|^(up)$"), Some(2));
+    assert_eq!(count(&format!("^{}$", "(0|1)".repeat(8))), Some(256));
+    assert_eq!(count(&format!("^{}$", "(0|1)".repeat(9))), None);
+    assert_eq!(count(&format!("^{}{}$", "(0|1)".repeat(8), "x".repeat(300))), None);
+    for general in ["^up$|down$", "^up", "(?m)^up$", "^up$s$", "^(up)(?i){2}$"] {
+        assert_eq!(count(general), None, "{general}");
+    }
+}
+
+#[test]
+fn a_flag_between_operand_and_operator_applies_only_to_what_follows() {
+    assert!(matches("x(?i)+y", "xxY"));
+    assert!(!matches("x(?i)+y", "xXy"));
+    assert!(matches("x+(?i)?", ""), "the ? is an operator, not a laziness suffix");
+    assert!(matches("(?i)(x)(?-i)(y)", "Xy"));
+    assert!(!matches("(?i)x(?-i)(y)", "XY"));
+}
+
+#[test]
+fn unicode_class_names_exclude_what_only_the_crate_accepts() {
+    for name in ["Thai", "old-italic", "Lowercase Letter", "Zl", "Any", "Surrogate"] {
+        assert!(Regex::search(&format!(r"\p{{{name}}}")).is_ok(), "{name}");
+    }
+    for name in ["Cyrl", "IsThai", "gc=L", "Emoji", "Thaié"] {
+        assert!(Regex::search(&format!(r"\p{{{name}}}")).is_err(), "{name}");
+    }
+}
+
+#[test]
+fn a_shared_group_name_expands_to_the_group_that_matched() {
+    let regex = Regex::search("(?P<id>[a-z]+)|(x){0}(?P<id>[0-9]+)(?P<07>!)").unwrap();
+    let replacement = Replacement::new("<$id$2$07>", &regex);
+    assert_eq!(regex.replace_all("db 42!", &replacement, 100), "<db> <42!>");
+}
+
+#[test]
+fn deep_nesting_does_not_overflow_the_stack() {
+    let nested = |open: &str, close: &str, n| [open.repeat(n), close.repeat(n)].join("x");
+    assert!(matches(&nested("(?:", ")", 15_000), "x"));
+    assert!(matches(&nested("(a|b", ")*", 62), "ba"));
+    for deep in [nested("(a|b", ")*", 63), nested("", "+(?i)", 10_000), nested("(", ")", 30_000)] {
+        assert!(error(&deep).contains("expression nests too deeply"));
+    }
 }
