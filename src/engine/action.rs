@@ -1,17 +1,13 @@
 //! What the pipeline asks the outside to do, what it has to report, and what it counts.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
 
-use super::rule_engines::SilentRuleEngine;
-use super::silence::SilenceError;
+use super::mute::silence::SilenceError;
+use super::store::rule_engines::SilentRuleEngine;
 use crate::model::{
-    Alert, DeliveryId, DeliveryOutcome, FailureReason, IntegrationId, LogEntry, LogKey,
-    Notification, Silence, Suppression, Timestamp,
+    Alert, DeliveryId, IntegrationId, LogEntry, LogKey, Notification, Silence, Timestamp,
 };
 
 /// Something to be done outside. Actions of replayed events are dropped: what matters is decided anew.
@@ -81,130 +77,4 @@ pub enum Notice {
         /// How many attempts it took.
         attempts: u32,
     },
-}
-
-/// Where we stand in the cluster.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Cluster {
-    /// Our place among the peers, sorted by name: how many are to notify before us.
-    pub position: u32,
-    /// Whether the cluster has settled; until then nobody is notified.
-    pub settled: bool,
-}
-
-impl Default for Cluster {
-    /// No cluster: the first place, settled.
-    fn default() -> Self {
-        Self { position: 0, settled: true }
-    }
-}
-
-/// What happens to local delivery. With the alerts and the time, it is all that decides.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub enum DeliveryEvent {
-    /// An attempt ended.
-    Finished {
-        /// Of which delivery.
-        delivery: DeliveryId,
-        /// How.
-        outcome: DeliveryOutcome,
-    },
-    /// A peer, a snapshot file or an import tells of a version of a silence.
-    PeerSilence {
-        /// The version.
-        silence: Box<Silence>,
-        /// Until when it is kept.
-        expires_at: Timestamp,
-    },
-    /// A peer's or a snapshot file's entry of the notification log.
-    PeerEntry {
-        /// Which integration, and of which group.
-        key: LogKey,
-        /// What.
-        entry: LogEntry,
-    },
-    /// Our place in the cluster changed, or it settled.
-    ClusterChanged(Cluster),
-    /// The clock was set back.
-    ClockSetBack(Duration),
-    /// Nothing happened here for so long: the process was stopped, the machine slept, or the clock was set forward.
-    Gap(Duration),
-    /// We start, or start again: what was in flight is decided anew.
-    Started {
-        /// Our place in the cluster.
-        cluster: Cluster,
-        /// Until when we certainly ran ([`Engine::ran_until`](super::Engine::ran_until)).
-        stopped_at: Timestamp,
-    },
-    /// The configuration was reloaded. The plan does not show a receiver's corrected URL or secret.
-    ReceiversReloaded,
-    /// We are about to stop: no more requests are asked for.
-    Stopping,
-    /// With the fallback: no Alertmanager has the silence with this id any more.
-    SilenceGone(SmolStr),
-}
-
-/// What the metrics of the pipeline read.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct PipelineCounts {
-    /// `alertmanager_dispatcher_aggregation_group_limit_reached_total`.
-    pub group_limit_reached: u64,
-    /// `alertmanager_notifications_suppressed_total` by reason: of silence, inhibition, mute and active time.
-    pub suppressed: BTreeMap<Suppression, u64>,
-    /// `alertmanager_alerts_subscriber_channel_writes_total`: states that the inhibitor was given.
-    pub inhibitor_writes: u64,
-    /// The same of the dispatcher.
-    pub dispatcher_writes: u64,
-    /// By integration, for those that had something to do.
-    pub integrations: BTreeMap<IntegrationId, IntegrationCounts>,
-    /// Log entries and silences from peers that were new, to be passed on.
-    pub entries_propagated: u64,
-    /// Silences from peers that were new.
-    pub silences_propagated: u64,
-}
-
-/// The counts of one integration.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct IntegrationCounts {
-    /// `alertmanager_notifications_total`.
-    pub notifications: u64,
-    /// Those that a shadow did not send.
-    pub withheld: u64,
-    /// `alertmanager_notifications_failed_total` by reason.
-    pub failed: BTreeMap<FailureReason, u64>,
-    /// `alertmanager_notification_requests_total`.
-    pub requests: u64,
-    /// `alertmanager_notification_requests_failed_total`.
-    pub requests_failed: u64,
-    /// When the last request succeeded.
-    pub succeeded_at: Option<Timestamp>,
-    /// What goes wrong since then.
-    pub trouble: Option<Trouble>,
-}
-
-/// Requests to an integration that all have failed.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Trouble {
-    /// When the first of them failed.
-    pub since: Timestamp,
-    /// How many there were.
-    pub requests: u64,
-    /// What went wrong last.
-    pub error: String,
-}
-
-impl IntegrationCounts {
-    /// Counts a request that has ended; `error` says why it failed.
-    pub(super) fn add_request(&mut self, error: Option<&str>, now: Timestamp) {
-        self.requests += 1;
-        let Some(error) = error else {
-            (self.succeeded_at, self.trouble) = (Some(now), None);
-            return;
-        };
-        self.requests_failed += 1;
-        let new = || Trouble { since: now, requests: 0, error: String::new() };
-        let trouble = self.trouble.get_or_insert_with(new);
-        trouble.requests += 1;
-        error.clone_into(&mut trouble.error);
-    }
 }

@@ -1,13 +1,18 @@
 //! What can happen to the engine, and what it answers.
 
 use std::sync::Arc;
+use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
 
-use super::action::DeliveryEvent;
-use super::plan::Plan;
-use super::silence::{SilenceChange, SilenceError};
-use crate::model::{Accepted, Alert, AlertId, Destination, ForwardOutcome, Silence};
+use super::cluster::Cluster;
+use super::mute::silence::{SilenceChange, SilenceError};
+use super::routing::plan::Plan;
+use crate::model::{
+    Accepted, Alert, AlertId, DeliveryId, DeliveryOutcome, Destination, ForwardOutcome, LogEntry,
+    LogKey, Silence, Timestamp,
+};
 
 /// Something that happened. With the time at which it did, it is all that the engine ever learns.
 #[derive(Debug, Clone)]
@@ -81,4 +86,49 @@ pub struct Handled {
     pub limited: usize,
     /// What [`Event::SilenceSet`] and [`Event::SilenceExpired`] did.
     pub silence: Option<Result<SilenceChange, SilenceError>>,
+}
+
+/// What happens to local delivery. With the alerts and the time, it is all that decides.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub enum DeliveryEvent {
+    /// An attempt ended.
+    Finished {
+        /// Of which delivery.
+        delivery: DeliveryId,
+        /// How.
+        outcome: DeliveryOutcome,
+    },
+    /// A peer, a snapshot file or an import tells of a version of a silence.
+    PeerSilence {
+        /// The version.
+        silence: Box<Silence>,
+        /// Until when it is kept.
+        expires_at: Timestamp,
+    },
+    /// A peer's or a snapshot file's entry of the notification log.
+    PeerEntry {
+        /// Which integration, and of which group.
+        key: LogKey,
+        /// What.
+        entry: LogEntry,
+    },
+    /// Our place in the cluster changed, or it settled.
+    ClusterChanged(Cluster),
+    /// The clock was set back.
+    ClockSetBack(Duration),
+    /// Nothing happened here for so long: the process was stopped, the machine slept, or the clock was set forward.
+    Gap(Duration),
+    /// We start, or start again: what was in flight is decided anew.
+    Started {
+        /// Our place in the cluster.
+        cluster: Cluster,
+        /// Until when we certainly ran ([`Engine::ran_until`](super::Engine::ran_until)).
+        stopped_at: Timestamp,
+    },
+    /// The configuration was reloaded. The plan does not show a receiver's corrected URL or secret.
+    ReceiversReloaded,
+    /// We are about to stop: no more requests are asked for.
+    Stopping,
+    /// With the fallback: no Alertmanager has the silence with this id any more.
+    SilenceGone(SmolStr),
 }

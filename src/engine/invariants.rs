@@ -13,7 +13,8 @@ impl Engine {
         }
         let is_small = self.alerts.len() <= MAX_RECOUNTED_ALERTS;
         for state in self.ledger.destinations() {
-            let (url, balance) = (&state.destination.url, &state.balance);
+            let url = &state.destination.url;
+            let balance = &state.balance;
             assert!(balance.holds(), "{url}: {balance:?}");
             assert!(!is_small || balance.pending == state.count_pending(), "{url}: {balance:?}");
         }

@@ -1,136 +1,79 @@
-//! The deterministic core of local delivery: a pure state machine.
+//! The deterministic core: alert store, forwarding ledger and the built-in Alertmanager.
 //!
-//! Everything that decides is a function of (state, event, time). [`Engine::handle`] takes an event and the time at
-//! which it happened and says what follows; [`Engine::poll`] fires what is due. There is no clock, no I/O, no lock,
-//! no randomness and no hash order that shows, so a journal of the events with their times reproduces the state.
+//! Every decision is a function of state, event and time. [`Engine::handle`] applies an event, and
+//! [`Engine::poll`] fires the timers that are due. The engine has no clock, I/O, locks or
+//! randomness, and hash order never affects its results. Replaying the journal therefore reproduces
+//! the state.
 //!
-//! | file | what it owns |
-//! |---|---|
-//! | `alerts` | the store: every active alert once, merged by Alertmanager's rule |
-//! | `alertname_limit` | how many alerts of one name there may be |
-//! | `ledger` | what each Alertmanager is owed and has acknowledged: the balance of "no silent loss" |
-//! | `event` | what can happen |
-//! | `record` | the journal's form of an event |
-//! | `snapshot` | the whole state as bytes |
-//! | `legacy` | loading a journal of any version, and the readers of old versions |
-//! | `merge` | restoring state from a journal that was set aside |
-//! | `codec` | the numbers, texts and times that records and snapshots are made of |
-//! | `engine` | the state machine that holds the parts together |
-//! | `plan`, `from_config` | what the configuration says to the engine |
-//! | `route` | the routing tree |
-//! | `matcher_index` | which of many lists of matchers can match; serves routes, silences and inhibition |
-//! | `local_delivery` | groups, inhibition, silences, log and pipeline, held together |
-//! | `dispatch`, `timer`, `due`, `turns` | the aggregation groups, when they are due, and what happens then |
-//! | `group` | one group: its alerts, and what each integration knows of them |
-//! | `tick`, `flush`, `run` | a group's flush on its way through the pipeline, and its requests |
-//! | `rule_engines` | which rule engines have fallen silent |
-//! | `fallback` | which alerts are stranded, so that tocsin notifies them in place of the Alertmanagers |
-//! | `memory`, `start` | what is remembered from before a stop, and when groups are due after it |
-//! | `reload` | what becomes of the groups under a new plan |
-//! | `pipeline` | the stages, one a file |
-//! | `inhibit`, `silence`, `nflog`, `marker`, `time_interval` | what the stages ask |
-//! | `silence_matches` | which silences match which alerts, compared ahead |
-//! | `silence_table` | the silences that readers see |
-//! | `delivery_snapshot`, `delivery_replay` | local delivery as bytes, and from them |
-//! | `view` | what readers outside see, without holding anything up |
-//! | `live` | of every alert that fires: who was notified, who will be, and what holds it back |
-//! | `standing` | how the integrations of a group stand towards its alerts |
-//! | `unheard` | of how many alerts people could not hear |
-//! | `action`, `outbox` | what the outside is to do, and what it reports |
-//! | `report` | what was decided, for the log at debug level and for the history |
-//! | `stopwatch`, `share` | how long questions take; how much is compared at a time |
+//! A pushed alert enters through `intake` and is kept in `store`, whose ledger tracks it for each
+//! Alertmanager. With an `alertmanager.yml`, `routing` finds its routes and `dispatch` adds it to
+//! their aggregation groups. A group that is due flushes through `dispatch::pipeline`, which asks
+//! the caller to send notifications by queueing an [`Action`].
 
 mod action;
-mod alertname_limit;
-mod alerts;
-mod codec;
-mod delivery_replay;
-mod delivery_snapshot;
+mod cluster;
+mod counts;
 mod dispatch;
-mod due;
-#[expect(clippy::module_inception, reason = "the room and its state machine have one name")]
+
+#[expect(clippy::module_inception, reason = "the module is named after its main type")]
 mod engine;
 mod event;
 mod fallback;
-mod flush;
-mod from_config;
-mod group;
-mod inhibit;
+mod forwarding;
+mod handle;
+mod intake;
 mod invariants;
-mod ledger;
-mod legacy;
-mod limits;
-mod live;
-mod local_delivery;
-mod marker;
-mod matcher_index;
-mod memory;
-mod merge;
-mod nflog;
-mod outbox;
-pub mod pipeline;
-mod plan;
-mod record;
-mod reload;
-mod replay;
+mod mute;
+mod persist;
+mod poll;
 mod report;
-mod route;
-mod rule_engines;
-mod run;
-mod share;
-mod silence;
-mod silence_matches;
-mod silence_table;
-mod snapshot;
-mod standing;
-mod start;
+mod routing;
 mod stopwatch;
-mod tick;
-mod time_interval;
-mod timer;
-mod turns;
-mod unheard;
+mod store;
 mod view;
 
-pub use action::{
-    Action, Cluster, DeliveryEvent, IntegrationCounts, Notice, PipelineCounts, Trouble,
-};
-pub use codec::DecodeError;
+pub use action::{Action, Notice};
+pub use cluster::Cluster;
+pub use counts::{IntegrationCounts, PipelineCounts, Trouble};
+pub use dispatch::batch::sort_alerts;
+pub use dispatch::local_delivery::{AlertStatus, LocalDelivery};
+pub use dispatch::marker::{AlertState, GroupMarker};
+pub use dispatch::nflog::alert_hash;
 pub use engine::Engine;
-pub use event::{Event, Handled};
-pub use fallback::{EntryDefinition, probe_interval};
-pub use flush::sort_alerts;
-pub use inhibit::{Inhibitor, Target};
-pub use legacy::Loader;
-pub use limits::StoreLimits;
-pub use live::{AtAlertmanager, Held, Live, LiveAlert, Notifying, muted_in_all};
-pub use local_delivery::{AlertStatus, LocalDelivery};
-pub use marker::{AlertState, GroupMarker};
-pub use nflog::alert_hash;
-pub use plan::{MatcherDefinition, Options, Plan, PlanDefinition};
+pub use event::{DeliveryEvent, Event, Handled};
+pub use fallback::policy::probe_interval;
+pub use fallback::status::Notifying;
+pub use mute::budget::Shares;
+pub use mute::inhibit::{Inhibitor, Target};
+pub use mute::silence::{SilenceError, Silences};
+pub use mute::silence_table::{SilenceCounts, SilenceQuery, SilenceTable};
+pub use persist::codec::DecodeError;
+pub use persist::loader::Loader;
 pub use report::{
     Detail, GroupOrigin, MutedAlert, MutedBy, NotifyAnswer, NotifyRequest, PeerNotification, Report,
 };
-pub use route::{Route, RouteTree};
-pub use rule_engines::SilentRuleEngine;
-pub use share::Shares;
-pub use silence::{SilenceError, Silences};
-pub use silence_table::{SilenceCounts, SilenceQuery, SilenceTable};
-pub use standing::{LiveGroup, LiveMember, Standing};
+pub use routing::alertmanager_entry::EntryDefinition;
+pub use routing::definition::{MatcherDefinition, Options, PlanDefinition};
+pub use routing::plan::Plan;
+pub use routing::route::{Route, RouteTree};
+pub use routing::time_interval::TimeIntervals;
 pub use stopwatch::Stopwatch;
-pub use time_interval::TimeIntervals;
-pub use view::{AlertView, DeliveryView, Edition, GroupView};
+pub use store::limits::StoreLimits;
+pub use store::rule_engines::SilentRuleEngine;
+pub use view::delivery::{AlertView, DeliveryView, GroupView};
+pub use view::live::{AtAlertmanager, Held, Live, muted_in_all};
+pub use view::live_alert::LiveAlert;
+pub use view::notify_status::{LiveGroup, LiveMember, Standing};
+pub use view::version::Edition;
 #[cfg(test)]
 pub use {
-    alerts::Stored,
-    nflog::Nflog,
-    plan::{InhibitRuleDefinition, Integration, PlanError, Receiver, RouteDefinition},
-    route::group_key,
+    dispatch::nflog::Nflog,
+    routing::definition::{
+        InhibitRuleDefinition, Integration, PlanError, Receiver, RouteDefinition,
+    },
+    routing::route::group_key,
+    store::alerts::StoredAlert,
 };
 
-#[cfg(test)]
-mod delivery_tests;
-#[cfg(test)]
-mod golden_tests;
 #[cfg(test)]
 mod tests;

@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use xxhash_rust::xxh64::xxh64;
 
-use super::flush::{Content, Context, FlushAlert};
 use crate::model::{
     Alert, Change, DeliveryId, Destination, IntegrationId, LabelSet, NotificationReason, Outcome,
     Silence, Suppression, Timestamp,
@@ -138,7 +137,7 @@ pub enum MutedBy {
 
 impl MutedBy {
     /// A number that changes when something else mutes the alert. Which alert of many inhibits it does not matter.
-    fn key(&self) -> u32 {
+    pub(super) fn key(&self) -> u32 {
         let hash = match self {
             Self::Silence(silence) => xxh64(silence.id.as_bytes(), 1),
             Self::Inhibition { rule, .. } => xxh64(&rule.to_le_bytes(), 2),
@@ -207,7 +206,7 @@ pub(crate) struct Reports {
 
 impl Reports {
     /// Whether anybody wants to know of changes.
-    pub(crate) fn wanted(&self) -> bool {
+    pub(crate) fn is_enabled(&self) -> bool {
         self.detail >= Detail::Changes
     }
 
@@ -219,7 +218,7 @@ impl Reports {
 
     /// Reports a change, if anybody wants to know.
     pub(crate) fn note(&mut self, at: Timestamp, report: impl FnOnce() -> Report) {
-        if self.wanted() {
+        if self.is_enabled() {
             self.push(at, report());
         }
     }
@@ -239,47 +238,5 @@ impl Reports {
         // As many may come again, and a list that grows is copied.
         let next = Vec::with_capacity(self.waiting.len());
         std::mem::replace(&mut self.waiting, next)
-    }
-
-    /// A flush begins.
-    pub(super) fn flushing(&mut self, group: &Arc<str>, at: Timestamp, alerts: &[FlushAlert]) {
-        if self.detail == Detail::Everything {
-            let alerts = alerts.iter().map(|alert| Arc::clone(&alert.alert)).collect();
-            self.push(at, Report::Flushing { group: Arc::clone(group), alerts });
-        }
-    }
-}
-
-/// Reports what the stages of a flush have dropped, by reason.
-pub(super) fn report_muted(content: &Content, context: &mut Context<'_>) {
-    let detail = context.outbox.reports.detail;
-    if detail == Detail::Nothing {
-        return;
-    }
-    let mut muted: Vec<(Suppression, Vec<MutedAlert>)> = Vec::new();
-    for alert in &content.alerts {
-        // The Alertmanagers' silences apply to a covered alert, but none of tocsin's rules or time intervals.
-        let is_covered = context.coverage.is_some_and(|coverage| !coverage.is_stranded(alert.id));
-        let by =
-            alert.muted_by.as_ref().filter(|by| !is_covered || matches!(by, MutedBy::Silence(_)));
-        let key = by.map_or(0, MutedBy::key);
-        let Some(member) = context.group.member_mut(alert.id) else { continue };
-        let is_new = std::mem::replace(&mut member.muted_by, key) != key;
-        let (Some(reason), Some(by)) = (alert.muted, by.cloned()) else { continue };
-        if !is_new && detail < Detail::Everything {
-            continue;
-        }
-        let dropped = MutedAlert { alert: Arc::clone(&alert.alert), by, is_new };
-        match muted.iter_mut().find(|(known, _)| *known == reason) {
-            Some((_, alerts)) => alerts.push(dropped),
-            None => muted.push((reason, vec![dropped])),
-        }
-    }
-    let group = context.group.origin();
-    for (reason, alerts) in muted {
-        context
-            .outbox
-            .reports
-            .push(context.now, Report::Muted { group: group.clone(), reason, alerts });
     }
 }

@@ -16,11 +16,12 @@ impl Stopwatch {
         Self(Some(Arc::new(measure)))
     }
 
-    pub(super) fn run<T>(&self, question: impl FnOnce() -> T) -> Option<T> {
-        let Some(measure) = &self.0 else { return Some(question()) };
-        let (mut question, mut answer) = (Some(question), None);
-        measure(&mut || answer = question.take().map(|question| question()));
-        answer
+    pub(super) fn run<T>(&self, query: impl FnOnce() -> T) -> Option<T> {
+        let Some(measure) = &self.0 else { return Some(query()) };
+        let mut query = Some(query);
+        let mut result = None;
+        measure(&mut || result = query.take().map(|query| query()));
+        result
     }
 }
 

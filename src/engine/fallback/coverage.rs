@@ -10,8 +10,8 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::Policy;
-use crate::engine::alerts::Stored;
+use super::policy::{FallbackPolicy, probe_interval};
+use crate::engine::store::alerts::StoredAlert;
 use crate::model::{AlertId, Destination, Timestamp};
 
 /// After a startup, notifications wait at most this long for each Alertmanager to be tried.
@@ -53,7 +53,7 @@ impl Health {
 
 impl Coverage {
     /// The state of a fallback that has just been turned on.
-    pub(super) fn new(now: Timestamp) -> Self {
+    pub(crate) fn new(now: Timestamp) -> Self {
         Self { held_until: Some(now + MAX_HOLD), ..Self::default() }
     }
 
@@ -89,7 +89,7 @@ impl Coverage {
 
     /// Follows the ledger's destinations. A new Alertmanager continues the clock of its predecessor or of
     /// its entry, so that pods that are replaced again and again do not keep an entry up.
-    pub(super) fn set_destinations<'a>(
+    pub(crate) fn set_destinations<'a>(
         &mut self,
         destinations: impl Iterator<Item = &'a Destination>,
         down_at: Timestamp,
@@ -130,7 +130,7 @@ impl Coverage {
     }
 
     /// Ends the wait after a startup, if it is over. Returns its deadline if so.
-    pub(super) fn release(&mut self, now: Timestamp) -> Option<Timestamp> {
+    pub(crate) fn release(&mut self, now: Timestamp) -> Option<Timestamp> {
         let mut alertmanagers = self.alertmanagers.iter();
         let are_tried = alertmanagers.len() > 0 && alertmanagers.all(|health| health.is_tried);
         self.held_until.take_if(|until| are_tried || *until <= now)
@@ -154,12 +154,13 @@ impl Coverage {
     /// accepted the latest push. Returns true if the alert was not stranded before.
     pub(super) fn decide(
         &mut self,
-        policy: &Policy,
-        stored: &Stored,
+        policy: &FallbackPolicy,
+        stored: &StoredAlert,
         accepted: impl Iterator<Item = bool> + Clone,
         now: Timestamp,
     ) -> bool {
-        let (id, alert) = (stored.id, &stored.alert);
+        let id = stored.id;
+        let alert = &stored.alert;
         if policy.is_dropped_everywhere(&alert.labels) {
             self.forget(id);
             return false;
@@ -214,10 +215,10 @@ impl Coverage {
 
     /// Returns true if a timer has run for longer than a healthy Alertmanager takes. The journal must
     /// then show that tocsin is running, or a crash loop would stop the timer.
-    pub(super) fn is_counting(&self, now: Timestamp, policy: &Policy) -> bool {
+    pub(super) fn is_counting(&self, now: Timestamp, policy: &FallbackPolicy) -> bool {
         let push = self.deadlines.first().map(|(deadline, _)| *deadline);
         let probes = self.alertmanagers.iter().filter_map(|health| health.down_at);
-        let mut deadlines = probes.map(|at| at + super::probe_interval(policy.after)).chain(push);
+        let mut deadlines = probes.map(|at| at + probe_interval(policy.after)).chain(push);
         deadlines.any(|deadline| deadline + PRECISION <= now + policy.after)
     }
 

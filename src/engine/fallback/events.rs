@@ -3,11 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::Coverage;
-use crate::engine::alerts::{Put, Slot};
+use super::coverage::Coverage;
 use crate::engine::engine::Engine;
-use crate::engine::ledger::DestinationState;
-use crate::engine::plan::Plan;
+use crate::engine::routing::plan::Plan;
+use crate::engine::store::alerts::{AlertSlot, PutResult};
+use crate::engine::store::ledger::state::DestinationState;
 use crate::model::{AlertId, Change, Destination, ForwardOutcome, Outcome, Timestamp};
 
 impl Engine {
@@ -28,7 +28,7 @@ impl Engine {
     }
 
     /// An alert was pushed.
-    pub(in crate::engine) fn track_push(&mut self, now: Timestamp, id: AlertId, put: &Put) {
+    pub(in crate::engine) fn track_push(&mut self, now: Timestamp, id: AlertId, put: &PutResult) {
         let (Some(plan), Some(coverage)) = (&self.delivery.plan, &mut self.delivery.coverage)
         else {
             return;
@@ -43,7 +43,7 @@ impl Engine {
         // The pushes of an alert that timed out are not sent any more, so they can never be accepted.
         let had_timed_out = put.previous.as_ref().is_some_and(|previous| {
             !previous.is_resolved_at(previous.updated_at)
-                && !self.delivery.memory.is_firing(previous, now)
+                && !self.delivery.grace.is_firing(previous, now)
         });
         if had_timed_out {
             coverage.forget(id);
@@ -127,7 +127,7 @@ impl Engine {
         let policy = self.delivery.plan.as_ref()?.fallback.as_ref()?;
         // Rounded up to a second, so that frequent requests do not each need a journal record.
         let down_at = (now + policy.after + Duration::from_nanos(999_999_999)).unix_seconds();
-        Some((self.ledger.place(destination)?, Timestamp::from_unix(down_at, 0)))
+        Some((self.ledger.index_of(destination)?, Timestamp::from_unix(down_at, 0)))
     }
 
     /// Fires the timers of the fallback that are due at `now`.
@@ -139,7 +139,7 @@ impl Engine {
         {
             self.decide_all(now);
         } else {
-            let slots: Vec<Slot> =
+            let slots: Vec<AlertSlot> =
                 expired.iter().filter_map(|id| self.alerts.slot_of_id(*id)).collect();
             self.decide(now, slots);
         }
@@ -148,11 +148,11 @@ impl Engine {
 
     /// Removes the alerts that have timed out from the stranded ones.
     pub(in crate::engine) fn sweep_stranded(&mut self, now: Timestamp) {
-        let (memory, Some(coverage)) = (self.delivery.memory, &mut self.delivery.coverage) else {
+        let (grace, Some(coverage)) = (self.delivery.grace, &mut self.delivery.coverage) else {
             return;
         };
         let is_firing = |id| {
-            self.alerts.get_by_id(id).is_some_and(|stored| memory.is_firing(&stored.alert, now))
+            self.alerts.get_by_id(id).is_some_and(|stored| grace.is_firing(&stored.alert, now))
         };
         let timed_out: Vec<AlertId> = coverage.stranded().filter(|id| !is_firing(*id)).collect();
         timed_out.into_iter().for_each(|id| coverage.set_resolved(id));
@@ -182,10 +182,10 @@ impl Engine {
         };
         let Some(policy) = &plan.fallback else { return };
         let triggers = self.alerts.iter().filter(|stored| policy.is_trigger(&stored.alert.labels));
-        let ends = triggers.map(|stored| self.delivery.memory.end_of(&stored.alert));
+        let ends = triggers.map(|stored| self.delivery.grace.end_of(&stored.alert));
         coverage.forced_until = ends.max().filter(|until| *until > now);
-        let slots: Vec<Slot> = self.alerts.slots().map(|(slot, _)| slot).collect();
-        self.changes += 1;
+        let slots: Vec<AlertSlot> = self.alerts.slots().map(|(slot, _)| slot).collect();
+        self.revision += 1;
         self.decide(now, slots);
     }
 
@@ -193,16 +193,17 @@ impl Engine {
     pub(in crate::engine) fn decide(
         &mut self,
         now: Timestamp,
-        slots: impl IntoIterator<Item = Slot>,
+        slots: impl IntoIterator<Item = AlertSlot>,
     ) {
         let plan: Option<&Plan> = self.delivery.plan.as_deref();
         let policy = plan.and_then(|plan| plan.fallback.as_ref());
         let (Some(policy), Some(coverage)) = (policy, &mut self.delivery.coverage) else { return };
-        let (before, mut newly_stranded) = (coverage.stranded().len(), Vec::new());
+        let before = coverage.stranded().len();
+        let mut newly_stranded = Vec::new();
         for slot in slots {
             let Some(stored) = self.alerts.at(slot) else { continue };
             let accepted = |state: &DestinationState| state.has_latest_push(slot);
-            if !self.delivery.memory.is_firing(&stored.alert, now) {
+            if !self.delivery.grace.is_firing(&stored.alert, now) {
                 coverage.set_resolved(stored.id);
             } else if coverage.decide(
                 policy,
@@ -213,7 +214,7 @@ impl Engine {
                 newly_stranded.push(Arc::clone(&stored.alert));
             }
         }
-        self.changes += u64::from(coverage.stranded().len() != before);
+        self.revision += u64::from(coverage.stranded().len() != before);
         if !newly_stranded.is_empty() {
             self.delivery.flush_stranded(&newly_stranded, before == 0, now);
         }

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::engine::dispatch::GroupSlot;
-use crate::engine::local_delivery::LocalDelivery;
-use crate::engine::pipeline::wait::wait;
+use crate::engine::dispatch::group::GroupSlot;
+use crate::engine::dispatch::local_delivery::LocalDelivery;
+use crate::engine::dispatch::pipeline::wait::{peer_wait, reschedule_wait};
 use crate::model::{Alert, Timestamp};
 
 /// A storm of muted alerts would otherwise flush its whole group at every push.
@@ -29,8 +29,8 @@ impl LocalDelivery {
                 self.dispatcher.schedule(slot, Some(at));
             } else if are_first {
                 // The peers before this one flush now too, so a wait for them that is running starts over.
-                let turn = now + wait(self.cluster, peer_timeout);
-                self.dispatcher.change_flush(slot, |flush| flush.wait_until(turn));
+                let until = now + peer_wait(self.cluster, peer_timeout);
+                self.dispatcher.change_flush(slot, |flush| reschedule_wait(flush, until));
             }
         }
     }
@@ -42,7 +42,8 @@ impl LocalDelivery {
             .dispatcher
             .group(slot)
             .filter(|group| group.has_flushed && group.flush.is_none())?;
-        let (next_tick, interval) = (group.next_flush?, group.options.group_interval);
+        let next_tick = group.next_flush?;
+        let interval = group.options.group_interval;
         let last_tick = (next_tick - interval).min(now);
         let entries =
             group.receiver.integrations.iter().filter_map(|(id, _)| self.nflog.get(&group.key, id));

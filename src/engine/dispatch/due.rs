@@ -1,0 +1,114 @@
+//! What local delivery has to do at some time, in the order in which it is due.
+
+use super::flush::Phase;
+use super::local_delivery::LocalDelivery;
+use super::pipeline::driver::FlushEvent;
+use super::send_queue::QueuedRun;
+use super::timer::{Timer, TimerKind};
+use crate::engine::mute::budget::WorkSlice;
+use crate::model::Timestamp;
+
+/// What has a time at which it is due.
+enum Due {
+    Maintenance(Timestamp),
+    Timer(Timer),
+}
+
+impl LocalDelivery {
+    /// When [`Self::fire`] has something to do next.
+    #[must_use]
+    pub fn next_timeout(&self) -> Option<Timestamp> {
+        let timer = self.dispatcher.first_timer().map(|timer| timer.at);
+        timer.into_iter().chain(self.maintenance_at).min()
+    }
+
+    /// What is due first, if it is due at `now`.
+    fn first_due(&self, now: Timestamp) -> Option<Due> {
+        let timer = self.dispatcher.first_timer().filter(|timer| timer.at <= now);
+        let is_first = |at: &Timestamp| *at <= now && timer.is_none_or(|timer| *at < timer.at);
+        self.maintenance_at.filter(is_first).map(Due::Maintenance).or_else(|| timer.map(Due::Timer))
+    }
+
+    /// Fires what is due first, if it is due at `now`, at its own time. Whether there was anything.
+    pub fn fire(&mut self, now: Timestamp) -> bool {
+        let Some(due) = self.first_due(now) else { return false };
+        if let Due::Timer(timer) = &due {
+            // Whatever comes of it: what stays due would be done for ever.
+            self.dispatcher.timers.remove(timer);
+        }
+        match due {
+            Due::Maintenance(at) => self.maintain(at),
+            Due::Timer(Timer { at, kind, slot, .. }) => match kind {
+                TimerKind::Tick => self.tick(slot, at),
+                TimerKind::Deadline => {
+                    self.on_flush(slot, FlushEvent::TimedOut, at);
+                    self.drain_send_queue(at);
+                }
+                TimerKind::Settled => self.on_flush(slot, FlushEvent::Start, at),
+                TimerKind::Waited => self.on_flush(slot, FlushEvent::WaitEnded, at),
+                TimerKind::Retry(run_index) => {
+                    self.on_flush(slot, FlushEvent::Retry(run_index), at)
+                }
+            },
+        }
+        true
+    }
+
+    /// The group that asks the silences next, if that is what is due first at `now`: by its serial.
+    pub(in crate::engine) fn next_silence_check(&self, now: Timestamp) -> Option<u64> {
+        let Due::Timer(timer) = self.first_due(now)? else { return None };
+        let is_idle =
+            || self.dispatcher.group(timer.slot).is_some_and(|group| group.flush.is_none());
+        let runs_silences = match timer.kind {
+            TimerKind::Tick => is_idle(),
+            TimerKind::Settled => true,
+            TimerKind::Deadline | TimerKind::Waited | TimerKind::Retry(_) => false,
+        };
+        (runs_silences && self.cluster.settled).then_some(timer.serial)
+    }
+
+    /// Whether all silences have been compared with the alerts of the group that asks them next, or could be just now.
+    pub(in crate::engine) fn compare_due_group(
+        &mut self,
+        now: Timestamp,
+        slice: &mut WorkSlice,
+    ) -> bool {
+        let Some(timer) = self.dispatcher.first_timer() else { return true };
+        let Some(group) = self.dispatcher.group(timer.slot) else { return true };
+        self.silences.compare(
+            group.members.iter().map(|member| (member.id, &member.alert.labels)),
+            now,
+            slice,
+        )
+    }
+
+    /// The group that is due first waits until then. Whether it is this one.
+    pub(in crate::engine) fn wait(&mut self, serial: u64, until: Timestamp) -> bool {
+        let Some(timer) = self.dispatcher.first_timer().filter(|timer| timer.serial == serial)
+        else {
+            return false;
+        };
+        match timer.kind {
+            TimerKind::Tick => self.dispatcher.schedule(timer.slot, Some(until)),
+            _ => self
+                .dispatcher
+                .change_flush(timer.slot, |flush| flush.phase = Phase::Settled(until)),
+        }
+        true
+    }
+}
+
+impl LocalDelivery {
+    /// Gives the room that there is to those who are queued.
+    pub(super) fn drain_send_queue(&mut self, now: Timestamp) {
+        while let Some(queued) = self.next_queued() {
+            self.on_flush(queued.slot, FlushEvent::Retry(queued.run_index), now);
+        }
+    }
+
+    /// Who has been queued for longest, of the integrations that have room.
+    fn next_queued(&self) -> Option<QueuedRun> {
+        let limit = self.plan.as_ref()?.options().max_requests;
+        self.dispatcher.send_queue.first(|integration| self.outbox.has_capacity(integration, limit))
+    }
+}

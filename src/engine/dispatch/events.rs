@@ -1,0 +1,113 @@
+//! Applies a `DeliveryEvent`.
+
+use std::sync::Arc;
+
+use super::local_delivery::LocalDelivery;
+use crate::engine::action::Action;
+use crate::engine::cluster::Cluster;
+use crate::engine::event::DeliveryEvent;
+use crate::engine::persist::delivery_record::DeliveryRecord;
+use crate::model::{DeliveryId, DeliveryOutcome, LogEntry, LogKey, Timestamp};
+
+/// What the longest error in a record has, in bytes.
+const MAX_ERROR_BYTES: usize = 512;
+
+impl LocalDelivery {
+    /// Takes an event. Whether anything durable changed.
+    pub fn handle(&mut self, now: Timestamp, event: DeliveryEvent) -> bool {
+        match event {
+            DeliveryEvent::Finished { delivery, outcome } => self.finished(now, delivery, outcome),
+            DeliveryEvent::PeerSilence { silence, expires_at } => {
+                self.merge_silence(*silence, expires_at, now)
+            }
+            DeliveryEvent::SilenceGone(id) => self.forget_silence(&id, now),
+            DeliveryEvent::PeerEntry { key, entry } => self.merge_entry(key, entry, now),
+            DeliveryEvent::ClusterChanged(cluster) => self.set_cluster(now, cluster),
+            DeliveryEvent::ReceiversReloaded => self.restart_retries(now),
+            DeliveryEvent::Stopping => !std::mem::replace(&mut self.outbox.is_closed, true),
+            DeliveryEvent::ClockSetBack(by) => {
+                self.set_clock_back(now, by);
+                true
+            }
+            DeliveryEvent::Gap(length) => {
+                self.gap(now, length);
+                true
+            }
+            DeliveryEvent::Started { cluster, stopped_at } => {
+                self.start(now, stopped_at, cluster);
+                true
+            }
+        }
+    }
+
+    /// Like [`Self::handle`]; what the journal must keep of it.
+    pub(in crate::engine) fn handle_recorded(
+        &mut self,
+        now: Timestamp,
+        mut event: DeliveryEvent,
+    ) -> Option<DeliveryRecord> {
+        if let DeliveryEvent::Finished { outcome, .. } = &mut event
+            && let DeliveryOutcome::Retry { error, .. } | DeliveryOutcome::Failed { error, .. } =
+                outcome
+        {
+            error.truncate(error.floor_char_boundary(MAX_ERROR_BYTES));
+        }
+        if let DeliveryEvent::Finished { delivery, outcome: DeliveryOutcome::Delivered(data) } =
+            event
+        {
+            let key = self.key_of(delivery)?;
+            let changed = data.is_some();
+            self.finished(now, delivery, DeliveryOutcome::Delivered(data));
+            let entry = self.nflog.get(&key.group_key, &key.integration)?.clone();
+            return Some(DeliveryRecord::Delivered(delivery, changed, key, entry));
+        }
+        self.handle(now, event.clone()).then_some(DeliveryRecord::Event(event))
+    }
+
+    pub(in crate::engine) fn key_of(&self, delivery: DeliveryId) -> Option<LogKey> {
+        let (slot, run_index) = self.outbox.find(delivery)?;
+        let group = self.dispatcher.group(slot)?;
+        let run = group.flush.as_ref()?.runs.get(usize::from(run_index))?;
+        Some(LogKey { group_key: Arc::clone(&group.key), integration: run.integration.clone() })
+    }
+
+    fn merge_entry(&mut self, key: LogKey, entry: LogEntry, now: Timestamp) -> bool {
+        let changed = self.nflog.merge(key.clone(), entry.clone(), now);
+        if changed {
+            self.forget_resolved(&key, &entry, now);
+            self.counts.entries_propagated += 1;
+            self.outbox.push(Action::GossipEntry(key, entry));
+        }
+        changed
+    }
+
+    /// Whoever was notified by a peer that an alert is resolved does not take it for firing any
+    /// longer, though we remember that it did.
+    fn forget_resolved(&mut self, key: &LogKey, entry: &LogEntry, now: Timestamp) {
+        let grace = self.grace;
+        if entry.resolved.is_empty() || now >= grace.ends_at() {
+            return;
+        }
+        let groups = self.dispatcher.groups.iter_mut().flatten();
+        for group in groups.filter(|group| group.key == key.group_key) {
+            let Some(bit) = group.receiver.bit_of(&key.integration) else { continue };
+            let members = group.members.iter_mut();
+            members
+                .filter(|member| {
+                    entry.resolved.contains(&member.hash) && grace.is_restored(&member.alert, now)
+                })
+                .for_each(|member| member.notified.remove(bit));
+        }
+    }
+
+    fn set_cluster(&mut self, now: Timestamp, cluster: Cluster) -> bool {
+        if self.cluster == cluster {
+            return false;
+        }
+        self.cluster = cluster;
+        if cluster.settled {
+            self.dispatcher.settled(now);
+        }
+        true
+    }
+}

@@ -1,0 +1,49 @@
+//! Periodic garbage collection of silences and log entries.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::group::AggregationGroup;
+use super::local_delivery::LocalDelivery;
+use super::member::GroupMember;
+use super::pipeline::set_notifies::entry_lifetime;
+use crate::model::{LogKey, Timestamp};
+
+impl LocalDelivery {
+    pub(super) fn maintain(&mut self, now: Timestamp) {
+        self.silences.gc(now);
+        let next = now + self.options().maintenance_interval.max(Duration::from_secs(1));
+        self.maintenance_at = Some(next);
+        self.renew_fallback_entries(now, next);
+        // After a long stop what has expired says who was notified of what is still remembered.
+        if now > self.grace.ends_at() {
+            self.nflog.gc(now);
+        }
+    }
+
+    /// Renews the log entries of open fallback incidents that would expire before `next`. A covered
+    /// alert causes no repeats, so nothing else keeps its entry.
+    fn renew_fallback_entries(&mut self, now: Timestamp, next: Timestamp) {
+        let retention = self.options().retention;
+        let is_open = |group: &&AggregationGroup| {
+            group.options.fallback.is_some() && group.members.iter().any(GroupMember::is_known)
+        };
+        for group in self.dispatcher.groups().filter(is_open) {
+            for (integration, _) in &group.receiver.integrations {
+                if self
+                    .nflog
+                    .get(&group.key, integration)
+                    .is_none_or(|entry| entry.expires_at > next)
+                {
+                    continue;
+                }
+                let key =
+                    LogKey { group_key: Arc::clone(&group.key), integration: integration.clone() };
+                let expiry = next.since(now) + entry_lifetime(&group.options, retention);
+                if let Some(entry) = self.nflog.renew(&key, expiry, now) {
+                    self.outbox.gossip_entry(key, entry);
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,81 @@
+//! An alert in an aggregation group, and what each integration knows about it.
+
+use std::sync::Arc;
+
+use super::balance::record_outcome;
+use super::marker::AlertState;
+use super::nflog::alert_hash;
+use crate::engine::routing::integration_set::IntegrationSet;
+use crate::model::{Alert, AlertId, Balance, Change, Outcome};
+
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct GroupMember {
+    pub(crate) id: AlertId,
+    pub(crate) alert: Arc<Alert>,
+    /// Identifies the alert in the notification log.
+    pub(crate) hash: u64,
+    /// The integrations for which the alert's last change is pending.
+    pub(crate) pending: IntegrationSet,
+    /// The integrations that were sent the alert as firing, and not yet as resolved. The
+    /// notification log forgets this while the alert is muted.
+    pub(crate) notified: IntegrationSet,
+    /// The integrations that did not respond to a request with this alert. They are sent its
+    /// current state, whatever the log says.
+    pub(crate) unconfirmed: IntegrationSet,
+    /// Whether a reload has routed the alert away from this group.
+    pub(crate) orphaned: bool,
+    pub(crate) state: AlertState,
+    /// The `MutedBy::key` of the last flush, so that only changes are reported. 0 if it was not
+    /// muted.
+    pub(crate) muted_by: u32,
+}
+
+impl GroupMember {
+    pub(crate) fn new(id: AlertId, alert: &Arc<Alert>) -> Self {
+        Self {
+            id,
+            alert: Arc::clone(alert),
+            hash: alert_hash(&alert.labels),
+            pending: IntegrationSet::EMPTY,
+            notified: IntegrationSet::EMPTY,
+            unconfirmed: IntegrationSet::EMPTY,
+            orphaned: false,
+            state: AlertState::Unprocessed,
+            muted_by: 0,
+        }
+    }
+
+    /// The integrations that may consider the alert firing.
+    pub(crate) fn known_to(&self) -> IntegrationSet {
+        self.notified | self.unconfirmed
+    }
+
+    /// Returns true if any integration may consider the alert firing.
+    pub(crate) fn is_known(&self) -> bool {
+        !self.known_to().is_empty()
+    }
+
+    /// The integrations that must be told about a change. An orphan is only ever sent as resolved.
+    pub(super) fn recipients(&self, change: Change, all: IntegrationSet) -> IntegrationSet {
+        match (self.orphaned, change) {
+            (false, _) => all,
+            (true, Change::Resolved) => self.known_to(),
+            (true, Change::Firing) => IntegrationSet::EMPTY,
+        }
+    }
+
+    /// Ends a `pending` change that a newer one replaces. A firing that a `failing` integration
+    /// never received counts as unnoticed.
+    pub(super) fn supersede(
+        &self,
+        pending: IntegrationSet,
+        was_firing: bool,
+        failing: IntegrationSet,
+        balance: &mut Balance,
+    ) {
+        let unnoticed =
+            if was_firing { (pending & failing) - self.known_to() } else { IntegrationSet::EMPTY };
+        record_outcome(balance, Outcome::Unnoticed, unnoticed);
+        record_outcome(balance, Outcome::Superseded, pending - unnoticed);
+    }
+}

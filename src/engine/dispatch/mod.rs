@@ -1,0 +1,29 @@
+//! Local delivery: aggregation groups, their timers and flushes, and the notification log.
+//!
+//! `LocalDelivery` owns the state, and several files extend it, one subject each. `grouping` adds
+//! alerts to groups. `due` fires their timers, and `tick` starts a flush. `flush` and `batch` hold
+//! the data of a running flush, which `pipeline` advances.
+
+pub(super) mod balance;
+pub(super) mod batch;
+pub(super) mod dispatcher;
+pub(super) mod due;
+pub(super) mod events;
+pub(super) mod flush;
+pub(super) mod group;
+pub(super) mod grouping;
+pub(super) mod last_notification;
+pub(super) mod local_delivery;
+pub(super) mod maintenance;
+pub(super) mod marker;
+pub(super) mod member;
+pub(super) mod nflog;
+pub(super) mod outbox;
+pub(super) mod pipeline;
+pub(super) mod reload;
+pub(super) mod restart;
+pub(super) mod schedule;
+pub(super) mod send_queue;
+pub(super) mod silences;
+pub(super) mod tick;
+pub(super) mod timer;

@@ -1,0 +1,233 @@
+//! The notification log: what every integration was last notified of every group. Deduplication asks it, peers
+//! share it, and it survives restarts.
+
+use std::cmp::Reverse;
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use xxhash_rust::xxh64::xxh64;
+
+use crate::engine::stopwatch::Stopwatch;
+use crate::model::{
+    IntegrationId, LabelSet, LogEntry, LogKey, NotifiedBy, ReceiverData, Timestamp,
+};
+
+/// What the entries of groups in which nothing fires may take, in bytes: no limit of the store counts their keys.
+const MAX_RESOLVED_BYTES: usize = 32 << 20;
+/// What an entry takes beside its key and its alerts.
+const ENTRY_OVERHEAD_BYTES: usize = 250;
+
+/// The number by which the log knows an alert: XXH64 with seed 0 over its sorted labels, names and values each
+/// followed by the byte 0xff.
+#[must_use]
+pub fn alert_hash(labels: &LabelSet) -> u64 {
+    // One text: with many short ones the hash takes five times as long, 5 % of what a new alert costs.
+    let mut text = Vec::new();
+    labels.push_separated(&mut text);
+    xxh64(&text, 0)
+}
+
+/// What was in a notification, for [`Nflog::log`].
+#[derive(Debug, Clone)]
+pub struct NotifiedAlerts {
+    /// The hashes of the firing alerts.
+    pub firing: Arc<[u64]>,
+    /// The hashes of the ended ones.
+    pub resolved: Arc<[u64]>,
+    /// What the integration keeps.
+    pub receiver_data: Option<Arc<ReceiverData>>,
+    pub by: NotifiedBy,
+}
+
+/// The log. What a shadow would have sent stands beside what was notified, and counts until that is forgotten.
+#[derive(Debug, Default)]
+pub struct Nflog {
+    /// The last entry of an integration counts.
+    entries: HashMap<Arc<str>, Vec<(IntegrationId, LogEntry)>>,
+    count: usize,
+    /// What counts against [`MOST_RESOLVED`].
+    resolved_bytes: usize,
+    /// How often it was asked.
+    pub queries: u64,
+    /// How often there was no answer.
+    pub not_found: u64,
+    pub(in crate::engine) stopwatch: Stopwatch,
+}
+
+impl Nflog {
+    /// The entry of a group and an integration. One past its expiry counts until it is collected.
+    #[must_use]
+    pub fn get(&self, group_key: &str, integration: &IntegrationId) -> Option<&LogEntry> {
+        self.entries
+            .get(group_key)?
+            .iter()
+            .rfind(|(candidate, _)| candidate == integration)
+            .map(|(_, entry)| entry)
+    }
+
+    /// Like [`Self::get`], counted for the metrics.
+    pub fn query(&mut self, group_key: &str, integration: &IntegrationId) -> Option<LogEntry> {
+        self.queries += 1;
+        let entry = self.stopwatch.run(|| self.get(group_key, integration).cloned()).flatten();
+        self.not_found += u64::from(entry.is_none());
+        entry
+    }
+
+    /// Writes what was notified at `now`, for as long as `expiry`. An entry that claims to be later, from before the clock was
+    /// set back or from a peer whose clock is ahead, must not hide it: the new one is dated just after it.
+    pub fn log(
+        &mut self,
+        key: LogKey,
+        notified: NotifiedAlerts,
+        expiry: Duration,
+        now: Timestamp,
+    ) -> LogEntry {
+        let timestamp = match self.get(&key.group_key, &key.integration) {
+            Some(old) if old.timestamp >= now => old.timestamp + Duration::from_nanos(1),
+            _ => now,
+        };
+        let entry = LogEntry {
+            timestamp,
+            expires_at: now + expiry,
+            firing: notified.firing,
+            resolved: notified.resolved,
+            receiver_data: notified.receiver_data,
+            by: notified.by,
+            peer: None,
+        };
+        self.put(key, entry.clone());
+        entry
+    }
+
+    /// Keeps an entry for longer. When the integration was notified stays as it is, but for the nanosecond by which the
+    /// peers see that it is newer.
+    pub fn renew(&mut self, key: &LogKey, expiry: Duration, now: Timestamp) -> Option<LogEntry> {
+        let mut entry = self.get(&key.group_key, &key.integration)?.clone();
+        entry.timestamp = entry.timestamp + Duration::from_nanos(1);
+        entry.expires_at = now + expiry;
+        self.put(key.clone(), entry.clone());
+        Some(entry)
+    }
+
+    /// Takes an entry from a peer or a file: the later of two wins. An expired one is ignored, and so is
+    /// an estimate. Returns true if the log changed.
+    pub fn merge(&mut self, key: LogKey, entry: LogEntry, now: Timestamp) -> bool {
+        let old = self.get(&key.group_key, &key.integration);
+        if entry.expires_at < now
+            || entry.by == NotifiedBy::Alertmanager
+            || old.is_some_and(|old| old.timestamp >= entry.timestamp)
+        {
+            return false;
+        }
+        self.put(key, entry);
+        true
+    }
+
+    /// Removes what has expired; how many there were.
+    pub fn gc(&mut self, now: Timestamp) -> usize {
+        self.retain(|_, entry| entry.expires_at > now)
+    }
+
+    /// Forgets what a shadow would have sent: whoever notifies from now on has notified nobody of it.
+    pub(super) fn forget_withheld(&mut self) {
+        self.retain(|_, entry| entry.by != NotifiedBy::Nobody);
+    }
+
+    fn retain(&mut self, is_kept: impl Fn(&str, &LogEntry) -> bool) -> usize {
+        let before = self.count;
+        self.resolved_bytes = 0;
+        self.entries.retain(|key, entries| {
+            let length = entries.len();
+            entries.retain(|(_, entry)| is_kept(key, entry));
+            self.resolved_bytes +=
+                entries.iter().map(|(_, entry)| resolved_bytes(key, entry)).sum::<usize>();
+            self.count -= length - entries.len();
+            !entries.is_empty()
+        });
+        before - self.count
+    }
+
+    /// How many entries there are.
+    #[cfg(test)]
+    #[must_use]
+    pub fn len(&self) -> usize {
+        self.count
+    }
+
+    /// Whether there are none.
+    #[cfg(test)]
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.count == 0
+    }
+
+    /// All entries, sorted by key.
+    #[must_use]
+    pub fn sorted(&self) -> Vec<(LogKey, &LogEntry)> {
+        let mut all: Vec<(LogKey, &LogEntry)> = self
+            .entries
+            .iter()
+            .flat_map(|(group_key, entries)| {
+                entries.iter().map(|(integration, entry)| {
+                    let key = LogKey {
+                        group_key: Arc::clone(group_key),
+                        integration: integration.clone(),
+                    };
+                    (key, entry)
+                })
+            })
+            .collect();
+        all.sort_by(|(left, _), (right, _)| left.cmp(right));
+        all
+    }
+
+    fn put(&mut self, key: LogKey, entry: LogEntry) {
+        let bytes = resolved_bytes(&key.group_key, &entry);
+        if self.resolved_bytes + bytes > MAX_RESOLVED_BYTES {
+            self.evict_resolved();
+        }
+        let entries =
+            self.entries.entry(Arc::clone(&key.group_key)).or_insert_with(|| Vec::with_capacity(1));
+        let is_kept =
+            |old: &LogEntry| entry.by == NotifiedBy::Nobody && old.by != NotifiedBy::Nobody;
+        for (_, old) in entries
+            .extract_if(.., |(integration, old)| *integration == key.integration && !is_kept(old))
+        {
+            self.count -= 1;
+            self.resolved_bytes -= resolved_bytes(&key.group_key, &old);
+        }
+        entries.push((key.integration, entry));
+        self.count += 1;
+        self.resolved_bytes += bytes;
+    }
+
+    /// Forgets a quarter of what is resolved, which is notified as if there were no entry: the longest keys first, then the oldest.
+    fn evict_resolved(&mut self) {
+        let rank = |key: &str, entry: &LogEntry| (Reverse(key.len() >> 10), entry.timestamp);
+        let all = self
+            .entries
+            .iter()
+            .flat_map(|(key, entries)| entries.iter().map(move |(_, entry)| (key, entry)));
+        let mut resolved: Vec<_> = all
+            .filter(|(_, entry)| entry.firing.is_empty())
+            .map(|(key, entry)| (rank(key, entry), resolved_bytes(key, entry)))
+            .collect();
+        resolved.sort_unstable();
+        let mut freed = 0;
+        if let Some((last, _)) = resolved.into_iter().find(|(_, bytes)| {
+            freed += bytes;
+            freed >= MAX_RESOLVED_BYTES / 4
+        }) {
+            self.retain(|key, entry| !entry.firing.is_empty() || rank(key, entry) > last);
+        }
+    }
+}
+
+fn resolved_bytes(group_key: &str, entry: &LogEntry) -> usize {
+    if entry.firing.is_empty() {
+        ENTRY_OVERHEAD_BYTES + group_key.len() + size_of_val(&*entry.resolved)
+    } else {
+        0
+    }
+}

@@ -1,0 +1,47 @@
+//! What a stage can read and change besides the flush itself.
+
+use std::sync::Arc;
+
+use crate::engine::cluster::Cluster;
+use crate::engine::counts::{IntegrationCounts, PipelineCounts};
+use crate::engine::dispatch::group::{AggregationGroup, GroupSlot};
+use crate::engine::dispatch::nflog::Nflog;
+use crate::engine::dispatch::outbox::Outbox;
+use crate::engine::fallback::coverage::Coverage;
+use crate::engine::mute::inhibit::Inhibitor;
+use crate::engine::mute::silence::Silences;
+use crate::engine::routing::plan::Plan;
+use crate::engine::store::restart_grace::RestartGrace;
+use crate::model::{AlertId, Balance, IntegrationId, LogKey, Timestamp};
+
+pub(crate) struct FlushContext<'a> {
+    pub(crate) now: Timestamp,
+    pub(crate) plan: &'a Plan,
+    pub(crate) cluster: Cluster,
+    pub(crate) grace: RestartGrace,
+    pub(crate) slot: GroupSlot,
+    pub(crate) group: &'a mut AggregationGroup,
+    pub(crate) inhibitor: &'a Inhibitor,
+    pub(crate) silences: &'a mut Silences,
+    pub(crate) nflog: &'a mut Nflog,
+    /// `None` unless tocsin is a fallback.
+    pub(crate) coverage: Option<&'a Coverage>,
+    pub(crate) counts: &'a mut PipelineCounts,
+    pub(crate) balance: &'a mut Balance,
+    pub(crate) outbox: &'a mut Outbox,
+}
+
+impl FlushContext<'_> {
+    /// Returns true if tocsin is a fallback and an Alertmanager covers the alert.
+    pub(super) fn is_covered(&self, id: AlertId) -> bool {
+        self.coverage.is_some_and(|coverage| !coverage.is_stranded(id))
+    }
+
+    pub(super) fn counts_of(&mut self, integration: &IntegrationId) -> &mut IntegrationCounts {
+        self.counts.integrations.entry(integration.clone()).or_default()
+    }
+
+    pub(super) fn log_key(&self, integration: &IntegrationId) -> LogKey {
+        LogKey { group_key: Arc::clone(&self.group.key), integration: integration.clone() }
+    }
+}

@@ -1,0 +1,276 @@
+//! Dedup stage: decides from the notification log whether an integration must be notified. This
+//! includes repeats after `repeat_interval`.
+//!
+//! `needs_update` is Alertmanager's rule. The rest covers what the log alone cannot tell: restored
+//! alerts, unconfirmed requests, acknowledgements and the fallback.
+
+use std::time::Duration;
+
+use super::context::FlushContext;
+use super::set_notifies;
+use crate::engine::dispatch::batch::{FlushAlert, FlushBatch};
+use crate::engine::dispatch::flush::{IntegrationRun, RunState};
+use crate::engine::dispatch::last_notification::LastNotification;
+use crate::model::{LogEntry, NotificationReason, Outcome, Suppression, Timestamp};
+
+/// How long a resolve is repeated to an integration whose requests keep timing out.
+const UNCONFIRMED_RESOLVE_TIMEOUT: Duration = Duration::from_mins(15);
+
+/// Sets `run.reason`, and finishes the run if there is no reason to notify.
+pub(super) fn dedup(
+    run: &mut IntegrationRun,
+    batch: &mut FlushBatch,
+    context: &mut FlushContext<'_>,
+) {
+    // The fallback stage or a reload has dropped every alert. That does not resolve what the log
+    // lists.
+    if !batch.has_unmuted() {
+        run.state = RunState::Done(true);
+        if context.group.failing.contains(run.bit)
+            && let Some(counts) = context.counts.integrations.get_mut(&run.integration)
+        {
+            // The notification that failed is not retried, so no success would ever clear this.
+            counts.trouble = None;
+        }
+        return;
+    }
+    let entry = context.nflog.query(&context.group.key, &run.integration);
+    let last = LastNotification::of(entry.as_ref());
+    run.logged_at = entry.as_ref().map(|entry| entry.timestamp).unwrap_or_default();
+    classify_restored(run.bit, batch, &last, context);
+    let entry = entry.map(|entry| with_quiet_alerts(entry, run.bit, &last, batch, context));
+    let has_state = |alert: &FlushAlert| (alert.firing_for | alert.resolved_for).contains(run.bit);
+    run.reason = if !batch.unmuted().any(has_state) {
+        // All alerts are restored and unknown to the integration. That does not resolve what the
+        // log lists.
+        NotificationReason::None
+    } else if is_left_to_peer(&last, context) {
+        // Resolves that the peer does not know of are kept, and sent after the peer's own.
+        let is_logged = |hash| {
+            last.has_firing(hash) || entry.iter().any(|entry| entry.resolved.contains(&hash))
+        };
+        for alert in batch.alerts.iter_mut().filter(|alert| !is_logged(alert.hash)) {
+            alert.resolved_for.remove(run.bit);
+        }
+        NotificationReason::None
+    } else {
+        reason(run, batch, entry.as_ref(), &last, context)
+    };
+    if run.reason == NotificationReason::None {
+        let nothing_new = Outcome::Suppressed(Suppression::NothingNew);
+        set_notifies::finish_run(run, last.is_by_peer(), nothing_new, batch, context);
+        let soon = context.now + batch.options.group_interval * 2;
+        if entry.is_some_and(|entry| entry.expires_at <= soon)
+            && are_all_quiet(run.bit, batch, context)
+        {
+            set_notifies::renew_entry(run, batch, context);
+        }
+        return;
+    }
+    run.receiver_data = match run.reason {
+        NotificationReason::FirstNotification => None,
+        _ => entry.and_then(|entry| entry.receiver_data),
+    };
+}
+
+/// What a flush would send to one integration.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Candidate<'a> {
+    /// The hashes of the firing alerts.
+    pub(crate) firing: &'a [u64],
+    /// The hashes of the resolved alerts.
+    pub(crate) resolved: &'a [u64],
+    pub(crate) send_resolved: bool,
+    /// `None` suppresses repeats.
+    pub(crate) repeat_interval: Option<Duration>,
+}
+
+/// Compares a flush at `at` with the integration's log entry.
+///
+/// `AllAlertsResolved` is returned even without `send_resolved`, so that the log entry is cleared.
+pub(crate) fn needs_update(
+    entry: Option<&LogEntry>,
+    candidate: Candidate<'_>,
+    at: Timestamp,
+) -> NotificationReason {
+    let Some(entry) = entry else {
+        return if candidate.firing.is_empty() {
+            NotificationReason::None
+        } else {
+            NotificationReason::FirstNotification
+        };
+    };
+    if !entry.is_firing_subset(candidate.firing) {
+        return if entry.firing.is_empty() {
+            NotificationReason::FirstNotification
+        } else {
+            NotificationReason::NewAlertsAdded
+        };
+    }
+    if candidate.firing.is_empty() {
+        return if entry.firing.is_empty() {
+            NotificationReason::None
+        } else {
+            NotificationReason::AllAlertsResolved
+        };
+    }
+    if candidate.send_resolved && !entry.is_resolved_subset(candidate.resolved) {
+        return NotificationReason::SomeAlertsResolved;
+    }
+    if candidate.repeat_interval.is_some_and(|interval| entry.timestamp < at - interval) {
+        return NotificationReason::RepeatIntervalElapsed;
+    }
+    NotificationReason::None
+}
+
+fn reason(
+    run: &IntegrationRun,
+    batch: &FlushBatch,
+    entry: Option<&LogEntry>,
+    last: &LastNotification,
+    context: &FlushContext<'_>,
+) -> NotificationReason {
+    let (firing, resolved) = batch.hashes(run.bit);
+    // Restored alerts and quiet ones cause no repeats.
+    let may_repeat = entry.is_some()
+        && batch.firing(run.bit).any(|alert| !alert.restored)
+        && !are_all_quiet(run.bit, batch, context);
+    let candidate = Candidate {
+        firing: &firing,
+        resolved: &resolved,
+        send_resolved: run.send_resolved,
+        repeat_interval: may_repeat.then_some(batch.options.repeat_interval),
+    };
+    let reason = needs_update(entry, candidate, batch.at);
+    if reason != NotificationReason::None {
+        return reason;
+    }
+    if entry.is_some_and(|entry| is_reminder_due(entry, run.bit, batch, context)) {
+        return NotificationReason::RepeatIntervalElapsed;
+    }
+    let mut missing = run
+        .alerts(batch)
+        .filter(|alert| is_missing_from_log(alert, run.bit, entry, last, batch, context))
+        .peekable();
+    if missing.peek().is_none() {
+        NotificationReason::None
+    } else if missing.any(|alert| alert.firing_for.contains(run.bit)) {
+        NotificationReason::NewAlertsAdded
+    } else if firing.is_empty() {
+        NotificationReason::AllAlertsResolved
+    } else {
+        NotificationReason::SomeAlertsResolved
+    }
+}
+
+/// Returns true if the alert must be sent although the log shows nothing new.
+///
+/// Either a request with it got no response, or its resolve is due and the log has forgotten that
+/// it fired. The log forgets an alert that was muted when the entry was written, and one that a
+/// freshly started peer did not know.
+fn is_missing_from_log(
+    alert: &FlushAlert,
+    bit: u8,
+    entry: Option<&LogEntry>,
+    last: &LastNotification,
+    batch: &FlushBatch,
+    context: &FlushContext<'_>,
+) -> bool {
+    let Some(member) = context.group.member(alert.id) else { return false };
+    let is_resolved = alert.resolved_for.contains(bit);
+    let end = context.grace.end_of(&alert.alert);
+    let is_unknown_to_peer =
+        last.is_by_peer() && !last.is_by_peer_after(end + batch.options.group_interval);
+    let is_forgotten = (member.orphaned || alert.unmutable || is_unknown_to_peer)
+        && is_resolved
+        && member.known_to().contains(bit)
+        && !entry.is_some_and(|entry| entry.resolved.contains(&alert.hash));
+    let unconfirmed_at = context.group.unconfirmed_at;
+    let is_abandoned = is_resolved
+        && unconfirmed_at > end.max(context.grace.previous_end()) + UNCONFIRMED_RESOLVE_TIMEOUT;
+    is_forgotten
+        || (member.unconfirmed.contains(bit)
+            && !is_abandoned
+            && !last.is_by_peer_after(unconfirmed_at))
+}
+
+/// Decides whether each restored alert counts as firing, resolved or absent for one integration.
+/// After an unconfirmed request the stored state counts. Otherwise the log decides.
+fn classify_restored(
+    bit: u8,
+    batch: &mut FlushBatch,
+    last: &LastNotification,
+    context: &FlushContext<'_>,
+) {
+    let unconfirmed_at = context.group.unconfirmed_at.min(context.grace.previous_run.1);
+    for alert in batch.alerts.iter_mut().filter(|alert| alert.restored) {
+        let member = context.group.member(alert.id);
+        let is_unconfirmed = member.is_some_and(|member| member.unconfirmed.contains(bit))
+            && !last.is_by_peer_after(unconfirmed_at);
+        let is_firing = if is_unconfirmed {
+            !alert.resolved
+        } else {
+            last.counts_as_firing(&alert.alert, alert.hash, batch.at)
+        };
+        alert.firing_for.set(bit, is_firing);
+        alert.resolved_for.set(bit, is_unconfirmed && alert.resolved);
+    }
+}
+
+/// Adds the quiet alerts that the log forgot while they were muted. The end of a silence is no
+/// reason to notify them again.
+fn with_quiet_alerts(
+    entry: LogEntry,
+    bit: u8,
+    last: &LastNotification,
+    batch: &FlushBatch,
+    context: &FlushContext<'_>,
+) -> LogEntry {
+    let is_forgotten = |alert: &&FlushAlert| {
+        !last.has_firing(alert.hash)
+            && context.group.member(alert.id).is_some_and(|member| member.notified.contains(bit))
+            && is_quiet(alert, context)
+    };
+    let mut forgotten = batch.firing(bit).filter(is_forgotten).map(|alert| alert.hash).peekable();
+    if forgotten.peek().is_none() {
+        return entry;
+    }
+    LogEntry { firing: entry.firing.iter().copied().chain(forgotten).collect(), ..entry }
+}
+
+/// Returns true if a firing alert causes no repeats: it is acknowledged, or an Alertmanager covers
+/// it.
+fn is_quiet(alert: &FlushAlert, context: &FlushContext<'_>) -> bool {
+    context.is_covered(alert.id)
+        || context.silences.is_acknowledged(alert.id, alert.alert.starts_at, context.now)
+}
+
+/// Returns true if alerts are firing and all of them are quiet.
+fn are_all_quiet(bit: u8, batch: &FlushBatch, context: &FlushContext<'_>) -> bool {
+    let mut firing = batch.firing(bit).peekable();
+    firing.peek().is_some() && firing.all(|alert| is_quiet(alert, context))
+}
+
+/// Returns true if a stranded alert's reminder has come due since the last notification.
+fn is_reminder_due(
+    entry: &LogEntry,
+    bit: u8,
+    batch: &FlushBatch,
+    context: &FlushContext<'_>,
+) -> bool {
+    let Some(coverage) = context.coverage else { return false };
+    batch.firing(bit).filter(|alert| !alert.restored).any(|alert| {
+        let due = coverage.reminder_at(alert.id, batch.options.group_interval);
+        due.is_some_and(|due| entry.timestamp < due && due <= batch.at) && !is_quiet(alert, context)
+    })
+}
+
+/// Returns true if a peer must send the group's final resolve. The group has only orphans, and the
+/// peer has notified them together with alerts that this instance never received. Only the peer
+/// knows when those have resolved.
+fn is_left_to_peer(last: &LastNotification, context: &FlushContext<'_>) -> bool {
+    let members = &context.group.members;
+    last.is_by_peer()
+        && members.iter().all(|member| member.orphaned)
+        && last.has_others_firing(members.iter().map(|member| member.hash))
+}

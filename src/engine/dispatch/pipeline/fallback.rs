@@ -1,0 +1,30 @@
+//! Fallback stage: drops the alerts that are left to the Alertmanagers. Alertmanager has no such
+//! stage.
+
+use super::context::FlushContext;
+use crate::engine::dispatch::balance::record_outcome;
+use crate::engine::dispatch::batch::{FlushAlert, FlushBatch};
+use crate::model::{Outcome, Suppression};
+
+/// Keeps the stranded alerts, and those that tocsin or a peer has notified as firing.
+pub(super) fn fallback(batch: &mut FlushBatch, context: &mut FlushContext<'_>) {
+    let Some(coverage) = context.coverage else { return };
+    context.group.mark_logged(context.nflog);
+    for alert in &mut batch.alerts {
+        if alert.muted.is_some() || !is_left_to_alertmanagers(alert, context) {
+            continue;
+        }
+        alert.muted = Some(Suppression::FallbackIdle);
+        // An alert that may yet be stranded gets its outcome from a later flush.
+        if alert.resolved || !coverage.is_undecided(alert.id) {
+            let outcome = Outcome::Suppressed(Suppression::FallbackIdle);
+            record_outcome(context.balance, outcome, std::mem::take(&mut alert.pending));
+        }
+    }
+}
+
+/// Returns true if tocsin is a fallback and has nothing to send about the alert.
+pub(super) fn is_left_to_alertmanagers(alert: &FlushAlert, context: &FlushContext<'_>) -> bool {
+    context.coverage.is_some_and(|coverage| alert.resolved || !coverage.is_stranded(alert.id))
+        && context.group.member(alert.id).is_none_or(|member| !member.is_known())
+}

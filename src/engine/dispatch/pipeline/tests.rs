@@ -1,0 +1,335 @@
+use std::fmt::Write as _;
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::context::FlushContext;
+use super::dedup::{Candidate, needs_update};
+use super::driver::BEFORE_WAIT;
+use super::retry;
+use super::set_notifies::set_notifies;
+use super::settle::settle;
+use super::wait::peer_wait;
+use crate::engine::cluster::Cluster;
+use crate::engine::counts::PipelineCounts;
+use crate::engine::dispatch::batch::{FlushAlert, FlushBatch};
+use crate::engine::dispatch::dispatcher::Dispatcher;
+use crate::engine::dispatch::flush::{Flush, IntegrationRun};
+use crate::engine::dispatch::nflog::{Nflog, alert_hash};
+use crate::engine::dispatch::outbox::Outbox;
+use crate::engine::mute::inhibit::Inhibitor;
+use crate::engine::mute::silence::Silences;
+use crate::engine::routing::definition::{
+    InhibitRuleDefinition, Integration, MatcherDefinition, Options, PlanDefinition, Receiver,
+    RouteDefinition,
+};
+use crate::engine::routing::integration_set::IntegrationSet;
+use crate::engine::routing::plan::Plan;
+use crate::model::{
+    Alert, AlertId, Balance, DeliveryId, IntegrationId, LabelSet, LogEntry, MatchType,
+    NamedTimeInterval, NotificationReason, NotifiedBy, ReceiverValue, Silence, SilenceMatcher,
+    TimeInterval, TimeRange, Timestamp,
+};
+
+const NOW: Timestamp = Timestamp::from_unix(1_767_700_800, 0);
+
+fn entry(firing: &[u64], resolved: &[u64], minutes_ago: u64) -> LogEntry {
+    LogEntry {
+        timestamp: NOW - Duration::from_mins(minutes_ago),
+        expires_at: NOW,
+        firing: firing.into(),
+        resolved: resolved.into(),
+        receiver_data: None,
+        by: NotifiedBy::Us,
+        peer: None,
+    }
+}
+
+#[test]
+fn dedup_compares_with_what_was_notified() {
+    use NotificationReason::{
+        AllAlertsResolved, FirstNotification, NewAlertsAdded, RepeatIntervalElapsed,
+        SomeAlertsResolved,
+    };
+    let nothing = NotificationReason::None;
+    let ten = Duration::from_mins(10);
+    let cases = [
+        (None, &[2, 3, 4][..], &[][..], true, FirstNotification),
+        (None, &[], &[2, 3, 4], true, nothing),
+        (Some(entry(&[1, 2, 3], &[], 0)), &[2, 3, 4], &[], true, NewAlertsAdded),
+        (Some(entry(&[], &[1], 0)), &[1], &[], true, FirstNotification),
+        (Some(entry(&[1, 2, 3], &[], 9)), &[1, 2, 3], &[], true, nothing),
+        (Some(entry(&[1, 2, 3], &[], 10)), &[1, 2, 3], &[], true, nothing),
+        (Some(entry(&[1, 2, 3], &[], 11)), &[1, 2, 3], &[], true, RepeatIntervalElapsed),
+        (Some(entry(&[1, 2, 3], &[], 9)), &[1, 2], &[], true, nothing),
+        (Some(entry(&[], &[1, 2, 3], 11)), &[], &[3, 4, 5], true, nothing),
+        (Some(entry(&[1, 2], &[3], 9)), &[1], &[2, 3], false, nothing),
+        (Some(entry(&[1, 2], &[3], 9)), &[1], &[2, 3], true, SomeAlertsResolved),
+        (Some(entry(&[1, 2], &[3], 9)), &[1], &[3], true, nothing),
+        (Some(entry(&[1, 2], &[3], 9)), &[], &[1, 2, 3], false, AllAlertsResolved),
+        (Some(entry(&[1, 2], &[3], 9)), &[], &[1, 2, 3], true, AllAlertsResolved),
+    ];
+    for (entry, firing, resolved, send_resolved, reason) in cases {
+        let candidate = Candidate { firing, resolved, send_resolved, repeat_interval: Some(ten) };
+        assert_eq!(needs_update(entry.as_ref(), candidate, NOW), reason, "{entry:?} {candidate:?}");
+    }
+}
+
+#[test]
+fn large_lists_are_compared_as_sets() {
+    let many: Vec<u64> = (0..1000).collect();
+    let candidate = Candidate {
+        firing: &many[1..],
+        resolved: &[],
+        send_resolved: true,
+        repeat_interval: Some(Duration::from_mins(10)),
+    };
+    assert_eq!(needs_update(Some(&entry(&many, &[], 1)), candidate, NOW), NotificationReason::None);
+    assert_eq!(
+        needs_update(Some(&entry(&many[2..], &[], 1)), candidate, NOW),
+        NotificationReason::NewAlertsAdded
+    );
+}
+
+#[test]
+fn backoff_grows_exponentially_with_jitter() {
+    let mut nominal = 0.5;
+    for attempt in 1..30 {
+        let seconds = retry::backoff(DeliveryId(7), attempt).as_secs_f64();
+        assert!(seconds >= nominal * 0.499 && seconds <= nominal * 1.501, "{attempt}: {seconds}");
+        nominal = (nominal * 1.5_f64).min(60.0);
+    }
+    assert_eq!(retry::backoff(DeliveryId(7), 3), retry::backoff(DeliveryId(7), 3));
+    assert_ne!(retry::backoff(DeliveryId(7), 3), retry::backoff(DeliveryId(8), 3));
+}
+
+#[test]
+fn each_peer_waits_for_those_before_it() {
+    let at =
+        |position| peer_wait(Cluster { position, ..Cluster::default() }, Duration::from_secs(15));
+    assert_eq!([at(0), at(1), at(2)].map(|wait| wait.as_secs()), [0, 15, 30]);
+}
+
+#[test]
+fn a_flush_is_held_until_the_cluster_settles() {
+    with_context(|context| {
+        let mut flush = Flush::new(batch(context.plan, &["a"]));
+        assert!(settle(&mut flush, context).is_continue());
+        context.cluster.settled = false;
+        assert!(settle(&mut flush, context).is_break());
+    });
+}
+
+#[test]
+fn a_log_entry_lasts_two_repeat_intervals_up_to_the_retention() {
+    for (repeat_hours, kept_hours) in [(4, 8), (100, 120)] {
+        with_context(|context| {
+            let data =
+                Arc::new([("thread".to_owned(), ReceiverValue::Text("1".to_owned()))].into());
+            let mut batch = batch(context.plan, &["a", "-b"]);
+            Arc::make_mut(&mut batch.options).repeat_interval = Duration::from_hours(repeat_hours);
+            let mut run = IntegrationRun::new(&context.group.receiver.integrations[0].0, true, 0);
+            for _ in 0..2 {
+                set_notifies(
+                    &mut run,
+                    NotifiedBy::Us,
+                    Some(Arc::clone(&data)),
+                    &mut batch,
+                    context,
+                );
+            }
+            let entry = context.nflog.get(&context.group.key, &run.integration).unwrap();
+            assert_eq!(entry.expires_at, NOW + Duration::from_hours(kept_hours));
+            assert_eq!(entry.firing[..], [alert_hash(&labels("a"))]);
+            assert_eq!(entry.resolved[..], [alert_hash(&labels("b"))]);
+            assert_eq!(entry.receiver_data.as_ref().map(|data| data.len()), Some(1));
+            // The second was written at the same time as the first, and is newer all the same.
+            assert_eq!(context.nflog.len(), 1);
+            assert!(entry.timestamp > NOW);
+        });
+    }
+}
+
+#[test]
+fn each_muting_stage_drops_its_alerts() {
+    let (plan, _) = fixture();
+    let names = ["a", "inhibited", "-inhibited-too", "silenced", "-silenced-too", "source", "-z"];
+    let mut batch = batch(&plan, &names);
+    let mut inhibitor = Inhibitor::new(&plan, Default::default());
+    for alert in &batch.alerts {
+        inhibitor.update(&plan, alert.id, &alert.alert);
+    }
+    let mut trace = String::new();
+    with_inhibitor(&inhibitor, |context| {
+        assert_eq!(BEFORE_WAIT.len(), 4);
+        for (name, stage) in
+            ["inhibit", "time active", "time mute", "silence"].iter().zip(BEFORE_WAIT)
+        {
+            stage(&mut batch, context);
+            describe(&mut trace, name, &batch.alerts);
+        }
+    });
+    let (firing, resolved) = batch.hashes(0);
+    let candidate = Candidate {
+        firing: &firing,
+        resolved: &resolved,
+        send_resolved: true,
+        repeat_interval: Some(batch.options.repeat_interval),
+    };
+    let known = entry(&[alert_hash(&labels("a")), alert_hash(&labels("z"))], &[], 1);
+    assert_eq!(needs_update(Some(&known), candidate, NOW), NotificationReason::NewAlertsAdded);
+    insta::assert_snapshot!(trace, @r#"
+    inhibit: keeps a silenced -silenced-too source -z; drops inhibited (inhibition), inhibited-too (inhibition)
+    time active: keeps a silenced -silenced-too source -z; drops inhibited (inhibition), inhibited-too (inhibition)
+    time mute: keeps a silenced -silenced-too source -z; drops inhibited (inhibition), inhibited-too (inhibition)
+    silence: keeps a source -z; drops inhibited (inhibition), inhibited-too (inhibition), silenced (silence), silenced-too (silence)
+    "#);
+}
+
+fn with_context(test: impl FnOnce(&mut FlushContext<'_>)) {
+    with_inhibitor(&Inhibitor::default(), test);
+}
+
+fn with_inhibitor(inhibitor: &Inhibitor, test: impl FnOnce(&mut FlushContext<'_>)) {
+    let (plan, mut silences) = fixture();
+    let mut dispatcher = Dispatcher::default();
+    let slot = dispatcher.create(&plan, 1, LabelSet::default()).unwrap();
+    test(&mut FlushContext {
+        now: NOW,
+        plan: &plan,
+        cluster: Cluster::default(),
+        grace: Default::default(),
+        slot,
+        group: dispatcher.group_mut(slot).unwrap(),
+        inhibitor,
+        silences: &mut silences,
+        nflog: &mut Nflog::default(),
+        coverage: None,
+        counts: &mut PipelineCounts::default(),
+        balance: &mut Balance::default(),
+        outbox: &mut Outbox::default(),
+    });
+}
+
+fn describe(trace: &mut String, stage: &str, alerts: &[FlushAlert]) {
+    let kept: Vec<String> = alerts
+        .iter()
+        .filter(|alert| alert.muted.is_none())
+        .map(|alert| format!("{}{}", if alert.resolved { "-" } else { "" }, alert.alert.name()))
+        .collect();
+    let dropped: Vec<String> = alerts
+        .iter()
+        .filter_map(|alert| Some((alert.muted?, alert.alert.name())))
+        .map(|(reason, name)| {
+            format!("{name} ({})", crate::model::Outcome::Suppressed(reason).reason())
+        })
+        .collect();
+    let drops =
+        if dropped.is_empty() { String::new() } else { format!("; drops {}", dropped.join(", ")) };
+    writeln!(trace, "{stage}: keeps {}{drops}", kept.join(" ")).unwrap();
+}
+
+fn labels(name: &str) -> LabelSet {
+    LabelSet::from_iter([("alertname", name)])
+}
+
+/// A plan that inhibits and knows time intervals, and silences.
+fn fixture() -> (Plan, Silences) {
+    let matcher = |op: &str, value: &str| MatcherDefinition {
+        name: "alertname".to_owned(),
+        op: op.to_owned(),
+        value: value.to_owned(),
+    };
+    let interval = |name: &str, start, end| NamedTimeInterval {
+        name: Arc::from(name),
+        intervals: vec![TimeInterval {
+            times: Some(vec![TimeRange { start, end }]),
+            ..TimeInterval::default()
+        }],
+    };
+    let child = RouteDefinition {
+        active_time_intervals: vec![Arc::from("day")],
+        mute_time_intervals: vec![Arc::from("night")],
+        ..RouteDefinition::default()
+    };
+    let root = RouteDefinition { receiver: Some(Arc::from("team")), ..RouteDefinition::default() };
+    let webhook = Integration { kind: Arc::from("webhook"), index: 0, send_resolved: true };
+    let definition = PlanDefinition {
+        entries: Vec::new(),
+        routes: vec![root, child],
+        receivers: vec![Receiver { name: Arc::from("team"), integrations: vec![webhook] }],
+        inhibit_rules: vec![InhibitRuleDefinition {
+            source_matchers: vec![matcher("=", "source")],
+            target_matchers: vec![matcher("=~", "inhibited.*")],
+            ..InhibitRuleDefinition::default()
+        }],
+        time_intervals: vec![interval("day", 6 * 60, 20 * 60), interval("night", 0, 6 * 60)],
+        options: Options::default(),
+    };
+    let mut silences = Silences::default();
+    let silence = Silence {
+        id: "one".into(),
+        matcher_sets: vec![vec![SilenceMatcher {
+            kind: MatchType::Regex,
+            name: "alertname".into(),
+            value: "silenced.*".into(),
+        }]]
+        .into(),
+        starts_at: NOW - Duration::from_mins(1),
+        ends_at: NOW + Duration::from_mins(1),
+        updated_at: NOW,
+        ..Silence::default()
+    };
+    assert!(silences.merge(silence, NOW + Duration::from_hours(1), NOW));
+    (Plan::new(definition).unwrap(), silences)
+}
+
+/// What a flush takes along of alerts with these names; a minus says that one is resolved.
+fn batch(plan: &Plan, names: &[&str]) -> FlushBatch {
+    let alerts = (1..).zip(names).map(|(id, name)| {
+        let (resolved, name) = name.strip_prefix('-').map_or((false, *name), |name| (true, name));
+        let labels = labels(name);
+        let hash = alert_hash(&labels);
+        let ends_at = if resolved { NOW } else { NOW + Duration::from_mins(5) };
+        let alert = Arc::new(Alert {
+            labels,
+            annotations: LabelSet::default(),
+            starts_at: NOW - Duration::from_mins(5),
+            ends_at,
+            updated_at: NOW,
+            generator_url: Arc::from(""),
+            timeout: false,
+        });
+        FlushAlert {
+            id: AlertId(id),
+            alert,
+            hash,
+            resolved,
+            restored: false,
+            unmutable: false,
+            firing_for: IntegrationSet::first(usize::from(!resolved)),
+            resolved_for: IntegrationSet::first(usize::from(resolved)),
+            pending: IntegrationSet::EMPTY,
+            muted: None,
+            muted_by: None,
+        }
+    });
+    FlushBatch {
+        at: NOW,
+        deadline: NOW + Duration::from_mins(5),
+        options: Arc::clone(&plan.routes.get(1).unwrap().options),
+        alerts: alerts.collect(),
+    }
+}
+
+#[test]
+fn retry_after_is_capped() {
+    let integration =
+        IntegrationId { receiver: Arc::from("team"), kind: Arc::from("slack"), index: 0 };
+    let run = IntegrationRun::new(&integration, true, 0);
+    let pause = |requests_started| {
+        retry::next_attempt(&run, NOW, Some(Duration::from_secs(requests_started)))
+            .since(NOW)
+            .as_secs()
+    };
+    assert_eq!([pause(7), pause(3600)], [7, 30]);
+}

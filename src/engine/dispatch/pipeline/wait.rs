@@ -1,0 +1,60 @@
+//! Wait stage: gives the peers with a lower position time to notify and to gossip their log
+//! entries.
+
+use std::ops::ControlFlow;
+use std::time::Duration;
+
+use super::context::FlushContext;
+use crate::engine::cluster::Cluster;
+use crate::engine::dispatch::batch::{FlushAlert, FlushBatch};
+use crate::engine::dispatch::flush::{Flush, Phase, flush_timeout};
+use crate::model::Timestamp;
+
+pub(super) fn wait(flush: &mut Flush, context: &FlushContext<'_>) -> ControlFlow<()> {
+    let duration = peer_wait(context.cluster, context.plan.options().peer_timeout);
+    flush.phase = Phase::Waiting(context.now + duration);
+    if duration.is_zero() || flush.runs.is_empty() {
+        ControlFlow::Continue(())
+    } else {
+        ControlFlow::Break(())
+    }
+}
+
+/// How long this peer waits before it reads the notification log.
+pub(crate) fn peer_wait(cluster: Cluster, peer_timeout: Duration) -> Duration {
+    peer_timeout.saturating_mul(cluster.position)
+}
+
+/// Moves the end of a running wait to `until`.
+pub(crate) fn reschedule_wait(flush: &mut Flush, until: Timestamp) {
+    if let Phase::Waiting(end) = &mut flush.phase {
+        *end = until;
+        let batch = &mut flush.batch;
+        batch.deadline = batch.deadline.max(until + flush_timeout(&batch.options));
+    }
+}
+
+/// Updates the alerts that have fired, resolved or stopped being restored since the tick, and sets
+/// `batch.at` to now if there are any. A peer may already have sent the new state, and an older
+/// state must not follow it.
+pub(super) fn refresh_batch(batch: &mut FlushBatch, context: &mut FlushContext<'_>) {
+    let FlushContext { now, grace, .. } = *context;
+    let all = context.group.receiver.all();
+    let failing = context.group.failing;
+    for alert in batch.alerts.iter_mut().filter(|alert| alert.muted.is_none()) {
+        let Some(member) = context.group.member_mut(alert.id) else { continue };
+        let resolved = !grace.is_firing(&member.alert, now);
+        let is_confirmed = alert.restored && !grace.is_restored(&member.alert, now);
+        if resolved == alert.resolved && !is_confirmed {
+            continue;
+        }
+        let pending = alert.pending;
+        member.supersede(pending & member.pending, !alert.resolved, failing, context.balance);
+        *alert = FlushAlert {
+            unmutable: alert.unmutable,
+            ..FlushAlert::take_from(member, all, grace, now)
+        };
+        alert.pending |= pending;
+        batch.at = now;
+    }
+}

@@ -1,0 +1,306 @@
+//! A new plan: groups that are the same keep everything, the rest is made anew.
+//!
+//! A group is the same across a reload if its route's key, receiver, fallback name and group labels are; where several routes share
+//! key and receiver, their order decides. It keeps its alerts, timers and what is in flight, and
+//! changed intervals apply from its next flush. Alerts are routed again: they leave groups that their routes no
+//! longer lead to, except where a receiver that is still there was notified that they fire, or is just being notified.
+//! There they stay as orphans (`group`) until it is notified that they are resolved, so that no incident is left open.
+
+use std::collections::{BTreeMap, HashMap, HashSet};
+use std::sync::Arc;
+
+use super::balance::{record_outcome, record_outcomes};
+use super::flush::{Flush, RunState};
+use super::group::{AggregationGroup, GroupSlot};
+use super::local_delivery::LocalDelivery;
+use super::outbox::Outbox;
+use super::pipeline::driver::FlushEvent;
+use crate::engine::mute::inhibit::Inhibitor;
+use crate::engine::routing::integration_set::IntegrationSet;
+use crate::engine::routing::plan::Plan;
+use crate::engine::routing::receiver::PlannedReceiver;
+use crate::engine::routing::route::RouteOptions;
+use crate::model::{Alert, AlertId, Balance, Expiry, Outcome, Timestamp};
+
+/// Route key, receiver, fallback label, and the number of the route among those that share them.
+type RouteIdentity = (Arc<str>, Arc<str>, Option<Arc<str>>, usize);
+
+impl LocalDelivery {
+    /// Works by `plan` from now on. `alerts` are those of the store, by id.
+    pub fn apply_plan(
+        &mut self,
+        now: Timestamp,
+        plan: Arc<Plan>,
+        alerts: &[(AlertId, Arc<Alert>)],
+    ) {
+        if !plan.options().shadow {
+            // What a shadow would have sent is known to nobody.
+            if self.plan.as_ref().is_some_and(|old| old.options().shadow) {
+                self.remove_plan();
+            }
+            self.nflog.forget_withheld();
+        }
+        let old = self.plan.replace(Arc::clone(&plan));
+        let is_new = old.as_ref().is_none_or(|old| old.definition() != plan.definition());
+        if self.maintenance_at.is_none() {
+            self.maintenance_at = Some(now + plan.options().maintenance_interval);
+        }
+        self.inhibitor = Inhibitor::new(&plan, self.grace);
+        for (id, alert) in alerts {
+            self.inhibitor.update(&plan, *id, alert);
+        }
+        if let Some(old) = old {
+            self.carry_over(&old, &plan);
+        }
+        for (id, counts) in &mut self.counts.integrations {
+            // Nobody tries them any longer.
+            if !plan.has_integration(id) {
+                counts.trouble = None;
+            }
+        }
+        let slots = self.dispatcher.slots();
+        self.dispatcher
+            .groups
+            .iter_mut()
+            .flatten()
+            .for_each(|group| group.mark_logged(&self.nflog));
+        let groups_by_alert = self.reroute(&plan, alerts, now);
+        for slot in slots {
+            let was_rerouted = self.remove_rerouted(slot, &groups_by_alert, now);
+            let has_unnotified_alerts =
+                |group: &AggregationGroup| is_new && group.has_unnotified_alerts(self.grace, now);
+            let has_unnotified_alerts =
+                self.dispatcher.group(slot).is_some_and(has_unnotified_alerts);
+            if was_rerouted || has_unnotified_alerts {
+                self.on_flush(slot, FlushEvent::Outdated, now);
+            }
+            // Who corrects a receiver, or leads an alert to it, does not wait for the next flush.
+            let is_due = |group: &AggregationGroup| {
+                group.has_failed()
+                    || (has_unnotified_alerts && group.admitted && group.flush.is_none())
+            };
+            if self.dispatcher.group(slot).is_some_and(is_due) {
+                self.dispatcher.schedule(slot, Some(now));
+            }
+            self.sweep_group(slot, now);
+        }
+        self.admit(now);
+        self.drain_send_queue(now);
+    }
+
+    /// Flushes again the groups whose notifications are being retried: a reloaded receiver may work, and
+    /// must not be sent what was muted since the flush began. Returns true if there were any.
+    pub(super) fn restart_retries(&mut self, now: Timestamp) -> bool {
+        let is_retrying = |slot: &GroupSlot| {
+            self.dispatcher
+                .group(*slot)
+                .and_then(|group| group.flush.as_deref())
+                .is_some_and(Flush::is_retrying)
+        };
+        let slots: Vec<GroupSlot> =
+            self.dispatcher.slots().into_iter().filter(is_retrying).collect();
+        slots.iter().for_each(|slot| self.on_flush(*slot, FlushEvent::Outdated, now));
+        !slots.is_empty()
+    }
+
+    /// Whether a group waits for its next flush because a notification failed.
+    pub fn has_failed(&self) -> bool {
+        self.dispatcher.groups().any(AggregationGroup::has_failed)
+    }
+
+    /// Notifies nobody from now on. Whether there was a plan.
+    pub fn remove_plan(&mut self) -> bool {
+        if self.plan.take().is_none() {
+            return false;
+        }
+        for slot in self.dispatcher.slots() {
+            let Some(group) = self.dispatcher.remove(slot) else { continue };
+            for (_, pending) in group.pending() {
+                record_outcome(
+                    &mut self.balance,
+                    Outcome::Expired(Expiry::DestinationGone),
+                    pending,
+                );
+            }
+        }
+        for delivery in self.outbox.forget_all() {
+            self.outbox.cancel(delivery);
+        }
+        self.dispatcher.clear_lookup();
+        self.inhibitor = Inhibitor::default();
+        self.maintenance_at = None;
+        true
+    }
+
+    /// Gives the groups their new routes and receivers.
+    fn carry_over(&mut self, old: &Plan, plan: &Plan) {
+        let old_identities: BTreeMap<usize, RouteIdentity> = route_identities(old)
+            .into_iter()
+            .map(|(identity, route_index)| (route_index, identity))
+            .collect();
+        let new_indices: HashMap<RouteIdentity, usize> =
+            route_identities(plan).into_iter().collect();
+        let removed = PlannedReceiver::without_integrations(Arc::from(""));
+        self.dispatcher.clear_lookup();
+        for slot in self.dispatcher.slots() {
+            let flush = self.dispatcher.take_flush(slot);
+            let Some(group) = self.dispatcher.group_mut(slot) else { continue };
+            group.flush = flush;
+            let route_index = match group.route {
+                Some(route_index) => old_identities
+                    .get(&route_index)
+                    .and_then(|identity| new_indices.get(identity))
+                    .copied(),
+                // It had lost its route; perhaps it is back.
+                None => new_indices.get(&identity(&group.route_key, &group.options, 0)).copied(),
+            };
+            group.route = None;
+            let receiver = plan.receiver(&group.options.receiver).unwrap_or(&removed);
+            if group.receiver != *receiver {
+                group.change_receiver(receiver, &mut self.balance, &mut self.outbox);
+            }
+            let flush = group.flush.take();
+            if let Some((route_index, route)) = route_index
+                .and_then(|route_index| Some((route_index, plan.routes.get(route_index)?)))
+            {
+                group.options = Arc::clone(&route.options);
+                group.route_id = Arc::clone(&route.id);
+                let labels = group.labels.clone();
+                if self.dispatcher.find(route_index, &labels).is_none() {
+                    self.dispatcher.set_route(slot, route_index);
+                }
+            }
+            // With the timers of those that are left.
+            if let Some(flush) = flush {
+                self.dispatcher.put_flush(slot, flush);
+            }
+        }
+    }
+
+    /// Puts every firing alert into the groups that it belongs to now; where every alert belongs.
+    fn reroute(
+        &mut self,
+        plan: &Plan,
+        alerts: &[(AlertId, Arc<Alert>)],
+        now: Timestamp,
+    ) -> HashMap<AlertId, Vec<GroupSlot>> {
+        let mut groups_by_alert: HashMap<AlertId, Vec<GroupSlot>> =
+            HashMap::with_capacity(alerts.len());
+        // Whoever was notified of what is only remembered hears how it ends. It is no reason to notify anybody else.
+        let members = self.dispatcher.groups().flat_map(|group| &group.members);
+        let restored = members.filter(|member| self.grace.is_restored(&member.alert, now));
+        let known: HashSet<AlertId> =
+            restored.filter(|member| member.is_known()).map(|member| member.id).collect();
+        for (id, alert) in alerts {
+            for route_index in plan.routes.matching(&alert.labels) {
+                let Some(route) = plan.routes.get(route_index) else { continue };
+                let labels = route.options.group_labels(&alert.labels);
+                let found = self.dispatcher.find(route_index, &labels);
+                let is_member = found
+                    .and_then(|slot| self.dispatcher.group(slot))
+                    .is_some_and(|group| group.member(*id).is_some());
+                if !is_member && !known.contains(id) && self.grace.is_firing(alert, now) {
+                    self.group_alert(plan, route_index, now, *id, alert, None);
+                }
+                groups_by_alert
+                    .entry(*id)
+                    .or_default()
+                    .extend(self.dispatcher.find(route_index, &labels));
+            }
+        }
+        groups_by_alert
+    }
+
+    /// Looks which alerts of a group do not belong there any more. They leave, unless somebody was notified that they
+    /// fire, or is just being notified: those are orphaned. Whether there were any.
+    fn remove_rerouted(
+        &mut self,
+        slot: GroupSlot,
+        groups_by_alert: &HashMap<AlertId, Vec<GroupSlot>>,
+        now: Timestamp,
+    ) -> bool {
+        let Some(group) = self.dispatcher.group_mut(slot) else { return false };
+        let mut changed = group.flush.as_ref().is_some_and(|flush| flush.is_done());
+        for member in &mut group.members {
+            let belongs =
+                groups_by_alert.get(&member.id).is_some_and(|slots| slots.contains(&slot));
+            changed |= belongs == member.orphaned;
+            member.orphaned = !belongs;
+        }
+        let sent = group.flush.as_ref().map(|flush| flush.unconfirmed_alerts()).unwrap_or_default();
+        group.remove_unnotified_orphans(&sent, &mut self.balance);
+        let mut ids = Vec::new();
+        for member in group.members.iter_mut().filter(|member| member.orphaned) {
+            // That it fires is said where it belongs now.
+            let obsolete = if member.alert.is_resolved_at(now) {
+                member.pending - member.known_to()
+            } else {
+                member.pending
+            };
+            record_outcome(&mut self.balance, Outcome::Superseded, obsolete);
+            member.pending -= obsolete;
+            ids.push(member.id);
+        }
+        for id in ids {
+            self.dispatcher.add_orphan(id, slot);
+        }
+        changed
+    }
+}
+
+fn identity(route_key: &Arc<str>, options: &RouteOptions, number: usize) -> RouteIdentity {
+    (Arc::clone(route_key), Arc::clone(&options.receiver), options.fallback.clone(), number)
+}
+
+/// The routes of a plan with their names.
+fn route_identities(plan: &Plan) -> Vec<(RouteIdentity, usize)> {
+    let mut seen: HashMap<RouteIdentity, usize> = HashMap::new();
+    plan.routes
+        .iter()
+        .enumerate()
+        .map(|(route_index, route)| {
+            let count = seen.entry(identity(&route.key, &route.options, 0)).or_default();
+            *count += 1;
+            (identity(&route.key, &route.options, *count - 1), route_index)
+        })
+        .collect()
+}
+
+impl AggregationGroup {
+    /// Moves the bits of the group to those of its receiver as it is now. Says what was pending for integrations that
+    /// are gone.
+    pub(crate) fn change_receiver(
+        &mut self,
+        receiver: &Arc<PlannedReceiver>,
+        balance: &mut Balance,
+        outbox: &mut Outbox,
+    ) {
+        let old = std::mem::replace(&mut self.receiver, Arc::clone(receiver));
+        let remap = |set: &mut IntegrationSet| old.remap(set, receiver);
+        let mut expired = 0;
+        for member in &mut self.members {
+            expired += remap(&mut member.pending);
+            remap(&mut member.notified);
+            remap(&mut member.unconfirmed);
+        }
+        remap(&mut self.failing);
+        if let Some(flush) = &mut self.flush {
+            for alert in &mut flush.batch.alerts {
+                expired += remap(&mut alert.pending);
+                remap(&mut alert.firing_for);
+                remap(&mut alert.resolved_for);
+            }
+            for run in &mut flush.runs {
+                match receiver.bit_of(&run.integration) {
+                    Some(bit) => run.bit = bit,
+                    // Nobody waits for what becomes of its request.
+                    None => {
+                        outbox.forget(run.delivery);
+                        run.state = RunState::Done(true);
+                    }
+                }
+            }
+        }
+        record_outcomes(balance, Outcome::Expired(Expiry::DestinationGone), expired);
+    }
+}

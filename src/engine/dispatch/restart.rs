@@ -1,0 +1,106 @@
+//! A start, a gap, and a clock that was set back: when groups are due after it.
+
+use std::time::Duration;
+
+use super::flush::RunState;
+use super::group::{AggregationGroup, GroupSlot};
+use super::last_notification::LastNotification;
+use super::local_delivery::LocalDelivery;
+use super::nflog::Nflog;
+use super::pipeline::driver::FlushEvent;
+use crate::engine::cluster::Cluster;
+use crate::model::Timestamp;
+
+impl LocalDelivery {
+    /// We start: what was in flight had no answer, and the rest of its flush is decided anew.
+    pub(in crate::engine) fn start(
+        &mut self,
+        now: Timestamp,
+        stopped_at: Timestamp,
+        cluster: Cluster,
+    ) {
+        self.cluster = cluster;
+        self.begin_grace(stopped_at, now);
+        self.outbox.is_closed = false;
+        self.outbox.forget_all();
+        self.outbox.clear_actions();
+        for slot in self.dispatcher.slots() {
+            self.restart_flush(slot, now);
+        }
+        self.maintenance_at = self.maintenance_at.map(|at| at.max(now));
+    }
+
+    /// Time passed of which we know nothing. Requests in flight go on: their answers may still come.
+    pub(super) fn gap(&mut self, now: Timestamp, length: Duration) {
+        self.begin_grace(now - length, now);
+        for slot in self.dispatcher.slots() {
+            let flush = self.dispatcher.group(slot).and_then(|group| group.flush.as_ref());
+            if flush
+                .is_some_and(|flush| flush.runs.iter().any(|run| run.state == RunState::InFlight))
+            {
+                self.dispatcher.change_flush(slot, |flush| {
+                    flush.batch.deadline = flush.batch.deadline + length
+                });
+                self.on_flush(slot, FlushEvent::Outdated, now);
+            } else {
+                self.restart_flush(slot, now);
+            }
+        }
+    }
+
+    /// What a flush had to say may be over by now: another one looks.
+    fn restart_flush(&mut self, slot: GroupSlot, now: Timestamp) {
+        let flush = self.dispatcher.take_flush(slot);
+        if let (Some(flush), Some(group)) = (flush, self.dispatcher.group_mut(slot)) {
+            group.absorb_flush(&flush, &mut self.balance);
+            self.dispatcher.schedule(slot, Some(now));
+        }
+        self.resume(slot, now);
+        self.sweep_group(slot, now);
+    }
+
+    fn begin_grace(&mut self, stopped_at: Timestamp, now: Timestamp) {
+        self.grace = self.grace.after(stopped_at, now);
+        self.coverage.iter_mut().for_each(|coverage| coverage.resume(stopped_at, now));
+        self.inhibitor.set_grace(self.grace);
+    }
+
+    /// A group whose time came while we were away flushes just after now if it owes anything, or has to forget it: a plan
+    /// that is applied at the same moment decides about it. Else it waits until something is heard of it.
+    fn resume(&mut self, slot: GroupSlot, now: Timestamp) {
+        let Some(group) = self.dispatcher.group_mut(slot) else { return };
+        if group.next_flush.is_none_or(|at| at > now) {
+            return;
+        }
+        group.awaits_change = !has_pending(group, &self.nflog, now);
+        let at =
+            if group.awaits_change { self.grace.ends_at() } else { now + Duration::from_nanos(1) };
+        self.dispatcher.schedule(slot, Some(at));
+    }
+}
+
+/// Whether an integration has not answered its last notification, or is owed a first page. That may be too late.
+fn has_pending(group: &AggregationGroup, nflog: &Nflog, now: Timestamp) -> bool {
+    let members = || group.members.iter().filter(|member| !member.orphaned);
+    group.members.iter().any(|member| !member.unconfirmed.is_empty())
+        || (0..).zip(&group.receiver.integrations).any(|(bit, (integration, _))| {
+            let last = LastNotification::of(nflog.get(&group.key, integration));
+            members().any(|member| {
+                let is_pending = member.pending.contains(bit) && !last.has_firing(member.hash);
+                is_pending || last.needs_first_notification(&member.alert, member.hash, now)
+            })
+        })
+}
+
+impl LocalDelivery {
+    pub(in crate::engine) fn set_clock_back(&mut self, now: Timestamp, by: Duration) {
+        self.dispatcher.set_clock_back(now, by);
+        self.coverage.iter_mut().for_each(|coverage| coverage.set_clock_back(by));
+        self.silences.matches.start_over();
+        self.grace.stopped_at = self.grace.stopped_at - by;
+        self.grace.previous_run = (self.grace.previous_run.0 - by, self.grace.previous_run.1 - by);
+        self.grace.started_at = self.grace.started_at - by;
+        self.inhibitor.change(self.grace, |alert| alert.set_back(now, by));
+        self.maintenance_at = self.maintenance_at.map(|at| at - by);
+    }
+}

@@ -1,0 +1,103 @@
+//! Keeps the dispatcher's timers in step with its groups and flushes.
+
+use std::time::Duration;
+
+use super::dispatcher::Dispatcher;
+use super::flush::{Flush, Phase, RunState};
+use super::group::GroupSlot;
+use super::pipeline::settle;
+use super::timer::{Timer, TimerKind, flush_timers};
+use crate::model::Timestamp;
+
+impl Dispatcher {
+    /// Sets the time of a group's next tick, or none.
+    pub(crate) fn schedule(&mut self, slot: GroupSlot, at: Option<Timestamp>) {
+        let Some(group) = self.groups.get_mut(slot as usize).and_then(Option::as_deref_mut) else {
+            return;
+        };
+        let serial = group.serial;
+        let timer = |at| Timer { at, serial, kind: TimerKind::Tick, slot };
+        if let Some(old) = group.next_flush {
+            self.timers.remove(&timer(old));
+        }
+        group.next_flush = at;
+        if let Some(at) = at {
+            self.timers.insert(timer(at));
+        }
+    }
+
+    /// Puts a flush at work into its group and sets the timers that it needs.
+    pub(crate) fn put_flush(&mut self, slot: GroupSlot, flush: Box<Flush>) {
+        let Some(group) = self.groups.get_mut(slot as usize).and_then(Option::as_deref_mut) else {
+            return;
+        };
+        self.timers.extend(flush_timers(group.serial, slot, &flush));
+        self.send_queue.add(group.serial, slot, &flush);
+        group.flush = Some(flush);
+    }
+
+    /// Takes the flush at work out of its group, with its timers.
+    pub(crate) fn take_flush(&mut self, slot: GroupSlot) -> Option<Box<Flush>> {
+        let group = self.groups.get_mut(slot as usize).and_then(Option::as_deref_mut)?;
+        let flush = group.flush.take()?;
+        for timer in flush_timers(group.serial, slot, &flush) {
+            self.timers.remove(&timer);
+        }
+        self.send_queue.remove(group.serial, slot, &flush);
+        Some(flush)
+    }
+
+    /// Changes a flush at work, and its timers with it.
+    pub(crate) fn change_flush(&mut self, slot: GroupSlot, change: impl FnOnce(&mut Flush)) {
+        if let Some(mut flush) = self.take_flush(slot) {
+            change(&mut flush);
+            self.put_flush(slot, flush);
+        }
+    }
+
+    /// The cluster has settled: flushes that waited for that go on.
+    pub(crate) fn settled(&mut self, now: Timestamp) {
+        for slot in self.slots() {
+            self.change_flush(slot, |flush| settle::release(flush, now));
+        }
+    }
+
+    /// What is due next.
+    pub(crate) fn first_timer(&self) -> Option<Timer> {
+        self.timers.first().copied()
+    }
+
+    /// Moves everything that waits back with the clock.
+    pub(crate) fn set_clock_back(&mut self, now: Timestamp, by: Duration) {
+        for group in self.groups.iter_mut().flatten() {
+            group
+                .members
+                .iter_mut()
+                .for_each(|member| member.alert = member.alert.set_back(now, by));
+            group.unconfirmed_at = (group.unconfirmed_at - by).max(Timestamp::ZERO);
+            group.queued_since = group.queued_since.map(|since| since - by);
+        }
+        for slot in self.slots() {
+            let next = self.group(slot).and_then(|group| group.next_flush);
+            self.schedule(slot, next.map(|at| at - by));
+            self.change_flush(slot, |flush| {
+                let content = &mut flush.batch;
+                content.at = content.at - by;
+                content.deadline = content.deadline - by;
+                content
+                    .alerts
+                    .iter_mut()
+                    .for_each(|alert| alert.alert = alert.alert.set_back(now, by));
+                if let Phase::Waiting(until) | Phase::Settled(until) = &mut flush.phase {
+                    *until = *until - by;
+                }
+                for run in &mut flush.runs {
+                    run.started = run.started - by;
+                    if let RunState::BackOff(at) | RunState::Queued(at) = &mut run.state {
+                        *at = *at - by;
+                    }
+                }
+            });
+        }
+    }
+}

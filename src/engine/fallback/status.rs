@@ -1,0 +1,51 @@
+//! Whether tocsin is sending notifications itself, and the state of the fallback.
+
+use crate::engine::dispatch::local_delivery::LocalDelivery;
+use crate::model::AlertId;
+
+/// Whether people are notified from here.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Notifying {
+    /// No.
+    #[default]
+    Nobody,
+    /// In place of the Alertmanagers: alerts are stranded, or every Alertmanager is down.
+    Fallback,
+    /// Whatever others do.
+    Always,
+}
+
+impl LocalDelivery {
+    /// Whether people are notified from here.
+    #[must_use]
+    pub fn notifying(&self) -> Notifying {
+        match self.plan.as_ref().map(|plan| plan.options()) {
+            Some(options) if options.shadow => Notifying::Nobody,
+            Some(options) if options.fallback_after.is_none() => Notifying::Always,
+            Some(_) if !self.is_idle() => Notifying::Fallback,
+            _ => Notifying::Nobody,
+        }
+    }
+
+    /// See [`Live::is_idle`].
+    pub(in crate::engine) fn is_idle(&self) -> bool {
+        self.coverage.as_ref().is_some_and(|coverage| !coverage.is_active())
+    }
+
+    /// Returns true if tocsin is a fallback, and leaves the alert to the Alertmanagers.
+    pub(in crate::engine) fn is_covered(&self, id: AlertId) -> bool {
+        self.coverage.as_ref().is_some_and(|coverage| !coverage.is_stranded(id))
+    }
+
+    /// Returns true while an alert that matches `--delivery.fallback-on` fires.
+    #[must_use]
+    pub fn is_fallback_forced(&self) -> bool {
+        self.coverage.as_ref().is_some_and(|coverage| coverage.forced_until.is_some())
+    }
+
+    /// How many alerts are stranded.
+    #[must_use]
+    pub fn stranded(&self) -> usize {
+        self.coverage.as_ref().map_or(0, |coverage| coverage.stranded().len())
+    }
+}

@@ -1,0 +1,100 @@
+//! The engine's side of forwarding: what is due for each Alertmanager, and what became of it.
+
+use std::sync::Arc;
+
+use super::engine::Engine;
+use super::report::Report;
+use super::store::ledger::RecordedOutcome;
+use super::store::ledger::backlog::Recipient;
+use crate::model::{Accepted, AlertId, Destination, LabelSet, Owed, RejectedAlert, Timestamp};
+
+impl Engine {
+    /// What a destination is owed to which no request failed since `works_since`, at most `limit`
+    /// alerts; if it has started anew, also all that fires and was heard since our own start.
+    pub fn owed(
+        &mut self,
+        now: Timestamp,
+        destination: &Destination,
+        works_since: Timestamp,
+        has_restarted: bool,
+        limit: usize,
+    ) -> Owed {
+        let to = Recipient { destination, works_since };
+        self.ledger.backlog(now, to, has_restarted, self.delivery.grace, limit, &self.alerts)
+    }
+
+    /// Makes rejected alerts due once more, as far as there is something to say of them, and gives
+    /// those.
+    pub fn retry_rejected(&mut self, now: Timestamp, wanted: &[LabelSet]) -> Vec<AlertId> {
+        self.ledger.retry(now, wanted, &self.alerts)
+    }
+
+    /// The newest states of these alerts, as far as they are still to be sent to a destination.
+    #[must_use]
+    pub fn batch(
+        &self,
+        now: Timestamp,
+        destination: &Destination,
+        ids: &[AlertId],
+        works_since: Timestamp,
+    ) -> Vec<Accepted> {
+        self.ledger.batch(now, Recipient { destination, works_since }, ids, &self.alerts)
+    }
+
+    /// Returns true if the Alertmanagers changed.
+    pub(super) fn set_destinations(&mut self, now: Timestamp, active: &[Destination]) -> bool {
+        let changed = self.ledger.set_destinations(now, active, &self.alerts);
+        if changed {
+            self.configure_fallback(now);
+        }
+        changed
+    }
+
+    /// Notes why an alert was refused. Whether it is there.
+    pub(super) fn reject(
+        &mut self,
+        now: Timestamp,
+        destination: &Destination,
+        id: AlertId,
+        reason: &str,
+    ) -> bool {
+        let Some(slot) = self.alerts.slot_of_id(id) else { return false };
+        let Some(stored) = self.alerts.at(slot) else { return false };
+        self.delivery.outbox.reports.note(now, || Report::Rejected {
+            url: Arc::clone(&destination.url),
+            alert: Arc::clone(&stored.alert),
+            reason: Arc::from(reason),
+        });
+        let rejected = RejectedAlert {
+            destination: destination.clone(),
+            labels: stored.alert.labels.clone(),
+            reason: Arc::from(reason),
+            at: now,
+            times: 1,
+        };
+        self.ledger.reject(rejected, slot);
+        true
+    }
+
+    pub(super) fn report_forwarded(
+        &mut self,
+        now: Timestamp,
+        destination: &Destination,
+        recorded: &[RecordedOutcome],
+    ) {
+        if recorded.is_empty() {
+            return;
+        }
+        let alerts = &self.alerts;
+        self.delivery.outbox.reports.note(now, || Report::Forwarded {
+            to: destination.clone(),
+            outcomes: recorded
+                .iter()
+                .filter_map(|recorded| {
+                    let stored = alerts.get_by_id(recorded.id)?;
+                    Some((Arc::clone(&stored.alert), recorded.change, recorded.outcome))
+                })
+                .collect(),
+        });
+    }
+}

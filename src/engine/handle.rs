@@ -1,0 +1,176 @@
+//! Applies events to the engine and produces their journal records.
+
+use std::sync::Arc;
+
+use super::engine::Engine;
+use super::event::{DeliveryEvent, Event, Handled};
+use super::mute::silence::{SilenceChange, SilenceError};
+use super::persist::delivery_record::DeliveryRecord;
+use super::persist::legacy::v2;
+use super::persist::record;
+use super::report::Report;
+use super::routing::plan::Plan;
+use crate::model::{Alert, AlertId, Silence, Timestamp};
+
+impl Engine {
+    /// What the journal must have before requests leave that were asked for because their time had
+    /// come: that it had. So we know after a crash what was in flight. `None` if the records say
+    /// it.
+    pub fn record_requests(&mut self) -> Option<Vec<u8>> {
+        let requests = self.delivery.requests();
+        if self.recorded_requests.replace(requests) != Some(requests) {
+            self.unwritten_records.push(record::delivery(self.polled_at, &DeliveryRecord::Polled));
+        }
+        record::joined(std::mem::take(&mut self.unwritten_records))
+    }
+
+    /// Takes an event that happened at `now`, after all that was due before.
+    pub fn handle(&mut self, now: Timestamp, event: Event) -> Handled {
+        let due = match &event {
+            Event::Delivery(event) => Self::due_before(now, event),
+            _ => Some(now),
+        };
+        due.into_iter().for_each(|due| self.poll(due));
+        let may_be_resends = matches!(
+            event,
+            Event::Alerts { .. } | Event::Outcomes { .. } | Event::Attempted { .. }
+        );
+        let mut handled = self.apply(now, event);
+        let has_change = handled.accepted.iter().any(|accepted| accepted.change.is_some());
+        self.revision += u64::from(has_change || (handled.record.is_some() && !may_be_resends));
+        if let Some(record) = handled.record.take() {
+            self.recorded_requests = Some(self.delivery.requests());
+            self.unwritten_records.push(record);
+            handled.record = record::joined(std::mem::take(&mut self.unwritten_records));
+        }
+        self.debug_assert_invariants();
+        handled
+    }
+
+    /// What was due until when before an event. After a start, a gap, and when the clock was set
+    /// back, what seems overdue is not: the event says what is due.
+    pub(super) fn due_before(now: Timestamp, event: &DeliveryEvent) -> Option<Timestamp> {
+        match event {
+            DeliveryEvent::Started { .. } => None,
+            DeliveryEvent::ClockSetBack(by) => Some(now + *by),
+            DeliveryEvent::Gap(length) => Some(now - *length),
+            _ => Some(now),
+        }
+    }
+
+    fn apply(&mut self, now: Timestamp, event: Event) -> Handled {
+        match event {
+            Event::Alerts { alerts, path } => self.handle_alerts(now, alerts, path),
+            Event::Destinations(active) => {
+                let changed = self.set_destinations(now, &active);
+                let record = changed.then(|| record::destinations(now, &active));
+                Handled { record, ..Handled::default() }
+            }
+            Event::Outcomes { destination, outcomes, notifies } => {
+                let recorded = self.ledger.record_outcomes(&destination, &outcomes, &self.alerts);
+                self.ledger.remove_from_rejected(&destination, &recorded, &self.alerts);
+                let accepted = if notifies { self.accepted_pushes(&outcomes) } else { Vec::new() };
+                self.track_accepted(now, &destination, &accepted);
+                self.report_forwarded(now, &destination, &recorded);
+                self.revision += u64::from(!recorded.is_empty());
+                let record = record::outcomes(now, &destination, &recorded, &accepted);
+                Handled { record, ..Handled::default() }
+            }
+            Event::Attempted { destination, accepted } => {
+                let changed = self.track_attempt(now, &destination, accepted);
+                let record = changed.then(|| record::attempted(now, &destination, accepted));
+                Handled { record, ..Handled::default() }
+            }
+            Event::Rejected { destination, id, reason } => {
+                let is_known = self.reject(now, &destination, id, &reason);
+                let record = is_known.then(|| record::rejected(now, &destination, id, &reason));
+                Handled { record, ..Handled::default() }
+            }
+            Event::PlanApplied(plan) => {
+                let applied = DeliveryRecord::Plan(plan.encode());
+                self.apply_plan(now, plan);
+                Handled { record: Some(record::delivery(now, &applied)), ..Handled::default() }
+            }
+            Event::PlanRemoved => {
+                let removed = self.remove_plan(now);
+                let record =
+                    removed.then(|| record::delivery(now, &DeliveryRecord::Plan(Vec::new())));
+                Handled { record, ..Handled::default() }
+            }
+            Event::SilenceSet { silence, new_id } => {
+                let result = self.delivery.set_silence(*silence, new_id, now);
+                self.silence_handled(now, result)
+            }
+            Event::SilenceExpired(id) => {
+                let result = self.delivery.expire_silence(&id, now);
+                self.silence_handled(now, result)
+            }
+            Event::Delivery(event) => {
+                self.apply_to_store(now, &event);
+                let entry = self.delivery.handle_recorded(now, event);
+                let record = entry.map(|entry| record::delivery(now, &entry));
+                Handled { record, ..Handled::default() }
+            }
+        }
+    }
+
+    /// What an event of local delivery means for the store and its Alertmanagers.
+    pub(super) fn apply_to_store(&mut self, now: Timestamp, event: &DeliveryEvent) {
+        let reports = &mut self.delivery.outbox.reports;
+        match *event {
+            DeliveryEvent::Started { stopped_at, .. } => {
+                reports.note(now, || Report::Started);
+                if !stopped_at.is_zero() && stopped_at < now {
+                    reports.note(now, || Report::Away(stopped_at));
+                }
+            }
+            DeliveryEvent::Gap(length) => reports.note(now, || Report::Away(now - length)),
+            _ => {}
+        }
+        match event {
+            DeliveryEvent::Started { .. } | DeliveryEvent::Gap(_) => {
+                self.ledger.forget_resends();
+                self.rule_engines.forget();
+            }
+            DeliveryEvent::ClockSetBack(by) => {
+                self.rule_engines.forget();
+                self.alerts.set_back(now, *by);
+                // Or a start would take the time until then for another step back.
+                self.swept_at = self.swept_at.min(now);
+                self.polled_at = now;
+            }
+            _ => {}
+        }
+    }
+
+    fn silence_handled(
+        &self,
+        now: Timestamp,
+        result: Result<SilenceChange, SilenceError>,
+    ) -> Handled {
+        let versions: Vec<(Silence, Timestamp)> = result
+            .iter()
+            .flat_map(|change| &change.changed)
+            .map(|silence| (Silence::clone(silence), self.delivery.retention_end(silence)))
+            .collect();
+        let record = (!versions.is_empty())
+            .then(|| record::delivery(now, &DeliveryRecord::Silences(versions)));
+        Handled { record, silence: Some(result), ..Handled::default() }
+    }
+
+    pub(super) fn apply_plan(&mut self, now: Timestamp, plan: Arc<Plan>) {
+        let mut alerts: Vec<(AlertId, Arc<Alert>)> =
+            self.alerts.iter().map(|stored| (stored.id, Arc::clone(&stored.alert))).collect();
+        alerts.sort_unstable_by_key(|(id, _)| *id);
+        v2::thaw_gate(&mut self.delivery, now);
+        self.delivery.apply_plan(now, plan, &alerts);
+        self.configure_fallback(now);
+    }
+
+    /// Returns true if there was a plan.
+    pub(super) fn remove_plan(&mut self, now: Timestamp) -> bool {
+        let removed = self.delivery.remove_plan();
+        self.configure_fallback(now);
+        removed
+    }
+}

@@ -1,0 +1,132 @@
+//! Accepts pushed alerts, and raises alerts about rule engines that have stopped pushing.
+
+use std::sync::Arc;
+
+use super::action::{Action, Notice};
+use super::engine::Engine;
+use super::event::Handled;
+use super::persist::alerts_record::AlertsRecord;
+use super::report::Report;
+use super::store::alerts::{Capacity, HashedAlert};
+use super::store::eviction::Exhausted;
+use super::store::rule_engines;
+use crate::model::{Accepted, Alert, AlertId, Change, Sequence, Timestamp};
+
+impl Engine {
+    pub(super) fn handle_alerts(
+        &mut self,
+        now: Timestamp,
+        alerts: Vec<Alert>,
+        path: Option<Arc<str>>,
+    ) -> Handled {
+        for name in self.rule_engines.record_push(now, &alerts) {
+            self.resolve_silent_alert(&name, now);
+        }
+        let mut record = AlertsRecord::new(now, path.as_deref());
+        let mut handled =
+            Handled { accepted: Vec::with_capacity(alerts.len()), ..Handled::default() };
+        let capacity = self.limits.capacity();
+        let mut exhausted = Exhausted::default();
+        let hashed = |alert| self.alerts.hashed(Alert { updated_at: now, ..alert });
+        let alerts: Vec<HashedAlert> = alerts.into_iter().map(hashed).collect();
+        self.alerts.read_ahead(&alerts);
+        for hashed in alerts {
+            if !self.is_within_alertname_limit(&hashed.alert, now) {
+                handled.limited += 1;
+                let by = format!("--alerts.per-alertname-limit={}", self.limits.per_alertname);
+                let dropped = || Report::Dropped { labels: hashed.alert.labels.clone(), by };
+                self.delivery.outbox.reports.note(now, dropped);
+                continue;
+            }
+            self.evict_to_fit(now, &hashed, &mut exhausted, &mut record);
+            match self.accept(hashed, path.clone(), None, capacity) {
+                Some((accepted, previous)) => {
+                    if let Some(previous) = &previous
+                        && let Some(replaced) =
+                            self.rule_engines.record_takeover(previous, &accepted.alert)
+                    {
+                        self.resolve_silent_alert(&replaced, now);
+                    }
+                    record.push(accepted.id, &accepted.alert, previous.as_deref());
+                    handled.accepted.push(accepted);
+                }
+                None => handled.refused += 1,
+            }
+        }
+        handled.record = record.finish();
+        handled
+    }
+
+    /// Somebody speaks for a rule engine that was silent.
+    fn resolve_silent_alert(&mut self, name: &str, now: Timestamp) {
+        let resolved = rule_engines::resolved_silent_alert(name, now);
+        self.delivery.outbox.push(Action::Raise(Box::new(resolved)));
+    }
+
+    /// An alert of our own ([`Action::Raise`]), now that it has the labels that pushed ones get: as
+    /// it is to be accepted. That one is resolved is nothing if it does not fire.
+    #[must_use]
+    pub fn raised(&self, now: Timestamp, alert: Alert) -> Option<Alert> {
+        if !alert.is_resolved_at(now) {
+            return Some(alert);
+        }
+        let stored = self.alerts.get(&alert.labels).filter(|stored| stored.is_firing_at(now))?;
+        Some(Alert { ends_at: now, ..Alert::clone(&stored.alert) })
+    }
+
+    /// Looks whether a rule engine has fallen silent. Whoever we notify hears of that.
+    pub(super) fn check_rule_engines(&mut self, now: Timestamp) {
+        if self.rule_engines.next_check().is_none_or(|at| at > now) {
+            return;
+        }
+        for silent in self.rule_engines.check(now, self.delivery.grace.started_at, &self.alerts) {
+            if self.delivery.plan.is_some() {
+                let alert = rule_engines::silent_alert(&silent, now);
+                self.delivery.outbox.push(Action::Raise(Box::new(alert)));
+            }
+            self.delivery.outbox.push(Action::Notice(Notice::RuleEngineSilent(silent)));
+        }
+    }
+
+    pub(super) fn accept(
+        &mut self,
+        hashed: HashedAlert,
+        path: Option<Arc<str>>,
+        id: Option<AlertId>,
+        capacity: Capacity,
+    ) -> Option<(Accepted, Option<Arc<Alert>>)> {
+        let sequence = Sequence(self.sequence.0 + 1);
+        let now = hashed.alert.updated_at;
+        let hash = hashed.hash;
+        let put = self.alerts.put(hashed, sequence, path.clone(), id, capacity).ok()?;
+        self.sequence = sequence;
+        self.ledger.accept(put.slot, put.change);
+        let stored = self.alerts.at(put.slot)?;
+        let id = stored.id;
+        let stored = Arc::clone(&stored.alert);
+        if self.limits.per_alertname > 0
+            && (put.previous.is_none() || put.change == Some(Change::Firing))
+        {
+            self.alertname_limit.insert(stored.name(), id);
+        }
+        if put.previous.is_none() {
+            self.delivery.silences.alert_added(put.slot);
+            self.delivery.outbox.reports.note_event(now, || Report::Created(Arc::clone(&stored)));
+        }
+        let timed_out =
+            |old: &&Arc<Alert>| !old.is_resolved_at(old.updated_at) && old.is_resolved_at(now);
+        let timed_out = put.previous.as_ref().filter(|_| put.change.is_some()).filter(timed_out);
+        if let Some(old) = timed_out.filter(|old| old.ends_at > self.swept_at) {
+            // No sweep has seen that it was over.
+            self.delivery.outbox.reports.note(now, || Report::TimedOut(Arc::clone(old)));
+        }
+        if let Some(change) = put.change {
+            let report = || Report::Changed { alert: Arc::clone(&stored), hash, change };
+            self.delivery.outbox.reports.note(now, report);
+        }
+        self.delivery.put(now, (put.slot, id), &stored, put.change);
+        self.track_push(now, id, &put);
+        let accepted = Accepted { id, sequence, alert: put.received, change: put.change, path };
+        Some((accepted, put.previous))
+    }
+}

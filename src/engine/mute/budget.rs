@@ -1,0 +1,163 @@
+//! How much the engine does at a time of what may take long: comparing silences with alerts.
+//!
+//! No answer depends on it, only when a group is flushed, and of that the journal has a record. So whoever runs the engine
+//! may bring a clock. Without one the work is counted, in steps of an automaton.
+
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// What is done at a time.
+const SLICE_DURATION: Duration = Duration::from_millis(10);
+/// The same, counted: 20 nanoseconds a step, if no step can be left out.
+const SLICE_STEPS: u64 = 500_000;
+/// After so many steps the clock is looked at again.
+const STEPS_PER_CLOCK_CHECK: u64 = 20_000;
+/// What takes so few steps does not wait behind what takes many, as long as there is not more of it than this.
+const CHEAP_STEPS: u64 = 1000;
+const CHEAP_STEPS_PER_SLICE: u64 = 50_000;
+
+type Clock = dyn Fn() -> Duration + Send + Sync;
+
+/// Gives shares out.
+#[derive(Clone)]
+pub struct Shares {
+    clock: Option<Arc<Clock>>,
+    steps: u64,
+    /// Until when the others have their turn.
+    paused_until: Duration,
+}
+
+impl Default for Shares {
+    fn default() -> Self {
+        Self { clock: None, steps: SLICE_STEPS, paused_until: Duration::ZERO }
+    }
+}
+
+/// What may be done now.
+pub(crate) struct WorkSlice {
+    clock: Option<(Arc<Clock>, Duration)>,
+    /// How many steps there may be before it is asked whether there is time for more.
+    left: u64,
+    /// How much is left for what is small.
+    cheap_left: u64,
+    /// How much was done, in comparisons and in steps.
+    pub(super) comparisons: u64,
+    pub(crate) steps: u64,
+}
+
+impl Shares {
+    /// `clock` says how long it is since some moment.
+    pub fn timed(clock: impl Fn() -> Duration + Send + Sync + 'static) -> Self {
+        Self {
+            clock: Some(Arc::new(clock)),
+            steps: STEPS_PER_CLOCK_CHECK,
+            paused_until: Duration::ZERO,
+        }
+    }
+
+    /// Shares of so many steps.
+    #[cfg(test)]
+    pub(in crate::engine) fn counted(steps: u64) -> Self {
+        Self { clock: None, steps, paused_until: Duration::ZERO }
+    }
+
+    /// What may be done while nobody waits.
+    pub(in crate::engine) fn next(&self) -> WorkSlice {
+        let clock = self.clock.as_ref().map(|clock| (Arc::clone(clock), clock() + SLICE_DURATION));
+        WorkSlice {
+            clock,
+            left: self.steps,
+            cheap_left: CHEAP_STEPS_PER_SLICE,
+            comparisons: 0,
+            steps: 0,
+        }
+    }
+
+    /// What may be done while others wait: only what is small, before they have had as much time as the last turn took.
+    pub(in crate::engine) fn next_poll_slice(&self) -> WorkSlice {
+        let slice = self.next();
+        match &slice.clock {
+            Some((clock, _)) if clock() < self.paused_until => {
+                WorkSlice { clock: None, left: 0, ..slice }
+            }
+            _ => slice,
+        }
+    }
+
+    /// A turn is over. What was small and done in a rest does not lengthen that.
+    pub(in crate::engine) fn end_poll_slice(&mut self, slice: &WorkSlice) {
+        if let Some((clock, until)) = &slice.clock
+            && slice.steps > 0
+        {
+            let now = clock();
+            self.paused_until = now + (now + SLICE_DURATION).saturating_sub(*until);
+        }
+    }
+}
+
+impl WorkSlice {
+    pub(super) fn unlimited() -> Self {
+        Self { clock: None, left: u64::MAX, cheap_left: 0, comparisons: 0, steps: 0 }
+    }
+
+    /// Whether there is room for something that takes so many steps at most.
+    pub(super) fn allows(&mut self, steps: u64) -> bool {
+        if !self.is_exhausted() {
+            return true;
+        }
+        let is_cheap = steps <= CHEAP_STEPS.min(self.cheap_left);
+        self.cheap_left -= if is_cheap { steps } else { 0 };
+        is_cheap
+    }
+
+    pub(super) fn spend(&mut self, steps: u64) {
+        self.left = self.left.saturating_sub(steps);
+        self.steps += steps;
+    }
+
+    pub(super) fn is_exhausted(&mut self) -> bool {
+        if self.left == 0
+            && let Some((clock, until)) = &self.clock
+            && clock() < *until
+        {
+            self.left = STEPS_PER_CLOCK_CHECK;
+        }
+        self.left == 0
+    }
+}
+
+impl fmt::Debug for Shares {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Shares")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::atomic::{AtomicU64, Ordering};
+
+    use super::*;
+
+    #[test]
+    fn a_slice_is_followed_by_an_equally_long_pause() {
+        let now = Arc::new(AtomicU64::new(3_600_000));
+        let clock = Arc::clone(&now);
+        let mut budget =
+            Shares::timed(move || Duration::from_millis(clock.load(Ordering::Relaxed)));
+        let mut slice = budget.next_poll_slice();
+        assert!(slice.allows(CHEAP_STEPS + 1));
+        slice.spend(CHEAP_STEPS + 1);
+        now.fetch_add(8, Ordering::Relaxed);
+        budget.end_poll_slice(&slice);
+        for _ in 0..7 {
+            now.fetch_add(1, Ordering::Relaxed);
+            let mut slice = budget.next_poll_slice();
+            assert!(!slice.allows(CHEAP_STEPS + 1) && slice.allows(CHEAP_STEPS));
+            slice.spend(CHEAP_STEPS);
+            budget.end_poll_slice(&slice);
+        }
+        now.fetch_add(1, Ordering::Relaxed);
+        assert!(budget.next_poll_slice().allows(CHEAP_STEPS + 1));
+    }
+}

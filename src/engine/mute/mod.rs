@@ -1,0 +1,7 @@
+//! Silences and inhibition: the state that the pipeline's muting stages query.
+
+pub(super) mod budget;
+pub(super) mod inhibit;
+pub(super) mod silence;
+pub(super) mod silence_matches;
+pub(super) mod silence_table;

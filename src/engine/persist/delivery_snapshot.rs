@@ -1,0 +1,143 @@
+//! Local delivery in a snapshot: the sections after those of `snapshot`.
+//!
+//! | section | content |
+//! |---|---|
+//! | 4 delivery | a value: cluster, next delivery, next serial of a group, memory, maintenance time; then the balance |
+//! | 5 plan | its definition as JSON |
+//! | 6 silences | a value for each, in the order of their table: silence, until when it is kept |
+//! | 7 log | a value for each, by key: key, entry |
+//! | 8 groups | one after the other, by serial: `push_group` |
+//! | 9 | only in version 2, and ignored |
+//! | 10 coverage | a value; absent unless tocsin is a fallback |
+
+use std::sync::Arc;
+
+use serde::de::DeserializeOwned;
+
+use super::codec::{DecodeError, Reader, Writer, read_balance, write_balance};
+use super::group_snapshot::{read_groups, write_group};
+use super::legacy::v2;
+use crate::engine::cluster::Cluster;
+use crate::engine::dispatch::local_delivery::LocalDelivery;
+use crate::engine::mute::inhibit::Inhibitor;
+use crate::engine::routing::plan::Plan;
+use crate::engine::store::alerts::Alerts;
+use crate::model::{LogEntry, LogKey, Silence, Timestamp};
+
+pub(super) const DELIVERY: u8 = 4;
+pub(super) const PLAN: u8 = 5;
+pub(super) const SILENCES: u8 = 6;
+pub(super) const LOG: u8 = 7;
+pub(super) const GROUPS: u8 = 8;
+pub(super) const COVERAGE: u8 = 10;
+
+/// The sections of local delivery, each with its number. They are written at once: a group in bytes is smaller than
+/// a copy of it.
+pub(crate) fn sections(delivery: &LocalDelivery) -> Vec<(u8, Vec<u8>)> {
+    let mut state = Writer::default();
+    state.value(&(
+        delivery.cluster,
+        delivery.outbox.next_delivery,
+        delivery.dispatcher.next_serial,
+        delivery.grace,
+        delivery.maintenance_at,
+    ));
+    write_balance(&mut state, &delivery.balance);
+    let mut sections = vec![(DELIVERY, state.bytes)];
+    if let Some(plan) = &delivery.plan {
+        sections.push((PLAN, plan.encode()));
+    }
+    let mut silences = Writer::default();
+    for (silence, expires_at) in delivery.silences.iter() {
+        silences.value(&(silence, expires_at));
+    }
+    sections.push((SILENCES, silences.bytes));
+    let mut log = Writer::default();
+    for (key, entry) in delivery.nflog.sorted() {
+        log.value(&(key, entry));
+    }
+    sections.push((LOG, log.bytes));
+    let mut groups = Writer::default();
+    for group in delivery.dispatcher.groups() {
+        write_group(&mut groups, group);
+    }
+    sections.push((GROUPS, groups.bytes));
+    if let Some(coverage) = &delivery.coverage {
+        let mut writer = Writer::default();
+        writer.value(coverage);
+        sections.push((COVERAGE, writer.bytes));
+    }
+    sections
+}
+
+/// Puts local delivery together again from its sections and the store.
+pub(crate) fn restore(
+    version: u8,
+    sections: &[(u8, Vec<u8>)],
+    alerts: &Alerts,
+) -> Result<LocalDelivery, DecodeError> {
+    let mut delivery = LocalDelivery::default();
+    for (number, content) in sections {
+        let mut reader = Reader::new(content);
+        match *number {
+            DELIVERY if version == v2::VERSION => {
+                read_state::<v2::Cluster>(&mut delivery, &mut reader)?
+            }
+            DELIVERY => read_state::<Cluster>(&mut delivery, &mut reader)?,
+            PLAN => read_plan(&mut delivery, content, alerts),
+            SILENCES => {
+                while !reader.is_empty() {
+                    let (silence, expires_at): (Silence, Timestamp) = reader.value("silence")?;
+                    delivery.silences.merge(silence, expires_at, Timestamp::ZERO);
+                }
+            }
+            LOG => {
+                while !reader.is_empty() {
+                    let (key, entry): (LogKey, LogEntry) = reader.value("log entry")?;
+                    delivery.nflog.merge(key, entry, Timestamp::ZERO);
+                }
+            }
+            GROUPS => read_groups(version, &mut delivery, &mut reader, alerts)?,
+            COVERAGE => delivery.coverage = Some(reader.value("coverage")?),
+            _ => {}
+        }
+    }
+    // Groups are left out if their plan cannot be read.
+    let pending = delivery.count_pending();
+    delivery.balance.accepted = delivery.balance.accepted - delivery.balance.pending + pending;
+    delivery.balance.pending = pending;
+    if version == v2::VERSION {
+        v2::end_gate_flushes(&mut delivery);
+    }
+    Ok(delivery)
+}
+
+fn read_state<C: DeserializeOwned + Into<Cluster>>(
+    delivery: &mut LocalDelivery,
+    reader: &mut Reader<'_>,
+) -> Result<(), DecodeError> {
+    let (cluster, next_delivery, next_serial, grace, maintenance_at): (C, u64, u64, _, _) =
+        reader.value("state")?;
+    if next_delivery.max(next_serial) >= u64::MAX / 2 {
+        return Err(DecodeError::Invalid("counter"));
+    }
+    delivery.cluster = cluster.into();
+    delivery.grace = grace;
+    delivery.maintenance_at = maintenance_at;
+    delivery.outbox.next_delivery = next_delivery;
+    delivery.dispatcher.next_serial = next_serial;
+    delivery.balance = read_balance(reader)?;
+    Ok(())
+}
+
+/// A plan that this version does not understand is left out: the groups are made anew by the plan of the next
+/// start, and the log keeps them from notifying twice.
+fn read_plan(delivery: &mut LocalDelivery, definition: &[u8], alerts: &Alerts) {
+    let Ok(definition) = Plan::decode(definition) else { return };
+    let Ok(plan) = Plan::new(definition) else { return };
+    delivery.inhibitor = Inhibitor::new(&plan, delivery.grace);
+    for stored in alerts.iter() {
+        delivery.inhibitor.update(&plan, stored.id, &stored.alert);
+    }
+    delivery.plan = Some(Arc::new(plan));
+}

@@ -1,0 +1,237 @@
+//! The snapshot section that holds the aggregation groups and their running flushes.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+
+use super::codec::{DecodeError, Reader, Writer};
+use super::legacy::v2;
+use crate::engine::dispatch::batch::{FlushAlert, FlushBatch};
+use crate::engine::dispatch::flush::{Flush, IntegrationRun, RunState};
+use crate::engine::dispatch::group::AggregationGroup;
+use crate::engine::dispatch::local_delivery::LocalDelivery;
+use crate::engine::dispatch::member::GroupMember;
+use crate::engine::routing::integration_set::{IntegrationSet, MAX_INTEGRATIONS};
+use crate::engine::routing::plan::Plan;
+use crate::engine::routing::receiver::PlannedReceiver;
+use crate::engine::routing::route::{RouteOptions, group_key};
+use crate::engine::store::alerts::Alerts;
+use crate::model::{Alert, AlertId, DeliveryId, IntegrationId, Suppression, Timestamp};
+
+pub(super) fn read_groups(
+    version: u8,
+    delivery: &mut LocalDelivery,
+    reader: &mut Reader<'_>,
+    alerts: &Alerts,
+) -> Result<(), DecodeError> {
+    let Some(plan) = delivery.plan.clone() else { return Ok(()) };
+    while !reader.is_empty() {
+        let group = read_group(version, reader, &plan, alerts)?;
+        if group.serial >= delivery.dispatcher.next_serial {
+            return Err(DecodeError::Invalid("serial"));
+        }
+        let orphans = group.members.iter().filter(|member| member.orphaned);
+        let orphans: Vec<AlertId> = orphans.map(|member| member.id).collect();
+        let requests: Vec<_> = group.flush.iter().flat_map(|flush| in_flight(flush)).collect();
+        let slot = delivery.dispatcher.insert(Box::new(group));
+        for id in orphans {
+            delivery.dispatcher.add_orphan(id, slot);
+        }
+        for (index, id, integration) in requests {
+            delivery.outbox.wait_for(id, slot, index, &integration);
+        }
+    }
+    Ok(())
+}
+
+fn in_flight(flush: &Flush) -> Vec<(u8, DeliveryId, IntegrationId)> {
+    (0_u8..)
+        .zip(&flush.runs)
+        .filter(|(_, run)| run.state == RunState::InFlight)
+        .map(|(index, run)| (index, run.delivery, run.integration.clone()))
+        .collect()
+}
+
+pub(super) fn write_group(writer: &mut Writer, group: &AggregationGroup) {
+    let removed_route = (&group.route_key, &group.route_id, &group.options);
+    writer.labels(&group.labels);
+    writer.value(&(
+        group.serial,
+        group.route.ok_or(removed_route),
+        group.admitted,
+        (group.has_flushed, group.awaits_change),
+        group.next_flush,
+        FlushResidue(group.failing, group.unconfirmed_at, group.queued_since),
+        &group.marker,
+    ));
+    writer.number(group.members.len() as u64);
+    for member in &group.members {
+        let sets = (member.pending, member.notified, member.unconfirmed);
+        writer.value(&(member.id, sets, member.orphaned, member.state));
+    }
+    writer.byte(u8::from(group.flush.is_some()));
+    if let Some(flush) = &group.flush {
+        write_flush(writer, flush, &group.options);
+    }
+}
+
+/// The key, the id and the options of a route that is gone.
+type RemovedRoute = (Arc<str>, Arc<str>, Arc<RouteOptions>);
+
+/// What the last flush of a group has left: who is failing, when a request had no answer, and since
+/// when it is queued.
+#[derive(serde::Serialize, serde::Deserialize)]
+struct FlushResidue(IntegrationSet, Timestamp, #[serde(default)] Option<Timestamp>);
+
+fn read_group(
+    version: u8,
+    reader: &mut Reader<'_>,
+    plan: &Plan,
+    alerts: &Alerts,
+) -> Result<AggregationGroup, DecodeError> {
+    let labels = reader.labels("group labels")?;
+    let (
+        serial,
+        route,
+        admitted,
+        flags,
+        next_flush,
+        FlushResidue(failing, unconfirmed_at, queued_since),
+        marker,
+    ) = reader.value::<(u64, Result<usize, RemovedRoute>, bool, (bool, bool), _, _, _)>("group")?;
+    let (has_flushed, awaits_change) = flags;
+    let (route, (route_key, route_id, options)) = match route {
+        Err(removed_route) => (None, removed_route),
+        Ok(index) => {
+            let route = plan.routes.get(index).ok_or(DecodeError::Invalid("route"))?;
+            (
+                Some(index),
+                (Arc::clone(&route.key), Arc::clone(&route.id), Arc::clone(&route.options)),
+            )
+        }
+    };
+    let mut members = Vec::new();
+    for _ in 0..reader.number("number of alerts")? {
+        let (id, (pending, notified, unconfirmed), orphaned, state) = if version == v2::VERSION {
+            let (id, masks, orphaned, state): (_, v2::Masks, _, _) =
+                reader.value("alert of a group")?;
+            (id, masks.upgrade(plan), orphaned, state)
+        } else {
+            reader.value("alert of a group")?
+        };
+        members.extend(alerts.get_by_id(id).map(|stored| GroupMember {
+            pending,
+            notified,
+            unconfirmed,
+            orphaned,
+            state,
+            ..GroupMember::new(id, &stored.alert)
+        }));
+    }
+    members.sort_unstable_by_key(|member| member.id);
+    members.dedup_by_key(|member| member.id);
+    let has_flush = reader.byte("flag")? != 0;
+    let flush = has_flush.then(|| read_flush(reader, &options, alerts)).transpose()?;
+    let removed = || PlannedReceiver::without_integrations(Arc::clone(&options.receiver));
+    Ok(AggregationGroup {
+        serial,
+        route,
+        key: group_key(&route_key, &options.notified_labels(&labels)).into(),
+        route_key,
+        route_id,
+        receiver: plan.receiver(&options.receiver).cloned().unwrap_or_else(removed),
+        options,
+        labels,
+        members,
+        failing,
+        queued_since,
+        unconfirmed_at,
+        marker,
+        admitted,
+        has_flushed,
+        awaits_change,
+        next_flush,
+        flush: flush.map(Box::new),
+    })
+}
+
+fn write_flush(writer: &mut Writer, flush: &Flush, options: &Arc<RouteOptions>) {
+    let FlushBatch { at, deadline, options: taken, alerts } = &flush.batch;
+    let changed = (taken != options).then_some(taken);
+    writer.value(&(at, deadline, changed, flush.phase, flush.is_stale, &flush.runs));
+    writer.number(alerts.len() as u64);
+    for alert in alerts {
+        let flags = (alert.resolved, alert.restored, alert.unmutable);
+        let sets = (alert.firing_for, alert.resolved_for, alert.pending);
+        let Alert { updated_at, ends_at, .. } = *alert.alert;
+        writer.value(&StoredFlushAlert(
+            alert.id,
+            alert.hash,
+            updated_at,
+            flags,
+            sets,
+            alert.muted,
+            Some(ends_at),
+        ));
+    }
+}
+
+/// An alert of a flush: id, hash, when its state was heard, flags, bits, what muted it, and its
+/// end.
+#[derive(serde::Serialize, serde::Deserialize)]
+struct StoredFlushAlert(
+    AlertId,
+    u64,
+    Timestamp,
+    (bool, bool, bool),
+    (IntegrationSet, IntegrationSet, IntegrationSet),
+    Option<Suppression>,
+    #[serde(default)] Option<Timestamp>,
+);
+
+fn read_flush(
+    reader: &mut Reader<'_>,
+    options: &Arc<RouteOptions>,
+    alerts: &Alerts,
+) -> Result<Flush, DecodeError> {
+    let (at, deadline, changed, phase, is_stale, runs): (
+        _,
+        _,
+        Option<_>,
+        _,
+        _,
+        Vec<IntegrationRun>,
+    ) = reader.value("flush")?;
+    if runs.iter().any(|run| usize::from(run.bit) >= MAX_INTEGRATIONS) {
+        return Err(DecodeError::Invalid("bit"));
+    }
+    let options = changed.unwrap_or_else(|| Arc::clone(options));
+    let mut known = HashSet::new();
+    let mut taken = Vec::new();
+    for _ in 0..reader.number("number of alerts")? {
+        let StoredFlushAlert(id, hash, updated_at, flags, sets, muted, ends_at) =
+            reader.value("alert of a flush")?;
+        let Some(stored) = alerts.get_by_id(id).filter(|_| known.insert(id)) else { continue };
+        // What was sent is decided anew; of the state only its times matter.
+        let ends_at = ends_at.unwrap_or(stored.alert.ends_at);
+        let alert = if (stored.alert.updated_at, stored.alert.ends_at) == (updated_at, ends_at) {
+            Arc::clone(&stored.alert)
+        } else {
+            Arc::new(Alert { updated_at, ends_at, ..Alert::clone(&stored.alert) })
+        };
+        let ((resolved, restored, unmutable), (firing_for, resolved_for, pending)) = (flags, sets);
+        taken.push(FlushAlert {
+            id,
+            alert,
+            hash,
+            resolved,
+            restored,
+            unmutable,
+            firing_for,
+            resolved_for,
+            pending,
+            muted,
+            muted_by: None,
+        });
+    }
+    Ok(Flush { batch: FlushBatch { at, deadline, options, alerts: taken }, phase, runs, is_stale })
+}

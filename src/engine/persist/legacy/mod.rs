@@ -1,0 +1,4 @@
+//! The readers of old journal versions.
+
+pub(crate) mod v1;
+pub(crate) mod v2;

@@ -1,0 +1,113 @@
+//! Converts what version 1 had pending for each Alertmanager.
+//!
+//! Version 1 forgot an Alertmanager that discovery lost, and sent every stored alert to the next one that appeared.
+//! The ledger instead keeps the pending changes of an entry that has no Alertmanager.
+
+use std::collections::VecDeque;
+
+use super::snapshot::State;
+use crate::engine::engine::Engine;
+use crate::engine::persist::codec::VERSION;
+use crate::engine::persist::snapshot::Snapshot;
+use crate::engine::store::ledger::RecordedOutcome;
+use crate::model::{Balance, Change, Destination, Outcome, Sequence, Timestamp};
+
+/// Version 1 flags.
+const V1_FIRING: u8 = 1;
+const V1_RESOLVED: u8 = 2;
+const V1_ACCEPTED: u8 = 4;
+const V1_DROPPED: u8 = 64;
+
+/// The ledger's stored flags.
+const FIRING_PENDING: u8 = 1;
+const RESOLVED_PENDING: u8 = 2;
+const CHANGE_ACCEPTED: u8 = 4;
+const FIRING_ACCEPTED: u8 = 8;
+
+/// Moves the alerts and destinations into a current snapshot without local delivery.
+pub(super) fn take_store(state: &mut State) -> Snapshot {
+    let mut alerts = std::mem::take(&mut state.alerts);
+    let mut destinations = std::mem::take(&mut state.destinations);
+    // There were Alertmanagers, but none is discovered: whichever appears inherits these changes.
+    if destinations.is_empty() && state.gone.accepted > 0 {
+        destinations.push((
+            Destination { set: [0; 16], url: "".into() },
+            false,
+            Balance::default(),
+        ));
+        for (stored, flags) in &mut alerts {
+            flags.push(if stored.phase == Change::Firing { V1_FIRING } else { V1_RESOLVED });
+        }
+    }
+    for (stored, flags) in &mut alerts {
+        for (flags, (_, is_drained, balance)) in flags.iter_mut().zip(&mut destinations) {
+            if stored.phase == Change::Firing && *flags & V1_RESOLVED != 0 {
+                // The resolve before this firing. Only the latest state is sent.
+                balance.outcomes[usize::from(Outcome::Superseded.index())] += 1;
+                balance.pending = balance.pending.saturating_sub(1);
+                balance.accepted = balance.pending + balance.outcomes.iter().sum::<u64>();
+            }
+            *flags = convert_flags(*flags, stored.phase, *is_drained);
+        }
+    }
+    let updated = alerts.iter().map(|(stored, _)| stored.alert.updated_at);
+    Snapshot {
+        version: VERSION,
+        swept_at: state.swept_at,
+        polled_at: updated.fold(state.swept_at, Timestamp::max),
+        next_id: state.next_id,
+        sequence: Sequence(state.sequence),
+        gone: state.gone,
+        destinations: destinations
+            .into_iter()
+            .map(|(destination, _, balance)| (destination, balance))
+            .collect(),
+        rejected: VecDeque::new(),
+        alerts,
+        delivery: Vec::new(),
+    }
+}
+
+/// A drained destination missed the latest changes, so it is not known to have accepted anything.
+fn convert_flags(flags: u8, phase: Change, is_drained: bool) -> u8 {
+    let noticed = if flags & V1_ACCEPTED == 0 { 0 } else { FIRING_ACCEPTED };
+    match phase {
+        _ if flags & V1_DROPPED != 0 => 0,
+        Change::Firing if flags & V1_FIRING != 0 => FIRING_PENDING,
+        Change::Resolved if flags & V1_RESOLVED != 0 => RESOLVED_PENDING | noticed,
+        _ if is_drained || noticed == 0 => noticed,
+        _ => CHANGE_ACCEPTED | FIRING_ACCEPTED,
+    }
+}
+
+pub(super) fn set_destinations(engine: &mut Engine, now: Timestamp, mut active: Vec<Destination>) {
+    let known = engine.ledger.balances().map(|(known, _)| known);
+    let lost = known
+        .filter(|known| !active.iter().any(|new| new.set == known.set || new.url == known.url));
+    let lost = lost.filter(|lost| !lost.url.is_empty() || active.is_empty());
+    let undiscovered: Vec<_> =
+        lost.map(|lost| Destination { set: lost.set, url: "".into() }).collect();
+    active.extend(undiscovered);
+    engine.ledger.set_destinations(now, &active, &engine.alerts);
+}
+
+pub(super) fn record_outcome(
+    engine: &mut Engine,
+    destination: &Destination,
+    recorded: RecordedOutcome,
+) {
+    if recorded.change == Change::Resolved && recorded.outcome != Outcome::Superseded {
+        // In version 1 a resolve superseded a pending firing without a record.
+        let is_resolved = engine
+            .alerts
+            .get_by_id(recorded.id)
+            .is_some_and(|alert| alert.phase == Change::Resolved);
+        if !is_resolved {
+            return;
+        }
+        let firing =
+            RecordedOutcome { change: Change::Firing, outcome: Outcome::Superseded, ..recorded };
+        engine.ledger.record_outcome(destination, &firing, &engine.alerts);
+    }
+    engine.ledger.record_outcome(destination, &recorded, &engine.alerts);
+}

@@ -1,0 +1,78 @@
+//! Merges the state of a journal that was set aside into the current one.
+//!
+//! The current state always wins. It also forgets things (resolved alerts, expired silences), so an item that it
+//! lacks is restored only if the current state cannot have known and forgotten a newer version of it.
+
+use std::time::Duration;
+
+use crate::engine::engine::Engine;
+use crate::engine::store::alerts::{AlertSlot, Capacity, StoredAlert};
+use crate::model::{Alert, AlertId, Change, Timestamp};
+
+/// How many items were restored.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Merged {
+    pub alerts: usize,
+    pub silences: usize,
+    pub log_entries: usize,
+}
+
+impl Engine {
+    /// Adds what is safe to restore from `old`. `retention` is `--data.retention`. No record describes the change, so a
+    /// snapshot must follow.
+    pub fn merge(&mut self, old: &Self, now: Timestamp, retention: Duration) -> Merged {
+        let mut merged = Merged::default();
+        let ran_since = self.polled_at.since(old.polled_at);
+        // A silence that was expired here would otherwise come back once its retention has passed.
+        if ran_since < retention {
+            for (silence, expires_at) in old.delivery.silences.iter() {
+                merged.silences +=
+                    usize::from(self.delivery.silences.merge((**silence).clone(), expires_at, now));
+            }
+        }
+        for (key, entry) in old.delivery.nflog.sorted() {
+            merged.log_entries += usize::from(self.delivery.nflog.merge(key, entry.clone(), now));
+        }
+        let limits = self.limits.clone();
+        let is_safe = |(slot, stored): &(AlertSlot, &StoredAlert)| match stored.phase {
+            Change::Firing => stored.is_firing_at(now) && ran_since < limits.resolved_retention,
+            Change::Resolved => {
+                let is_pending = old.ledger.is_pending(*slot)
+                    || old.delivery.holds(stored.id, &stored.alert.labels);
+                is_pending && now.since(stored.alert.ends_at) < limits.end_expiry
+            }
+        };
+        for (_, stored) in old.alerts.slots().filter(is_safe) {
+            if self.alerts.get(&stored.alert.labels).is_some() {
+                continue;
+            }
+            // It keeps its `updated_at`, so that it counts as restored and not as just received.
+            let alert = self.alerts.hashed(Alert::clone(&stored.alert));
+            if let Some((accepted, _)) =
+                self.accept(alert, stored.path.clone(), None, Capacity::UNLIMITED)
+            {
+                self.copy_notified(old, stored, accepted.id);
+                merged.alerts += 1;
+            }
+        }
+        self.polled_at = self.polled_at.max(old.polled_at);
+        self.delivery.drop_actions();
+        merged
+    }
+
+    /// Keeps track of which integrations tocsin notified, so that they get the resolve in fallback mode too.
+    fn copy_notified(&mut self, old: &Self, stored: &StoredAlert, id: AlertId) {
+        let labels = &stored.alert.labels;
+        for slot in old.delivery.slots_of(labels) {
+            let Some(from) = old.delivery.dispatcher.group(slot) else { continue };
+            let Some(known) = from.member(stored.id) else { continue };
+            for slot in self.delivery.slots_of(labels) {
+                let Some(group) = self.delivery.dispatcher.group_mut(slot) else { continue };
+                let is_same = group.key == from.key && group.receiver == from.receiver;
+                if let Some(member) = group.member_mut(id).filter(|_| is_same) {
+                    member.notified = known.notified;
+                }
+            }
+        }
+    }
+}

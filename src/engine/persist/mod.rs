@@ -1,0 +1,15 @@
+//! The journal's record and snapshot formats, and recovery from them. See `docs/dev/storage.md`
+//! before changing a format.
+
+pub(super) mod alerts_record;
+pub(super) mod codec;
+pub(super) mod delivery_record;
+pub(super) mod delivery_snapshot;
+pub(super) mod group_snapshot;
+pub(super) mod legacy;
+pub(super) mod loader;
+pub(super) mod merge;
+pub(super) mod record;
+pub(super) mod record_kind;
+pub(super) mod replay;
+pub(super) mod snapshot;

@@ -1,0 +1,225 @@
+//! The journal's form of an event: facts that stand alone.
+//!
+//! A record is a version, a kind, the time of the event, and what the kind says. Numbers, texts and times are as
+//! in `codec`.
+//!
+//! | kind | then |
+//! |---|---|
+//! | 1 alerts | the path (empty text: none), then entries up to the end |
+//! | 2 destinations | up to the end: sixteen bytes of the set's hash, URL (empty text: none is discovered) |
+//! | 3 outcomes | the destination; for the fallback, the number of alerts whose latest push it accepted, and their ids (each as its difference to the one before, signed); then up to the end: such an id, the number of the outcome × 2, plus 1 for a resolve |
+//! | 5 attempted | the destination; 1 if it accepted the request |
+//! | 11 rejected | the destination, id of the alert, reason |
+//! | 4 delivery | what happened to local delivery (`delivery_replay`), as a value |
+//!
+//! Facts that must not be parted are one record: a version, the kind 12, and up to the end the length of each and itself.
+//! A long record of alerts is a version, the kind 13, and itself compressed (`lz4`).
+//!
+//! An entry of kind 1 is a tag, the difference of its id to that of the entry before (signed), and what the tag
+//! says, in this order:
+//!
+//! | bit | when set | when not |
+//! |---|---|---|
+//! | 1 | an unknown alert: labels, annotations, generator URL, startsAt | a known one, by its id |
+//! | 2, 4 | endsAt: 2 = milliseconds after the record's time (signed), 4 = nanoseconds after it (signed) | a time |
+//! | 8 | startsAt changed: a time | as stored |
+//! | 16 | annotations changed: number of removed ones, their names; number of new or changed ones, their names and values | as stored |
+//! | 32 | generator URL changed: a text | as stored |
+//! | 64 | endsAt was not given by the sender | it was |
+//! | 128 | the alert left, and nothing follows: with 1 since it was over for long enough, else to make room | it did not |
+//!
+//! So a repeat that moves `endsAt` costs a tag, an id and three bytes. Nothing in a record is relative to an earlier
+//! record but the texts that a repeat leaves out: a damaged record costs itself and the alerts first named in it,
+//! until they are pushed again.
+
+use std::sync::Arc;
+
+use super::alerts_record::{AlertEntry, read_entries};
+use super::codec::{
+    DecodeError, Reader, VERSION, Writer, read_destination, read_id, write_destination, write_id,
+};
+use super::delivery_record::DeliveryRecord;
+use super::legacy::v2;
+use super::record_kind::{
+    ALERTS, ATTEMPTED, COMPRESSED, DELIVERY, DESTINATIONS, JOINED, OUTCOMES, REJECTED, begin_record,
+};
+use crate::engine::store::ledger::RecordedOutcome;
+use crate::lz4::expand;
+use crate::model::{AlertId, Change, Destination, Outcome, Timestamp};
+
+/// The versions that share this layout. Version 1 has a reader of its own.
+pub(super) const READABLE: [u8; 2] = [v2::VERSION, VERSION];
+
+/// What a record says.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) enum Record {
+    Alerts { path: Option<Arc<str>>, entries: Vec<AlertEntry> },
+    Destinations(Vec<Destination>),
+    Rejected { destination: Destination, id: AlertId, reason: Arc<str> },
+    Outcomes { destination: Destination, recorded: Vec<RecordedOutcome>, accepted: Vec<AlertId> },
+    Attempted { destination: Destination, accepted: bool },
+    Delivery(DeliveryRecord),
+}
+
+pub(crate) fn destinations(now: Timestamp, active: &[Destination]) -> Vec<u8> {
+    let mut writer = begin_record(DESTINATIONS, now);
+    active.iter().for_each(|destination| write_destination(&mut writer, destination));
+    writer.bytes
+}
+
+pub(crate) fn rejected(
+    now: Timestamp,
+    destination: &Destination,
+    id: AlertId,
+    reason: &str,
+) -> Vec<u8> {
+    let mut writer = begin_record(REJECTED, now);
+    write_destination(&mut writer, destination);
+    writer.number(id.0);
+    writer.text(reason);
+    writer.bytes
+}
+
+pub(crate) fn outcomes(
+    now: Timestamp,
+    destination: &Destination,
+    recorded: &[RecordedOutcome],
+    accepted: &[AlertId],
+) -> Option<Vec<u8>> {
+    if recorded.is_empty() && accepted.is_empty() {
+        return None;
+    }
+    let mut writer = begin_record(OUTCOMES, now);
+    write_destination(&mut writer, destination);
+    writer.number(accepted.len() as u64);
+    let mut last_id = 0;
+    accepted.iter().for_each(|id| write_id(&mut writer, *id, &mut last_id));
+    write_recorded(&mut writer, recorded);
+    Some(writer.bytes)
+}
+
+pub(crate) fn attempted(now: Timestamp, destination: &Destination, accepted: bool) -> Vec<u8> {
+    let mut writer = begin_record(ATTEMPTED, now);
+    write_destination(&mut writer, destination);
+    writer.byte(u8::from(accepted));
+    writer.bytes
+}
+
+pub(crate) fn delivery(now: Timestamp, content: &DeliveryRecord) -> Vec<u8> {
+    let mut writer = begin_record(DELIVERY, now);
+    writer.value(content);
+    writer.bytes
+}
+
+/// One record of several, in their order; `None` without any.
+pub(crate) fn joined(mut records: Vec<Vec<u8>>) -> Option<Vec<u8>> {
+    if records.len() < 2 {
+        return records.pop();
+    }
+    let mut writer = Writer::default();
+    writer.byte(VERSION);
+    writer.byte(JOINED);
+    for record in &records {
+        writer.number(record.len() as u64);
+        writer.bytes.extend_from_slice(record);
+    }
+    Some(writer.bytes)
+}
+
+/// The records that [`joined`] made one.
+pub(crate) fn parts(record: &[u8]) -> Result<Vec<&[u8]>, DecodeError> {
+    let Some(joined) = content_of(record, JOINED) else { return Ok(vec![record]) };
+    let mut reader = Reader::new(joined);
+    let mut parts = Vec::new();
+    while !reader.is_empty() {
+        parts.push(reader.bytes("record")?);
+    }
+    Ok(parts)
+}
+
+/// What follows the version and the kind, if the record is of this kind.
+fn content_of(record: &[u8], kind: u8) -> Option<&[u8]> {
+    READABLE.into_iter().find_map(|version| record.strip_prefix(&[version, kind]))
+}
+
+/// Reads a record: when it happened and what it says.
+pub(crate) fn decode(record: &[u8]) -> Result<(Timestamp, Record), DecodeError> {
+    let compressed = content_of(record, COMPRESSED);
+    let expanded = compressed
+        .map(|bytes| expand(bytes).ok_or(DecodeError::Invalid("compression")))
+        .transpose()?;
+    let mut reader = Reader::new(expanded.as_deref().unwrap_or(record));
+    let version = reader.byte("version")?;
+    if !READABLE.contains(&version) {
+        return Err(DecodeError::Version(version));
+    }
+    let kind = reader.byte("kind")?;
+    let now = reader.time("time")?;
+    let content = match kind {
+        ALERTS => {
+            let path = reader.shared_text("path")?;
+            Record::Alerts {
+                path: (!path.is_empty()).then_some(path),
+                entries: read_entries(&mut reader, now)?,
+            }
+        }
+        DESTINATIONS => {
+            let mut active = Vec::new();
+            while !reader.is_empty() {
+                active.push(read_destination(&mut reader)?);
+            }
+            Record::Destinations(active)
+        }
+        OUTCOMES => {
+            let destination = read_destination(&mut reader)?;
+            if version == v2::VERSION {
+                reader.byte("the gate's flag")?;
+            }
+            let mut accepted = Vec::new();
+            let mut last_id = 0;
+            for _ in 0..reader.number("number of alerts")? {
+                accepted.push(read_id(&mut reader, &mut last_id)?);
+            }
+            Record::Outcomes { destination, recorded: read_recorded(&mut reader)?, accepted }
+        }
+        ATTEMPTED => {
+            let destination = read_destination(&mut reader)?;
+            Record::Attempted { destination, accepted: reader.byte("flag")? == 1 }
+        }
+        REJECTED => {
+            let destination = read_destination(&mut reader)?;
+            let id = AlertId(reader.number("id")?);
+            Record::Rejected { destination, id, reason: reader.shared_text("reason")? }
+        }
+        DELIVERY if version == v2::VERSION => {
+            Record::Delivery(reader.value::<v2::StoredRecord>("event")?.into())
+        }
+        DELIVERY => Record::Delivery(reader.value("event")?),
+        kind => return Err(DecodeError::Kind(kind)),
+    };
+    if !reader.is_empty() {
+        return Err(DecodeError::Invalid("length"));
+    }
+    Ok((now, content))
+}
+
+fn write_recorded(writer: &mut Writer, recorded: &[RecordedOutcome]) {
+    let mut last_id = 0;
+    for recorded in recorded {
+        write_id(writer, recorded.id, &mut last_id);
+        writer.byte(recorded.outcome.index() << 1 | u8::from(recorded.change == Change::Resolved));
+    }
+}
+
+pub(super) fn read_recorded(reader: &mut Reader<'_>) -> Result<Vec<RecordedOutcome>, DecodeError> {
+    let mut recorded = Vec::new();
+    let mut last_id = 0;
+    while !reader.is_empty() {
+        let id = read_id(reader, &mut last_id)?;
+        let byte = reader.byte("outcome")?;
+        let outcome = Outcome::from_index(byte >> 1).ok_or(DecodeError::Invalid("outcome"))?;
+        let change = if byte & 1 == 1 { Change::Resolved } else { Change::Firing };
+        recorded.push(RecordedOutcome { id, change, outcome });
+    }
+    Ok(recorded)
+}

@@ -1,0 +1,21 @@
+//! The kinds of records, and the header that starts each record.
+
+use super::codec::{VERSION, Writer};
+use crate::model::Timestamp;
+
+pub(crate) const ALERTS: u8 = 1;
+pub(super) const DESTINATIONS: u8 = 2;
+pub(super) const OUTCOMES: u8 = 3;
+pub(super) const DELIVERY: u8 = 4;
+pub(super) const ATTEMPTED: u8 = 5;
+pub(super) const REJECTED: u8 = 11;
+pub(super) const JOINED: u8 = 12;
+pub(super) const COMPRESSED: u8 = 13;
+
+pub(super) fn begin_record(kind: u8, now: Timestamp) -> Writer {
+    let mut writer = Writer { bytes: Vec::with_capacity(64) };
+    writer.byte(VERSION);
+    writer.byte(kind);
+    writer.time(now);
+    writer
+}

@@ -1,0 +1,178 @@
+//! After a start: what the journal says has happened happens again.
+
+use std::sync::Arc;
+
+use super::alerts_record::AlertEntry;
+use super::codec::DecodeError;
+use super::delivery_record::DeliveryRecord;
+use super::record;
+use super::record::Record;
+use crate::engine::dispatch::local_delivery::LocalDelivery;
+use crate::engine::engine::Engine;
+use crate::engine::report::Report;
+use crate::engine::routing::plan::Plan;
+use crate::engine::store::alerts::Capacity;
+use crate::model::{AlertId, DeliveryOutcome, LabelSet, Outcome, Timestamp};
+
+/// What became of a record in [`Engine::replay`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Replayed {
+    /// How many of its states or outcomes were applied.
+    pub applied: usize,
+    /// How many were about alerts or destinations that are not there: they were first named in a record that was
+    /// damaged and skipped.
+    pub skipped: usize,
+}
+
+impl Engine {
+    /// Takes a record of the journal: what happened then happens again.
+    pub fn replay(&mut self, record: &[u8]) -> Result<Replayed, DecodeError> {
+        let mut all = Replayed::default();
+        for part in record::parts(record)? {
+            let replayed = self.replay_part(part)?;
+            all.applied += replayed.applied;
+            all.skipped += replayed.skipped;
+        }
+        Ok(all)
+    }
+
+    fn replay_part(&mut self, record: &[u8]) -> Result<Replayed, DecodeError> {
+        let (now, decoded) = record::decode(record)?;
+        match &decoded {
+            Record::Delivery(DeliveryRecord::Event(event)) => {
+                Self::due_before(now, event).into_iter().for_each(|due| self.replay_poll(due));
+            }
+            Record::Delivery(DeliveryRecord::Waits(serial, _)) => {
+                while let Some(due) = self.first_due(now)
+                    && self.delivery.next_silence_check(due) != Some(*serial)
+                {
+                    self.delivery.fire(due);
+                }
+            }
+            _ => self.replay_poll(now),
+        }
+        let mut replayed = Replayed::default();
+        let mut count = |applied: bool| {
+            if applied {
+                replayed.applied += 1;
+            } else {
+                replayed.skipped += 1;
+            }
+        };
+        match decoded {
+            Record::Alerts { path, entries } => {
+                for entry in entries {
+                    count(self.replay_entry(entry, path.clone(), now));
+                }
+            }
+            Record::Destinations(active) => {
+                self.set_destinations(now, &active);
+                count(true);
+            }
+            Record::Attempted { destination, accepted } => {
+                count(self.track_attempt(now, &destination, accepted))
+            }
+            Record::Rejected { destination, id, reason } => {
+                count(self.reject(now, &destination, id, &reason));
+            }
+            Record::Outcomes { destination, recorded, accepted } => {
+                for recorded in &recorded {
+                    count(self.ledger.record_outcome(&destination, recorded, &self.alerts));
+                }
+                self.ledger.remove_from_rejected(&destination, &recorded, &self.alerts);
+                self.track_accepted(now, &destination, &accepted);
+                self.report_forwarded(now, &destination, &recorded);
+            }
+            Record::Delivery(DeliveryRecord::Plan(definition)) if definition.is_empty() => {
+                count(self.remove_plan(now));
+            }
+            Record::Delivery(DeliveryRecord::Plan(definition)) => {
+                // A plan that this version cannot read is left out; the plan of the next start follows.
+                let plan = Plan::decode(&definition)
+                    .ok()
+                    .and_then(|definition| Plan::new(definition).ok());
+                count(plan.is_some());
+                if let Some(plan) = plan {
+                    self.apply_plan(now, Arc::new(plan));
+                }
+            }
+            Record::Delivery(DeliveryRecord::Event(event)) => {
+                self.apply_to_store(now, &event);
+                count(self.delivery.replay(now, DeliveryRecord::Event(event)));
+            }
+            Record::Delivery(decoded) => count(self.delivery.replay(now, decoded)),
+        }
+        // What was to be done then has been done, or is decided anew.
+        self.delivery.drop_actions();
+        Ok(replayed)
+    }
+
+    pub(super) fn replay_entry(
+        &mut self,
+        entry: AlertEntry,
+        path: Option<Arc<str>>,
+        now: Timestamp,
+    ) -> bool {
+        match entry {
+            AlertEntry::New { id, alert } => {
+                self.remove_conflicts(now, id, &alert.labels);
+                self.accept(self.alerts.hashed(alert), path, Some(id), Capacity::UNLIMITED)
+                    .is_some()
+            }
+            AlertEntry::Update { id, ends_at, timeout, changes } => {
+                let Some(stored) = self.alerts.get_by_id(id) else { return false };
+                let alert = changes.apply(&stored.alert, ends_at, timeout, now);
+                self.accept(self.alerts.hashed(alert), path, None, Capacity::UNLIMITED).is_some()
+            }
+            AlertEntry::Removed(id, outcome) => self.evict(now, id, outcome),
+        }
+    }
+
+    /// Removes what stands where an alert of the journal belongs: it is there only if a damaged record was skipped.
+    fn remove_conflicts(&mut self, now: Timestamp, id: AlertId, labels: &LabelSet) {
+        let by_labels =
+            self.alerts.get(labels).map(|stored| stored.id).filter(|known| *known != id);
+        let by_id =
+            self.alerts.get_by_id(id).filter(|stored| stored.alert.labels != *labels).map(|_| id);
+        for known in [by_labels, by_id].into_iter().flatten() {
+            self.evict(now, known, Outcome::Superseded);
+        }
+    }
+
+    /// The same from the journal, which says what had to wait.
+    pub(super) fn replay_poll(&mut self, now: Timestamp) {
+        while let Some(due) = self.first_due(now) {
+            self.delivery.fire(due);
+        }
+        self.finish_poll(now);
+        self.cleaned_at = self.swept_at;
+    }
+}
+
+impl LocalDelivery {
+    /// What the journal kept happens again. Whether it concerned anything that is there.
+    pub(in crate::engine) fn replay(&mut self, now: Timestamp, record: DeliveryRecord) -> bool {
+        match record {
+            // The engine applies plans: they need the store.
+            DeliveryRecord::Plan(_) => false,
+            DeliveryRecord::Silences(versions) => {
+                versions.into_iter().fold(false, |changed, (silence, expires_at)| {
+                    self.outbox.reports.note(now, || Report::Silence(Arc::new(silence.clone())));
+                    self.silences.merge(silence, expires_at, now) | changed
+                })
+            }
+            DeliveryRecord::Delivered(delivery, changed, key, entry) => {
+                if self.key_of(delivery).as_ref() == Some(&key) {
+                    let data = entry.receiver_data.clone().filter(|_| changed);
+                    self.finished(now, delivery, DeliveryOutcome::Delivered(data));
+                }
+                // The record stands alone: who was notified was notified, whatever else is lost.
+                self.nflog.merge(key, entry, now);
+                true
+            }
+            DeliveryRecord::Event(event) => self.handle(now, event),
+            DeliveryRecord::Polled => true,
+            DeliveryRecord::Waits(serial, until) => self.wait(serial, until),
+        }
+    }
+}

@@ -1,0 +1,424 @@
+//! The whole state as bytes.
+//!
+//! A snapshot is the text `tocsin`, a version, and sections: each a number, the length of its content, the content.
+//! A section that this version does not know is skipped, so that going back one version keeps what that version
+//! knows.
+//!
+//! | section | content |
+//! |---|---|
+//! | 1 clock | time of the last sweep, of the last poll, next alert id, last sequence |
+//! | 2 destinations | the balance of those gone; number of destinations; each: destination, balance |
+//! | 3 alerts | compressed (`lz4`): one after the other, by id: id, changed, newest, tag (1: ended, 2: no endsAt given), path, labels, annotations, generator URL, startsAt, endsAt, updatedAt, and one byte of durable flags for each destination of section 2 |
+//!
+//! | 20 rejected | one after the other, the oldest first: destination, labels, reason, time, how often |
+//!
+//! Local delivery has sections of its own (`delivery_snapshot`).
+//!
+//! A balance is accepted, pending, the number of outcomes, and the count of each.
+
+use std::collections::VecDeque;
+use std::io::{self, BufRead, Read as _};
+use std::sync::Arc;
+use std::sync::mpsc::{SyncSender, sync_channel};
+use std::thread;
+
+use super::codec::{
+    DecodeError, Reader, VERSION, Writer, read_balance, read_destination, write_balance,
+    write_destination,
+};
+use super::delivery_snapshot;
+use super::delivery_snapshot::COVERAGE;
+use super::record::READABLE;
+use super::record_kind::DELIVERY;
+use crate::engine::engine::Engine;
+use crate::engine::store::alerts::{AlertSlot, Alerts, StoredAlert};
+use crate::engine::store::ledger::Ledger;
+use crate::engine::store::ledger::state::{DURABLE, DestinationState};
+use crate::engine::store::limits::{StoreLimits, count_alertnames};
+use crate::lz4::{Compressor, expand};
+use crate::model::{
+    Alert, AlertId, Balance, Change, Destination, RejectedAlert, Sequence, Timestamp,
+};
+
+/// So many states of alerts are replayed in about two seconds.
+const MAX_REPLAYED_STATES: u64 = 1_000_000;
+
+pub(super) const MAGIC: &[u8] = b"tocsin";
+const CLOCK: u8 = 1;
+const DESTINATIONS: u8 = 2;
+const ALERTS: u8 = 3;
+/// A section of alerts ends when it has so many bytes.
+const ALERTS_SECTION_BYTES: usize = 256 << 10;
+const REJECTED: u8 = 20;
+/// The longest head of a section: its number and its length.
+const MAX_HEADER_BYTES: usize = 11;
+/// How many sections of alerts may have been read that are not in the store yet.
+const QUEUED_SECTIONS: usize = 8;
+
+const RESOLVED: u8 = 1;
+const TIMEOUT: u8 = 2;
+
+/// Some alerts, and the durable flags of each destination.
+type FlaggedAlerts = Vec<(StoredAlert, Vec<u8>)>;
+
+/// The state at one moment, to be encoded elsewhere: making one clones no text.
+#[derive(Debug)]
+pub struct Snapshot {
+    /// The version in which `delivery` is encoded.
+    pub(in crate::engine) version: u8,
+    pub(in crate::engine) swept_at: Timestamp,
+    pub(in crate::engine) polled_at: Timestamp,
+    pub(in crate::engine) next_id: u64,
+    pub(in crate::engine) sequence: Sequence,
+    pub(in crate::engine) gone: Balance,
+    pub(in crate::engine) destinations: Vec<(Destination, Balance)>,
+    pub(in crate::engine) rejected: VecDeque<RejectedAlert>,
+    pub(in crate::engine) alerts: FlaggedAlerts,
+    pub(in crate::engine) delivery: Vec<(u8, Vec<u8>)>,
+}
+
+impl Snapshot {
+    pub(in crate::engine) fn of(engine: &Engine) -> Self {
+        let Engine { alerts, ledger, delivery, .. } = engine;
+        let stored = alerts.slots().map(|(slot, stored)| {
+            let flags =
+                ledger.destinations().iter().map(|state| state.durable_flags(slot)).collect();
+            (stored.clone(), flags)
+        });
+        Self {
+            version: VERSION,
+            swept_at: engine.swept_at,
+            polled_at: engine.polled_at,
+            next_id: alerts.next_id(),
+            sequence: engine.sequence,
+            gone: *ledger.gone(),
+            destinations: ledger
+                .destinations()
+                .iter()
+                .map(|state| (state.destination.clone(), state.balance))
+                .collect(),
+            rejected: ledger.rejected().cloned().collect(),
+            alerts: stored.collect(),
+            delivery: delivery_snapshot::sections(delivery),
+        }
+    }
+
+    /// Writes the snapshot.
+    pub fn encode(mut self, out: &mut dyn io::Write) -> io::Result<()> {
+        self.alerts.sort_unstable_by_key(|(stored, _)| stored.id);
+        out.write_all(MAGIC)?;
+        out.write_all(&[VERSION])?;
+        let mut clock = Writer::default();
+        clock.time(self.swept_at);
+        clock.time(self.polled_at);
+        clock.number(self.next_id);
+        clock.number(self.sequence.0);
+        write_section(out, CLOCK, &clock.bytes)?;
+        let mut destinations = Writer::default();
+        write_balance(&mut destinations, &self.gone);
+        destinations.number(self.destinations.len() as u64);
+        for (destination, balance) in &self.destinations {
+            write_destination(&mut destinations, destination);
+            write_balance(&mut destinations, balance);
+        }
+        write_section(out, DESTINATIONS, &destinations.bytes)?;
+        let mut rejected = Writer::default();
+        for alert in &self.rejected {
+            write_destination(&mut rejected, &alert.destination);
+            rejected.labels(&alert.labels);
+            rejected.text(&alert.reason);
+            rejected.time(alert.at);
+            rejected.number(alert.times);
+        }
+        write_section(out, REJECTED, &rejected.bytes)?;
+        // In sections, so that the state is never in memory twice.
+        let mut alerts = self.alerts.iter().peekable();
+        let mut section = Writer::default();
+        let mut compressor = Compressor::default();
+        while let Some((stored, flags)) = alerts.next() {
+            write_alert(&mut section, stored, flags);
+            if section.bytes.len() >= ALERTS_SECTION_BYTES || alerts.peek().is_none() {
+                write_section(out, ALERTS, compressor.compress(&section.bytes))?;
+                section.bytes.clear();
+            }
+        }
+        for (section, content) in &self.delivery {
+            write_section(out, *section, content)?;
+        }
+        Ok(())
+    }
+
+    /// The snapshot as bytes.
+    #[cfg(feature = "internals")]
+    #[must_use]
+    pub fn into_bytes(self) -> Vec<u8> {
+        let mut bytes = Vec::new();
+        // Writing to memory cannot fail.
+        let written = self.encode(&mut bytes);
+        debug_assert!(written.is_ok());
+        bytes
+    }
+
+    /// Reads a snapshot, and gives away its alerts, some at a time.
+    fn read(
+        mut input: impl BufRead,
+        alerts: &SyncSender<FlaggedAlerts>,
+    ) -> Result<Self, DecodeError> {
+        let (mut magic, mut version) = ([0; MAGIC.len()], [0]);
+        input
+            .read_exact(&mut magic)
+            .and_then(|()| input.read_exact(&mut version))
+            .map_err(unreadable)?;
+        if magic != MAGIC {
+            return Err(DecodeError::Invalid("beginning"));
+        }
+        if !READABLE.contains(&version[0]) {
+            return Err(DecodeError::Version(version[0]));
+        }
+        let mut snapshot = Self {
+            version: version[0],
+            swept_at: Timestamp::ZERO,
+            polled_at: Timestamp::ZERO,
+            next_id: 1,
+            sequence: Sequence(0),
+            gone: Balance::default(),
+            destinations: Vec::new(),
+            rejected: VecDeque::new(),
+            alerts: Vec::new(),
+            delivery: Vec::new(),
+        };
+        while let Some((section, bytes)) = next_section(&mut input)? {
+            let mut content = Reader::new(&bytes);
+            match section {
+                CLOCK => snapshot.read_clock(&mut content)?,
+                DESTINATIONS => snapshot.read_destinations(&mut content)?,
+                // Whoever takes them has found a fault, and says so.
+                ALERTS => drop(alerts.send(read_alerts(&bytes, snapshot.destinations.len())?)),
+                REJECTED => snapshot.read_rejected(&mut content)?,
+                DELIVERY..=COVERAGE => snapshot.delivery.push((section, bytes)),
+                _ => {}
+            }
+        }
+        Ok(snapshot)
+    }
+
+    /// Reads a snapshot, and puts its alerts into a store: a second thread reads meanwhile, and the bytes are never all in
+    /// memory.
+    pub(in crate::engine) fn restore(
+        limits: StoreLimits,
+        input: impl BufRead + Send,
+    ) -> Result<Engine, DecodeError> {
+        let (sender, parts) = sync_channel(QUEUED_SECTIONS);
+        thread::scope(|scope| {
+            let read = move || Self::read(input, &sender);
+            let reading =
+                thread::Builder::new().name("snapshot".to_owned()).spawn_scoped(scope, read);
+            let reading = reading.map_err(unreadable)?;
+            let mut alerts = Alerts::default();
+            let mut flags = Vec::new();
+            for (stored, own) in parts.into_iter().flatten() {
+                flags.push((alerts.insert(stored), own));
+            }
+            if alerts.len() != flags.len() {
+                return Err(DecodeError::Invalid("alert: it is there twice"));
+            }
+            let snapshot = reading.join().map_err(|_panic| DecodeError::Invalid("snapshot"))??;
+            snapshot.into_engine(limits, alerts, flags)
+        })
+    }
+
+    fn read_clock(&mut self, reader: &mut Reader<'_>) -> Result<(), DecodeError> {
+        self.swept_at = reader.time("time of the last sweep")?;
+        self.polled_at = reader.time("time of the last poll")?;
+        self.next_id = reader.number("next id")?;
+        self.sequence = Sequence(reader.number("sequence")?);
+        if self.next_id >= u64::MAX / 2 || self.sequence.0 >= u64::MAX / 2 {
+            return Err(DecodeError::Invalid("counter"));
+        }
+        Ok(())
+    }
+
+    fn read_destinations(&mut self, reader: &mut Reader<'_>) -> Result<(), DecodeError> {
+        self.gone = read_balance(reader)?;
+        for _ in 0..reader.number("number of destinations")? {
+            let destination = read_destination(reader)?;
+            self.destinations.push((destination, read_balance(reader)?));
+        }
+        Ok(())
+    }
+
+    fn read_rejected(&mut self, reader: &mut Reader<'_>) -> Result<(), DecodeError> {
+        while !reader.is_empty() {
+            self.rejected.push_back(RejectedAlert {
+                destination: read_destination(reader)?,
+                labels: reader.labels("label set")?,
+                reason: reader.shared_text("reason")?,
+                at: reader.time("time")?,
+                times: reader.number("how often")?,
+            });
+        }
+        Ok(())
+    }
+
+    fn into_engine(
+        self,
+        limits: StoreLimits,
+        mut alerts: Alerts,
+        flags: Vec<(AlertSlot, Vec<u8>)>,
+    ) -> Result<Engine, DecodeError> {
+        alerts.reserve_ids(self.next_id);
+        let states = self.destinations.into_iter();
+        let mut destinations: Vec<DestinationState> = states
+            .map(|(destination, balance)| DestinationState::new(destination, balance))
+            .collect();
+        for (slot, flags) in flags {
+            destinations
+                .iter_mut()
+                .zip(flags)
+                .for_each(|(state, flags)| state.set_flags(slot, flags));
+        }
+        destinations.iter_mut().for_each(DestinationState::recount);
+        let newest = alerts.iter().map(|stored| stored.newest).max().unwrap_or_default();
+        Ok(Engine {
+            swept_at: self.swept_at,
+            cleaned_at: self.swept_at,
+            polled_at: self.polled_at,
+            sequence: self.sequence.max(newest),
+            snapshot_sequence: self.sequence,
+            alertname_limit: count_alertnames(&limits, &alerts),
+            ledger: Ledger::restore(destinations, self.gone, self.rejected),
+            delivery: delivery_snapshot::restore(self.version, &self.delivery, &alerts)?,
+            alerts,
+            ..Engine::new(limits)
+        })
+    }
+}
+
+fn unreadable(error: io::Error) -> DecodeError {
+    DecodeError::Unreadable(error.to_string())
+}
+
+/// The number of the next section and its content; `None` at the end.
+pub(super) fn next_section(input: &mut impl BufRead) -> Result<Option<(u8, Vec<u8>)>, DecodeError> {
+    let mut header = Vec::new();
+    for byte in input.by_ref().bytes() {
+        header.push(byte.map_err(unreadable)?);
+        // The length ends with its first byte below 128.
+        if header.len() > MAX_HEADER_BYTES
+            || (header.len() > 1 && header.last().is_some_and(|last| *last < 0x80))
+        {
+            break;
+        }
+    }
+    if header.is_empty() {
+        return Ok(None);
+    }
+    let mut header = Reader::new(&header);
+    let (section, length) = (header.byte("section")?, header.number("section")?);
+    let mut content = Vec::new();
+    input.by_ref().take(length).read_to_end(&mut content).map_err(unreadable)?;
+    if content.len() as u64 == length {
+        Ok(Some((section, content)))
+    } else {
+        Err(DecodeError::Truncated("section"))
+    }
+}
+
+fn read_alerts(section: &[u8], destinations: usize) -> Result<FlaggedAlerts, DecodeError> {
+    let section = expand(section).ok_or(DecodeError::Invalid("compression"))?;
+    let reader = &mut Reader::new(&section);
+    let mut alerts = Vec::new();
+    let mut url = Arc::default();
+    while !reader.is_empty() {
+        let stored = read_alert(reader, &mut url)?;
+        let flags = reader.fixed(destinations, "flags")?;
+        if flags.iter().any(|flags| flags & !DURABLE != 0) {
+            return Err(DecodeError::Invalid("flag"));
+        }
+        alerts.push((stored, flags.to_vec()));
+    }
+    Ok(alerts)
+}
+
+fn write_section(out: &mut dyn io::Write, section: u8, content: &[u8]) -> io::Result<()> {
+    let mut header = Writer::default();
+    header.byte(section);
+    header.number(content.len() as u64);
+    out.write_all(&header.bytes)?;
+    out.write_all(content)
+}
+
+fn write_alert(writer: &mut Writer, stored: &StoredAlert, flags: &[u8]) {
+    let alert = &stored.alert;
+    writer.number(stored.id.0);
+    writer.number(stored.changed.0);
+    writer.number(stored.newest.0);
+    let resolved = if stored.phase == Change::Resolved { RESOLVED } else { 0 };
+    writer.byte(resolved | if alert.timeout { TIMEOUT } else { 0 });
+    writer.text(stored.path.as_deref().unwrap_or_default());
+    writer.labels(&alert.labels);
+    writer.labels(&alert.annotations);
+    writer.text(&alert.generator_url);
+    writer.time(alert.starts_at);
+    writer.time(alert.ends_at);
+    writer.time(alert.updated_at);
+    writer.bytes.extend_from_slice(flags);
+}
+
+pub(super) fn read_alert(
+    reader: &mut Reader<'_>,
+    last_url: &mut Arc<str>,
+) -> Result<StoredAlert, DecodeError> {
+    let id = AlertId(reader.number("id")?);
+    let changed = Sequence(reader.number("sequence")?);
+    let newest = Sequence(reader.number("sequence")?);
+    if id.0 >= u64::MAX / 2 || newest.0 >= u64::MAX / 2 || changed > newest {
+        return Err(DecodeError::Invalid("counter"));
+    }
+    let tag = reader.byte("tag")?;
+    let path = reader.text("path")?;
+    let alert = Alert {
+        labels: reader.labels("label set")?,
+        annotations: reader.labels("annotations")?,
+        generator_url: reader.repeated_text(last_url, "generator URL")?,
+        starts_at: reader.time("startsAt")?,
+        ends_at: reader.time("endsAt")?,
+        updated_at: reader.time("updatedAt")?,
+        timeout: tag & TIMEOUT != 0,
+    };
+    let phase = if tag & RESOLVED != 0 { Change::Resolved } else { Change::Firing };
+    let path = (!path.is_empty()).then(|| path.into());
+    Ok(StoredAlert { id, alert: Arc::new(alert), phase, changed, newest, path })
+}
+
+impl Engine {
+    /// An engine with the state of a snapshot; the records since then follow by [`Self::replay`].
+    pub fn restore(
+        limits: StoreLimits,
+        snapshot: impl BufRead + Send,
+    ) -> Result<Self, DecodeError> {
+        Snapshot::restore(limits, snapshot)
+    }
+
+    /// The state as it is now: a clone of the table, to be encoded elsewhere.
+    #[must_use]
+    pub fn snapshot(&self) -> Snapshot {
+        Snapshot::of(self)
+    }
+
+    /// The same, for the journal: what has been accepted so far is not replayed any more.
+    pub fn begin_snapshot(&mut self) -> Snapshot {
+        self.snapshot_sequence = self.sequence;
+        self.snapshot()
+    }
+
+    /// Says once that a start would have too many states to replay. The journal cannot tell by its size: a repeat is five bytes.
+    pub fn is_snapshot_due(&mut self) -> bool {
+        let is_due = self.sequence.0 - self.snapshot_sequence.0
+            >= MAX_REPLAYED_STATES.max(self.alerts.len() as u64);
+        if is_due {
+            self.snapshot_sequence = self.sequence;
+        }
+        is_due || self.delivery.silences.is_snapshot_due()
+    }
+}

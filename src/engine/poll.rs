@@ -1,0 +1,101 @@
+//! Fires the engine's timers: sweeps, the fallback, and the groups.
+
+use std::time::Duration;
+
+use super::engine::Engine;
+use super::persist::delivery_record::DeliveryRecord;
+use super::persist::record;
+use super::store::eviction::SWEEP_INTERVAL_SECONDS;
+use crate::model::Timestamp;
+
+/// How much later a group is due whose alerts could not be compared with all silences yet. A second
+/// one waits twice as long, and so on: each gets its turn.
+const POSTPONE_STEP: Duration = Duration::from_millis(10);
+
+impl Engine {
+    /// Whether silences are still to be compared with alerts.
+    #[must_use]
+    pub fn is_behind(&self) -> bool {
+        self.delivery.silences.matches.is_behind()
+    }
+
+    /// Compares silences with alerts of which one is new, for some ten milliseconds. A group for
+    /// which that is not done when it is due waits.
+    pub fn compare_silences(&mut self) {
+        // What is due next counts as of its own time, which may be over.
+        self.delivery.silences.compare_ahead(&self.alerts, self.polled_at);
+    }
+
+    /// When [`Self::poll`] has something to do next; `None` while there is nothing.
+    #[must_use]
+    pub fn next_timeout(&self) -> Option<Timestamp> {
+        let sweep = (!self.alerts.is_empty()).then(|| {
+            Timestamp::from_unix(
+                self.swept_at.unix_seconds().saturating_add(SWEEP_INTERVAL_SECONDS),
+                0,
+            )
+        });
+        let timeouts = [
+            sweep,
+            self.delivery.next_timeout(),
+            self.coverage_timeout(),
+            self.rule_engines.next_check(),
+        ];
+        timeouts.into_iter().flatten().min()
+    }
+
+    /// Fires what is due at `now`, as if each had been fired on time. A group waits if the silences
+    /// could not be compared with its alerts in the time of a step: nobody is paged through a
+    /// silence, and nothing else is held up.
+    pub fn poll(&mut self, now: Timestamp) {
+        let mut slice = self.delivery.silences.budget.next_poll_slice();
+        let mut until = now;
+        let reported = self.delivery.outbox.reports.count();
+        while let Some(due) = self.first_due(now) {
+            let group = self.delivery.next_silence_check(due);
+            let Some(serial) = group.filter(|_| !self.delivery.compare_due_group(due, &mut slice))
+            else {
+                self.delivery.fire(due);
+                continue;
+            };
+            until = until + POSTPONE_STEP;
+            self.delivery.wait(serial, until);
+            self.unwritten_records
+                .push(record::delivery(due, &DeliveryRecord::Waits(serial, until)));
+        }
+        self.delivery.silences.budget.end_poll_slice(&slice);
+        self.delivery.silences.matches.count_work(&slice);
+        // After a crash only that time counts against the Alertmanagers of which the journal knows
+        // that we ran.
+        let counts =
+            now.unix_seconds() != self.polled_at.unix_seconds() && self.is_fallback_counting(now);
+        self.finish_poll(now);
+        self.remove_expired(now);
+        if counts || self.delivery.outbox.reports.count() > reported {
+            self.recorded_requests = None;
+        }
+        self.debug_assert_invariants();
+    }
+
+    /// When local delivery is due next, if that is by `now`. The store has been swept until then,
+    /// and the timers of the fallback have fired.
+    pub(super) fn first_due(&mut self, now: Timestamp) -> Option<Timestamp> {
+        loop {
+            let due = self.delivery.next_timeout().filter(|due| *due <= now);
+            let coverage = self.coverage_timeout().filter(|at| *at <= due.unwrap_or(now));
+            self.sweep(coverage.or(due)? - Duration::from_nanos(1));
+            let Some(at) = coverage else { return due };
+            self.expire_coverage(at);
+        }
+    }
+
+    fn coverage_timeout(&self) -> Option<Timestamp> {
+        self.delivery.coverage.as_ref()?.next_timeout()
+    }
+
+    pub(super) fn finish_poll(&mut self, now: Timestamp) {
+        self.check_rule_engines(now);
+        self.sweep(now);
+        self.polled_at = now;
+    }
+}

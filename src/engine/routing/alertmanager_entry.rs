@@ -1,0 +1,90 @@
+//! The `alert_relabel_configs` of each `alertmanagers` entry, which the fallback evaluates.
+
+use serde::{Deserialize, Serialize};
+use smol_str::SmolStr;
+
+use crate::config::AlertmanagerConfig;
+use crate::model::{
+    LabelSet, NameValidation, Regex, RelabelConfig, RelabelError, RelabelRule, Relabelled, relabel,
+};
+
+/// An entry of `alertmanagers`, as the journal stores it.
+///
+/// The engine relabels alerts itself: the forwarder only finds out that an entry drops an alert
+/// when the alert reaches the front of a queue, which may never happen during an outage.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct EntryDefinition {
+    /// The entry's `ConfigHash`, as in [`Destination::set`](crate::model::Destination::set).
+    set: [u8; 16],
+    legacy_names: bool,
+    alert_relabel_configs: Vec<RuleDefinition>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+struct RuleDefinition {
+    source_labels: Option<Vec<SmolStr>>,
+    separator: String,
+    regex: Option<String>,
+    modulus: u64,
+    target_label: String,
+    replacement: String,
+    action: Option<String>,
+}
+
+impl EntryDefinition {
+    /// The entry with the hash `set` and these `alert_relabel_configs`.
+    #[must_use]
+    pub fn new(set: [u8; 16], rules: &[RelabelConfig], names: NameValidation) -> Self {
+        let rules = rules.iter().map(|rule| RuleDefinition {
+            source_labels: rule.source_labels.clone(),
+            separator: rule.separator.clone(),
+            regex: rule.regex.as_ref().map(|regex| regex.source().to_owned()),
+            modulus: rule.modulus,
+            target_label: rule.target_label.clone(),
+            replacement: rule.replacement.clone(),
+            action: rule.action.map(|action| action.to_string()),
+        });
+        Self {
+            set,
+            legacy_names: names == NameValidation::Legacy,
+            alert_relabel_configs: rules.collect(),
+        }
+    }
+
+    pub(in crate::engine) fn compile(&self) -> Result<AlertmanagerEntry, RelabelError> {
+        let names = if self.legacy_names { NameValidation::Legacy } else { NameValidation::Utf8 };
+        let rules = self.alert_relabel_configs.iter().cloned().map(|rule| {
+            let config = RelabelConfig {
+                source_labels: rule.source_labels,
+                separator: rule.separator,
+                regex: rule.regex.as_deref().map(Regex::relabel).transpose()?,
+                modulus: rule.modulus,
+                target_label: rule.target_label,
+                replacement: rule.replacement,
+                action: rule.action.as_deref().map(str::parse).transpose()?,
+            };
+            config.compile(names)
+        });
+        Ok(AlertmanagerEntry { set: self.set, rules: rules.collect::<Result<_, _>>()? })
+    }
+}
+
+impl From<&AlertmanagerConfig> for EntryDefinition {
+    fn from(config: &AlertmanagerConfig) -> Self {
+        let (rules, names) = config.alert_relabel_configs.written();
+        Self::new(*config.hash().as_bytes(), rules, names)
+    }
+}
+
+#[derive(Debug)]
+pub(crate) struct AlertmanagerEntry {
+    pub(crate) set: [u8; 16],
+    rules: Vec<RelabelRule>,
+}
+
+impl AlertmanagerEntry {
+    pub(crate) fn drops(&self, labels: &LabelSet) -> bool {
+        !self.rules.is_empty()
+            && !matches!(relabel(&self.rules, labels), Relabelled::Kept(labels) if !labels.is_empty())
+    }
+}

@@ -1,0 +1,45 @@
+//! Compiled inhibition rules.
+
+use smol_str::SmolStr;
+use xxhash_rust::xxh64::Xxh64;
+
+use super::definition::{InhibitRuleDefinition, PlanError, compile};
+use crate::model::{LabelSet, Matcher};
+
+/// A rule with its matchers compiled.
+#[derive(Debug)]
+pub struct InhibitRule {
+    /// What a source must match.
+    pub source_matchers: Vec<Matcher>,
+    /// What a target must match.
+    pub target_matchers: Vec<Matcher>,
+    /// The labels whose values must be the same.
+    pub equal: Vec<SmolStr>,
+}
+
+impl InhibitRule {
+    /// Compiles a rule.
+    pub fn new(definition: &InhibitRuleDefinition) -> Result<Self, PlanError> {
+        Ok(Self {
+            source_matchers: compile(&definition.source_matchers)?,
+            target_matchers: compile(&definition.target_matchers)?,
+            equal: definition.equal.clone(),
+        })
+    }
+
+    /// A number that is the same for label sets with the same values of `equal`.
+    pub(in crate::engine) fn equal_hash(&self, labels: &LabelSet) -> u64 {
+        let mut hash = Xxh64::new(0);
+        for name in &self.equal {
+            hash.update(labels.get(name).unwrap_or_default().as_bytes());
+            hash.update(&[0xff]);
+        }
+        hash.digest()
+    }
+
+    pub(in crate::engine) fn has_equal(&self, left: &LabelSet, right: &LabelSet) -> bool {
+        self.equal
+            .iter()
+            .all(|name| left.get(name).unwrap_or_default() == right.get(name).unwrap_or_default())
+    }
+}

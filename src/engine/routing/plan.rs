@@ -1,0 +1,132 @@
+//! The plan: the configuration as the engine sees it. Routes, receiver names with their integrations' kinds,
+//! inhibition rules, time intervals and limits; no secret and no template.
+//!
+//! A [`PlanDefinition`] is what the configuration says, in values that can be written down: it goes into the
+//! journal as JSON, so that recovery replays what was decided by it. A [`Plan`] is the definition with its matchers
+//! compiled and indexed.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use super::definition::{Options, PlanDefinition, PlanError};
+use super::inhibit_rule::InhibitRule;
+use super::integration_set::MAX_INTEGRATIONS;
+use super::receiver::PlannedReceiver;
+use super::route::RouteTree;
+use super::time_interval::TimeIntervals;
+use crate::engine::fallback::policy::FallbackPolicy;
+use crate::model::{IntegrationId, LabelSet};
+
+/// A plan that the engine works by.
+#[derive(Debug)]
+pub struct Plan {
+    definition: PlanDefinition,
+    /// The routing tree.
+    pub routes: RouteTree,
+    receivers: HashMap<Arc<str>, Arc<PlannedReceiver>>,
+    /// The inhibition rules, compiled.
+    pub inhibit_rules: Vec<InhibitRule>,
+    /// The time intervals, with their zones.
+    pub time_intervals: TimeIntervals,
+    /// `None` unless tocsin is a fallback.
+    pub(in crate::engine) fallback: Option<FallbackPolicy>,
+}
+
+/// All else follows from the definition.
+impl PartialEq for Plan {
+    fn eq(&self, other: &Self) -> bool {
+        self.definition == other.definition
+    }
+}
+
+impl Plan {
+    /// Checks and compiles `definition`. What a configuration file can get wrong is reported there with its
+    /// position; the errors here are the last line of defence.
+    pub fn new(definition: PlanDefinition) -> Result<Self, PlanError> {
+        let mut receivers = HashMap::with_capacity(definition.receivers.len());
+        for receiver in &definition.receivers {
+            if receiver.integrations.len() > MAX_INTEGRATIONS {
+                return Err(PlanError::TooManyIntegrations(Arc::clone(&receiver.name)));
+            }
+            if receivers
+                .insert(Arc::clone(&receiver.name), Arc::new(PlannedReceiver::new(receiver)))
+                .is_some()
+            {
+                return Err(PlanError::DuplicateReceiver(Arc::clone(&receiver.name)));
+            }
+        }
+        let time_intervals = TimeIntervals::new(
+            definition.time_intervals.iter().map(|named| (&named.name, named.intervals.as_slice())),
+        )?;
+        let mut routes = RouteTree::new(&definition.routes)?;
+        if let Some(name) = &definition.options.fallback_name {
+            routes.mark_as_fallback(name);
+        }
+        for route in routes.iter() {
+            if !receivers.contains_key(&route.options.receiver) {
+                return Err(PlanError::UndefinedReceiver(Arc::clone(&route.options.receiver)));
+            }
+            let intervals = route
+                .options
+                .mute_time_intervals
+                .iter()
+                .chain(&route.options.active_time_intervals);
+            for name in intervals {
+                if !time_intervals.defines(name) {
+                    return Err(PlanError::UndefinedTimeInterval(Arc::clone(name)));
+                }
+            }
+        }
+        let inhibit_rules =
+            definition.inhibit_rules.iter().map(InhibitRule::new).collect::<Result<_, _>>()?;
+        let fallback = FallbackPolicy::new(&definition)?;
+        Ok(Self { definition, routes, receivers, inhibit_rules, time_intervals, fallback })
+    }
+
+    /// What the plan was made from.
+    #[must_use]
+    pub fn definition(&self) -> &PlanDefinition {
+        &self.definition
+    }
+
+    /// What flags set.
+    #[must_use]
+    pub fn options(&self) -> &Options {
+        &self.definition.options
+    }
+
+    /// The receiver of this name.
+    #[must_use]
+    pub fn receiver(&self, name: &str) -> Option<&Arc<PlannedReceiver>> {
+        self.receivers.get(name)
+    }
+
+    /// Whether there is such an integration.
+    pub(in crate::engine) fn has_integration(&self, integration: &IntegrationId) -> bool {
+        self.receiver(&integration.receiver)
+            .is_some_and(|receiver| receiver.bit_of(integration).is_some())
+    }
+
+    /// The names of the receivers that an alert with `labels` goes to, in the order of the routes.
+    #[must_use]
+    pub fn receivers_of(&self, labels: &LabelSet) -> Vec<Arc<str>> {
+        self.routes
+            .matching(labels)
+            .into_iter()
+            .filter_map(|route_index| self.routes.get(route_index))
+            .map(|route| Arc::clone(&route.options.receiver))
+            .collect()
+    }
+
+    /// The definition as the journal keeps it.
+    #[must_use]
+    pub fn encode(&self) -> Vec<u8> {
+        // Text keys and plain values: nothing that JSON cannot write.
+        serde_json::to_vec(&self.definition).unwrap_or_default()
+    }
+
+    /// Reads what [`Self::encode`] wrote.
+    pub fn decode(bytes: &[u8]) -> Result<PlanDefinition, serde_json::Error> {
+        serde_json::from_slice(bytes)
+    }
+}

@@ -1,0 +1,496 @@
+//! The store: every alert once, in its newest state.
+//!
+//! Alerts live in a slab of dense slots; two maps lead to a slot, one from the labels' hash and one from the
+//! [`AlertId`]. A state that arrives for a known alert is merged by Alertmanager's rule
+//! ([`Alert::followed_by`]) and takes over the texts that did not change, so that a repeat leaves nothing behind
+//! but the state it replaced. The order of slots never shows: whatever lists alerts sorts them by what they are.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::model::{
+    Alert, AlertId, Change, HashedMap, LabelSet, Sequence, Timestamp, hash_labels, read_ahead,
+};
+
+/// The place of an alert in the slab; given to another alert once this one is gone.
+pub(crate) type AlertSlot = u32;
+
+/// An alert as the store has it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct StoredAlert {
+    /// Its number.
+    pub id: AlertId,
+    /// Its newest state, merged.
+    pub alert: Arc<Alert>,
+    /// Its last change: whether it fires or is resolved, unless it has timed out.
+    pub phase: Change,
+    /// The state that brought that change.
+    pub changed: Sequence,
+    /// The newest state.
+    pub newest: Sequence,
+    /// The tocsins that the newest state came through.
+    pub path: Option<Arc<str>>,
+}
+
+impl StoredAlert {
+    /// Whether the alert fires at `now`: it began, and its `endsAt` has not passed.
+    #[must_use]
+    pub fn is_firing_at(&self, now: Timestamp) -> bool {
+        self.phase == Change::Firing && !self.alert.is_resolved_at(now)
+    }
+}
+
+/// The store is full: an unknown alert was refused.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[error("the store holds as much as --alerts.max and --alerts.max-bytes allow")]
+pub struct StoreFull;
+
+/// How much there may be.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Capacity {
+    pub(crate) alerts: usize,
+    pub(crate) bytes: usize,
+}
+
+impl Capacity {
+    /// For what was accepted once: it is accepted again, whatever the limits are now.
+    pub(crate) const UNLIMITED: Self = Self { alerts: usize::MAX, bytes: usize::MAX };
+}
+
+/// What an alert takes beside its texts: its places here, in the ledger and in its groups.
+const OVERHEAD_BYTES: usize = 600;
+
+fn bytes_of(alert: &Alert) -> usize {
+    OVERHEAD_BYTES + alert.text_bytes()
+}
+
+/// A state that is about to be put, with the hash of its labels.
+#[derive(Debug)]
+pub(crate) struct HashedAlert {
+    pub(crate) alert: Alert,
+    pub(crate) hash: u64,
+}
+
+/// What [`Alerts::put`] did.
+#[derive(Debug)]
+pub(crate) struct PutResult {
+    pub(crate) slot: AlertSlot,
+    /// The state as received, with shared texts.
+    pub(crate) received: Arc<Alert>,
+    pub(crate) change: Option<Change>,
+    /// The state before; `None` when the alert was unknown.
+    pub(crate) previous: Option<Arc<Alert>>,
+}
+
+/// Alertmanager's `provider.Alerts`: Put and Get; instead of Subscribe the engine handles the change in the same
+/// step.
+#[derive(Debug)]
+pub struct Alerts {
+    slots: Vec<Option<StoredAlert>>,
+    free: Vec<AlertSlot>,
+    by_hash: HashedMap<AlertSlot>,
+    /// Alerts whose hash belongs to another label set already.
+    collided: BTreeMap<Box<str>, AlertSlot>,
+    by_id: HashedMap<AlertSlot>,
+    hash: fn(&LabelSet) -> u64,
+    next_id: u64,
+    bytes: usize,
+    /// The generator URL of the alert that came last: alerts of one rule come together and have the same.
+    last_url: Arc<str>,
+}
+
+impl Default for Alerts {
+    fn default() -> Self {
+        Self::with_hash(hash_labels)
+    }
+}
+
+impl Alerts {
+    fn with_hash(hash: fn(&LabelSet) -> u64) -> Self {
+        Self {
+            slots: Vec::new(),
+            free: Vec::new(),
+            by_hash: HashedMap::default(),
+            collided: BTreeMap::new(),
+            by_id: HashedMap::default(),
+            hash,
+            next_id: 1,
+            bytes: 0,
+            last_url: Arc::from(""),
+        }
+    }
+
+    /// How many alerts there are.
+    #[must_use]
+    pub fn len(&self) -> usize {
+        self.by_id.len()
+    }
+
+    /// About how much memory they take.
+    #[must_use]
+    pub fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    /// Whether the alert is known, or fits in.
+    pub(in crate::engine) fn has_capacity(
+        &self,
+        HashedAlert { alert, hash }: &HashedAlert,
+        capacity: Capacity,
+    ) -> bool {
+        self.has_capacity_for_new(alert, capacity) || self.slot_with(&alert.labels, *hash).is_some()
+    }
+
+    fn has_capacity_for_new(&self, alert: &Alert, capacity: Capacity) -> bool {
+        self.fits(bytes_of(alert), capacity) && self.len() < capacity.alerts
+    }
+
+    fn fits(&self, extra_bytes: usize, capacity: Capacity) -> bool {
+        self.bytes.saturating_add(extra_bytes) <= capacity.bytes
+    }
+
+    /// Whether there is no alert.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.by_id.is_empty()
+    }
+
+    /// The alert with these labels.
+    #[must_use]
+    pub fn get(&self, labels: &LabelSet) -> Option<&StoredAlert> {
+        self.at(self.slot_of(labels)?)
+    }
+
+    /// The alert with this number.
+    #[must_use]
+    pub fn get_by_id(&self, id: AlertId) -> Option<&StoredAlert> {
+        self.at(self.slot_of_id(id)?)
+    }
+
+    /// All alerts, in no particular order.
+    pub fn iter(&self) -> impl Iterator<Item = &StoredAlert> {
+        self.slots.iter().flatten()
+    }
+
+    pub(in crate::engine) fn slots(&self) -> impl Iterator<Item = (AlertSlot, &StoredAlert)> {
+        self.slots_from(0)
+    }
+
+    pub(in crate::engine) fn slots_from(
+        &self,
+        first: AlertSlot,
+    ) -> impl Iterator<Item = (AlertSlot, &StoredAlert)> {
+        let slots = self.slots.get(first as usize..).unwrap_or_default();
+        (first..).zip(slots).filter_map(|(slot, stored)| Some((slot, stored.as_ref()?)))
+    }
+
+    pub(in crate::engine) fn at(&self, slot: AlertSlot) -> Option<&StoredAlert> {
+        self.slots.get(slot as usize)?.as_ref()
+    }
+
+    pub(in crate::engine) fn slot_of_id(&self, id: AlertId) -> Option<AlertSlot> {
+        self.by_id.get(&id.0).copied()
+    }
+
+    pub(in crate::engine) fn next_id(&self) -> u64 {
+        self.next_id
+    }
+
+    pub(in crate::engine) fn reserve_ids(&mut self, next_id: u64) {
+        self.next_id = self.next_id.max(next_id);
+    }
+
+    /// The clock was set back.
+    pub(in crate::engine) fn set_back(&mut self, now: Timestamp, by: Duration) {
+        self.slots
+            .iter_mut()
+            .flatten()
+            .for_each(|stored| stored.alert = stored.alert.set_back(now, by));
+    }
+
+    pub(in crate::engine) fn hashed(&self, alert: Alert) -> HashedAlert {
+        HashedAlert { hash: (self.hash)(&alert.labels), alert }
+    }
+
+    /// These are about to be put. Among a million, to look for all at once saves a twentieth of what a repeat costs.
+    pub(in crate::engine) fn read_ahead(&self, alerts: &[HashedAlert]) {
+        let slots: Vec<AlertSlot> =
+            alerts.iter().filter_map(|alert| self.by_hash.get(&alert.hash).copied()).collect();
+        read_ahead(slots.iter().filter_map(|slot| Some(&*self.at(*slot)?.alert)));
+    }
+
+    fn slot_of(&self, labels: &LabelSet) -> Option<AlertSlot> {
+        self.slot_with(labels, (self.hash)(labels))
+    }
+
+    fn slot_with(&self, labels: &LabelSet, hash: u64) -> Option<AlertSlot> {
+        if let Some(&slot) = self.by_hash.get(&hash)
+            && self.at(slot).is_some_and(|stored| stored.alert.labels == *labels)
+        {
+            return Some(slot);
+        }
+        if self.collided.is_empty() { None } else { self.collided.get(labels.as_packed()).copied() }
+    }
+
+    /// Accepts a state. An unknown alert gets `id`, or the next number; without room it is refused. A known one is always
+    /// accepted, but keeps its old texts if there is no room for longer ones.
+    pub(in crate::engine) fn put(
+        &mut self,
+        HashedAlert { alert: mut received, hash }: HashedAlert,
+        sequence: Sequence,
+        path: Option<Arc<str>>,
+        id: Option<AlertId>,
+        capacity: Capacity,
+    ) -> Result<PutResult, StoreFull> {
+        let now = received.updated_at;
+        let Some(slot) = self.slot_with(&received.labels, hash) else {
+            if !self.has_capacity_for_new(&received, capacity) {
+                return Err(StoreFull);
+            }
+            let phase = phase_at(&received, now);
+            self.share_url(&mut received);
+            let received = Arc::new(received);
+            let id = id.unwrap_or(AlertId(self.next_id));
+            let alert = Arc::clone(&received);
+            let stored =
+                StoredAlert { id, alert, phase, changed: sequence, newest: sequence, path };
+            let slot = self.insert_unknown(stored, hash);
+            return Ok(PutResult { slot, received, change: Some(phase), previous: None });
+        };
+        let Some(old) = self.at(slot).map(|stored| Arc::clone(&stored.alert)) else {
+            return Err(StoreFull);
+        };
+        share_strings(&old, &mut received);
+        if !self.fits(bytes_of(&received).saturating_sub(bytes_of(&old)), capacity) {
+            received.annotations = old.annotations.clone();
+            received.generator_url = Arc::clone(&old.generator_url);
+        }
+        let Some(stored) = self.slots.get_mut(slot as usize).and_then(Option::as_mut) else {
+            return Err(StoreFull);
+        };
+        let received = Arc::new(received);
+        let merged = merge_states(&old, &received);
+        let phase = phase_at(&merged, now);
+        let timed_out = stored.phase == Change::Firing && old.is_resolved_at(now);
+        let change =
+            (phase != stored.phase || (phase == Change::Firing && timed_out)).then_some(phase);
+        self.bytes = self.bytes - bytes_of(&old) + bytes_of(&merged);
+        stored.alert = merged;
+        stored.newest = sequence;
+        stored.path = path;
+        if change.is_some() {
+            stored.phase = phase;
+            stored.changed = sequence;
+        }
+        Ok(PutResult { slot, received, change, previous: Some(old) })
+    }
+
+    /// Gives the alert the URL text of the one before it, if that is the same.
+    fn share_url(&mut self, alert: &mut Alert) {
+        if alert.generator_url == self.last_url {
+            alert.generator_url = Arc::clone(&self.last_url);
+        } else {
+            self.last_url = Arc::clone(&alert.generator_url);
+        }
+    }
+
+    /// Stores an alert as it is; an alert with the same labels or number is replaced.
+    pub(in crate::engine) fn insert(&mut self, stored: StoredAlert) -> AlertSlot {
+        let hash = (self.hash)(&stored.alert.labels);
+        if let Some(known) = self.slot_with(&stored.alert.labels, hash) {
+            self.remove(known);
+        }
+        self.insert_unknown(stored, hash)
+    }
+
+    /// [`Self::insert`] for an alert whose labels are new.
+    fn insert_unknown(&mut self, stored: StoredAlert, hash: u64) -> AlertSlot {
+        if let Some(known) = self.slot_of_id(stored.id) {
+            self.remove(known);
+        }
+        self.reserve_ids(stored.id.0.saturating_add(1));
+        let id = stored.id;
+        let labels = stored.alert.labels.clone();
+        self.bytes += bytes_of(&stored.alert);
+        let slot = if let Some(slot) = self.free.pop() {
+            self.slots[slot as usize] = Some(stored);
+            slot
+        } else {
+            self.slots.push(Some(stored));
+            (self.slots.len() - 1) as AlertSlot
+        };
+        self.by_id.insert(id.0, slot);
+        if *self.by_hash.entry(hash).or_insert(slot) != slot {
+            self.collided.insert(labels.as_packed().into(), slot);
+        }
+        slot
+    }
+
+    pub(in crate::engine) fn remove(&mut self, slot: AlertSlot) {
+        let Some(stored) = self.slots.get_mut(slot as usize).and_then(Option::take) else { return };
+        self.bytes -= bytes_of(&stored.alert);
+        self.by_id.remove(&stored.id.0);
+        let hash = (self.hash)(&stored.alert.labels);
+        if self.by_hash.get(&hash) == Some(&slot) {
+            self.by_hash.remove(&hash);
+        } else {
+            self.collided.remove(stored.alert.labels.as_packed());
+        }
+        self.free.push(slot);
+    }
+}
+
+fn phase_at(alert: &Alert, now: Timestamp) -> Change {
+    if alert.is_resolved_at(now) { Change::Resolved } else { Change::Firing }
+}
+
+fn share_strings(old: &Alert, received: &mut Alert) {
+    received.labels = old.labels.clone();
+    if received.annotations == old.annotations {
+        received.annotations = old.annotations.clone();
+    }
+    if received.generator_url == old.generator_url {
+        received.generator_url = Arc::clone(&old.generator_url);
+    }
+}
+
+/// [`Alert::followed_by`], without a second copy where the newer state wins whole.
+fn merge_states(old: &Arc<Alert>, received: &Arc<Alert>) -> Arc<Alert> {
+    if !received.overlaps(old) {
+        return Arc::clone(received);
+    }
+    let merged = old.merge(Alert::clone(received));
+    if merged == **received { Arc::clone(received) } else { Arc::new(merged) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn state(name: &str, starts: i64, ends: i64, updated: i64) -> Alert {
+        Alert {
+            labels: LabelSet::from_iter([("alertname", name)]),
+            annotations: LabelSet::from_iter([("summary", "text")]),
+            starts_at: Timestamp::from_unix(starts, 0),
+            ends_at: Timestamp::from_unix(ends, 0),
+            updated_at: Timestamp::from_unix(updated, 0),
+            generator_url: Arc::from("http://prometheus/graph"),
+            timeout: false,
+        }
+    }
+
+    fn put(alerts: &mut Alerts, alert: Alert, sequence: u64) -> PutResult {
+        alerts
+            .put(alerts.hashed(alert), Sequence(sequence), None, None, Capacity::UNLIMITED)
+            .expect("there is room")
+    }
+
+    #[test]
+    fn only_firing_and_resolving_are_changes() {
+        let mut alerts = Alerts::default();
+        let changes = [
+            (state("a", 0, 240, 0), Some(Change::Firing)),
+            (state("a", 0, 300, 60), None),
+            (state("a", 0, 120, 120), Some(Change::Resolved)),
+            (state("a", 0, 120, 180), None),
+            (state("a", 200, 440, 200), Some(Change::Firing)),
+            // It timed out at 440, so that it fires at 500 is a change.
+            (state("a", 200, 740, 500), Some(Change::Firing)),
+            (state("b", 0, 120, 600), Some(Change::Resolved)),
+        ];
+        for (sequence, (alert, change)) in (1..).zip(changes) {
+            assert_eq!(put(&mut alerts, alert, sequence).change, change, "state {sequence}");
+        }
+        assert_eq!(alerts.len(), 2);
+    }
+
+    #[test]
+    fn a_resend_reuses_the_stored_strings() {
+        let mut alerts = Alerts::default();
+        put(&mut alerts, state("a", 0, 240, 0), 1);
+        let resend = put(&mut alerts, state("a", 0, 300, 60), 2);
+        let old = resend.previous.expect("it is known");
+        assert!(Arc::ptr_eq(&old.generator_url, &resend.received.generator_url));
+        let stored = alerts.at(resend.slot).expect("it is stored");
+        assert!(Arc::ptr_eq(&stored.alert, &resend.received));
+        assert_eq!(old.labels.as_packed().as_ptr(), stored.alert.labels.as_packed().as_ptr());
+        assert_eq!(
+            old.annotations.as_packed().as_ptr(),
+            stored.alert.annotations.as_packed().as_ptr()
+        );
+    }
+
+    #[test]
+    fn a_full_store_rejects_only_new_alerts() {
+        let two = 2 * bytes_of(&state("a", 0, 9, 0));
+        for capacity in [
+            Capacity { alerts: 2, ..Capacity::UNLIMITED },
+            Capacity { bytes: two, ..Capacity::UNLIMITED },
+        ] {
+            let mut alerts = Alerts::default();
+            let mut put = |alert, sequence| {
+                alerts
+                    .put(alerts.hashed(alert), Sequence(sequence), None, None, capacity)
+                    .map(|_| ())
+            };
+            for (sequence, name) in (1..).zip(["a", "b"]) {
+                assert_eq!(put(state(name, 0, 9, 0), sequence), Ok(()));
+            }
+            assert_eq!(put(state("c", 0, 9, 0), 3), Err(StoreFull));
+            assert_eq!(put(state("a", 0, 10, 1), 4), Ok(()));
+        }
+    }
+
+    #[test]
+    fn the_byte_count_tracks_annotation_changes() {
+        let mut alerts = Alerts::default();
+        let capacity =
+            Capacity { bytes: bytes_of(&state("a", 0, 9, 0)) + 10, ..Capacity::UNLIMITED };
+        let summaries = ["longer text", "a text that is much too long", "t"];
+        for (sequence, text) in (1..).zip(summaries) {
+            let alert = Alert {
+                annotations: LabelSet::from_iter([("summary", text)]),
+                ..state("a", 0, 9, sequence)
+            };
+            let put =
+                alerts.put(alerts.hashed(alert), Sequence(sequence as u64), None, None, capacity);
+            let shown = put.map(|put| put.received.annotations.get("summary").map(str::to_owned));
+            assert_eq!(
+                shown.ok().flatten().as_deref(),
+                Some(if sequence == 2 { summaries[0] } else { text })
+            );
+            assert_eq!(
+                alerts.bytes(),
+                alerts.iter().map(|stored| bytes_of(&stored.alert)).sum::<usize>()
+            );
+        }
+        alerts.remove(0);
+        assert_eq!(alerts.bytes(), 0);
+    }
+
+    #[test]
+    fn hash_collisions_are_kept_apart() {
+        let mut alerts = Alerts::with_hash(|_labels| 7);
+        for (sequence, name) in (1..).zip(["a", "b", "c"]) {
+            put(&mut alerts, state(name, 0, 9, 0), sequence);
+        }
+        for name in ["a", "b", "c"] {
+            let labels = LabelSet::from_iter([("alertname", name)]);
+            assert_eq!(alerts.get(&labels).map(|stored| stored.alert.name()), Some(name));
+        }
+        let first =
+            alerts.slot_of(&LabelSet::from_iter([("alertname", "a")])).expect("it is there");
+        alerts.remove(first);
+        for (name, is_stored) in [("a", false), ("b", true), ("c", true)] {
+            assert_eq!(
+                alerts.get(&LabelSet::from_iter([("alertname", name)])).is_some(),
+                is_stored,
+                "{name}"
+            );
+        }
+        put(&mut alerts, state("a", 0, 9, 0), 4);
+        assert_eq!(alerts.len(), 3);
+        assert_eq!(alerts.get_by_id(AlertId(4)).map(|stored| stored.alert.name()), Some("a"));
+    }
+}

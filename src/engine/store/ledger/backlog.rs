@@ -1,0 +1,185 @@
+//! Selects what to send to an Alertmanager, and refills one that has restarted.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::Ledger;
+use super::state::{CHANGE_ACCEPTED, LOST_IN_RESTART, PENDING, STATE_UNSENT};
+use crate::engine::store::alerts::{AlertSlot, Alerts, StoredAlert};
+use crate::engine::store::restart_grace::RestartGrace;
+use crate::model::{Accepted, AlertId, Change, Destination, Owed, Sequence, Timestamp};
+
+/// For how long rule engines repeat that an alert is resolved.
+const RESOLVE_RESEND_WINDOW: Duration = Duration::from_mins(15);
+/// The longest that resolves are held back from a restarted Alertmanager.
+const MAX_HOLD: Duration = Duration::from_mins(15);
+/// How often a hold is checked.
+const HOLD_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// The time between the last firing alert and the resolves. Alertmanager groups alerts concurrently
+/// and flushes an old alert's group at once, so a resolve can overtake a firing alert that arrived
+/// just before it.
+const GROUPING_DELAY: Duration = Duration::from_millis(300);
+
+/// Whom something is to be sent.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Recipient<'a> {
+    pub(crate) destination: &'a Destination,
+    /// Since when no request to it has failed.
+    pub(crate) works_since: Timestamp,
+}
+
+impl Ledger {
+    /// Whether the newest state of an alert is to be sent to a destination.
+    fn is_due(
+        &self,
+        index: usize,
+        works_since: Timestamp,
+        slot: AlertSlot,
+        stored: &StoredAlert,
+        now: Timestamp,
+    ) -> bool {
+        let state = &self.destinations[index];
+        if state.flags(slot) & (PENDING | STATE_UNSENT) == 0 {
+            return false;
+        }
+        let alert = &stored.alert;
+        if stored.phase == Change::Resolved {
+            return state.resolves_held_until.is_none();
+        }
+        // The Alertmanager has the same `endsAt`, or it knows nothing.
+        if alert.is_resolved_at(now) {
+            return false;
+        }
+        // Every Alertmanager gives it its whole `resolve_timeout` from receipt: who comes late need
+        // not have it, if somebody has.
+        !alert.timeout
+            || alert.updated_at >= works_since
+            || !self.has_newest(state.destination.set, slot)
+    }
+
+    /// Whether an Alertmanager of an entry has acknowledged the newest state of an alert.
+    fn has_newest(&self, set: [u8; 16], slot: AlertSlot) -> bool {
+        self.of_entry(set)
+            .any(|state| state.flags(slot) & (CHANGE_ACCEPTED | STATE_UNSENT) == CHANGE_ACCEPTED)
+    }
+
+    /// Marks what a restarted Alertmanager has lost: the firing alerts and recent resolves received
+    /// since our own startup are due again, and the restored firing alerts are awaited from the
+    /// rule engines.
+    ///
+    /// The Alertmanager has forgotten its alerts but not its notification log. A resolve that
+    /// reaches it before the other alerts of its group would close their incident, so resolves are
+    /// held back.
+    fn refill(&mut self, now: Timestamp, index: usize, grace: RestartGrace, alerts: &Alerts) {
+        let set = self.destinations[index].destination.set;
+        let mut has_lost_firing = false;
+        for (slot, stored) in alerts.slots() {
+            let alert = &stored.alert;
+            let is_restored = stored.alert.updated_at < grace.started_at;
+            let marks = match stored.phase {
+                Change::Firing if is_restored && grace.is_firing(alert, now) => LOST_IN_RESTART,
+                _ if is_restored => 0,
+                // Resending an alert without `endsAt` would extend it.
+                Change::Firing if alert.timeout && self.has_newest(set, slot) => 0,
+                Change::Firing if stored.is_firing_at(now) => LOST_IN_RESTART | STATE_UNSENT,
+                // The Alertmanager may not have notified it before it stopped.
+                Change::Resolved if now.since(alert.ends_at) < RESOLVE_RESEND_WINDOW => {
+                    STATE_UNSENT
+                }
+                _ => 0,
+            };
+            has_lost_firing |= marks & LOST_IN_RESTART != 0;
+            let state = &mut self.destinations[index];
+            state.set_flags(slot, state.flags(slot) & !LOST_IN_RESTART | marks);
+        }
+        self.destinations[index].resolves_held_until = has_lost_firing.then_some(now + MAX_HOLD);
+    }
+
+    /// Ends the hold on resolves once every lost firing alert has been accepted or rejected, or has
+    /// timed out. Returns how long it may still last.
+    fn check_hold(
+        &mut self,
+        now: Timestamp,
+        index: usize,
+        works_since: Timestamp,
+        grace: RestartGrace,
+        alerts: &Alerts,
+    ) -> Option<Duration> {
+        let state = &self.destinations[index];
+        let until = state.resolves_held_until?;
+        let is_waiting = alerts.slots().any(|(slot, stored)| {
+            let may_be_resent =
+                || grace.is_restored(&stored.alert, now) && grace.is_firing(&stored.alert, now);
+            state.flags(slot) & LOST_IN_RESTART != 0
+                && (may_be_resent() || self.is_due(index, works_since, slot, stored, now))
+        });
+        let until = Some(if is_waiting { until } else { until.min(now + GROUPING_DELAY) })
+            .filter(|until| *until > now);
+        self.destinations[index].resolves_held_until = until;
+        until.map(|until| until.since(now))
+    }
+
+    /// What is due for a destination, at most `limit` alerts: firing alerts first, each kind in the
+    /// order of its changes.
+    pub(in crate::engine) fn backlog(
+        &mut self,
+        now: Timestamp,
+        to: Recipient<'_>,
+        has_restarted: bool,
+        grace: RestartGrace,
+        limit: usize,
+        alerts: &Alerts,
+    ) -> Owed {
+        let Some(index) = self.index_of(to.destination) else { return Owed::default() };
+        if has_restarted {
+            self.refill(now, index, grace, alerts);
+        }
+        // A hold usually ends with the refill, so the first check comes early.
+        let interval = if has_restarted { GROUPING_DELAY } else { HOLD_CHECK_INTERVAL };
+        let held_for = self.check_hold(now, index, to.works_since, grace, alerts);
+        let ask_again = held_for.map(|held_for| held_for.min(interval));
+        let mut due: Vec<(bool, Sequence, AlertId)> = (alerts.slots())
+            .filter(|(slot, stored)| self.is_due(index, to.works_since, *slot, stored, now))
+            .map(|(_, stored)| (stored.phase == Change::Resolved, stored.changed, stored.id))
+            .collect();
+        let more = due.len() > limit;
+        if due.len() > limit {
+            due.select_nth_unstable(limit);
+            due.truncate(limit);
+        }
+        due.sort_unstable();
+        Owed { ids: due.into_iter().map(|(_, _, id)| id).collect(), more, ask_again }
+    }
+
+    /// The newest states of these alerts, as far as they are still to be sent to a destination, in
+    /// the order in which they were heard.
+    pub(in crate::engine) fn batch(
+        &self,
+        now: Timestamp,
+        to: Recipient<'_>,
+        ids: &[AlertId],
+        alerts: &Alerts,
+    ) -> Vec<Accepted> {
+        let Some(index) = self.index_of(to.destination) else { return Vec::new() };
+        let mut batch: Vec<Accepted> = ids
+            .iter()
+            .filter_map(|id| {
+                let slot = alerts.slot_of_id(*id)?;
+                let stored = alerts
+                    .at(slot)
+                    .filter(|stored| self.is_due(index, to.works_since, slot, stored, now))?;
+                let pending = self.destinations[index].flags(slot) & PENDING != 0;
+                Some(Accepted {
+                    id: stored.id,
+                    sequence: stored.newest,
+                    alert: Arc::clone(&stored.alert),
+                    change: pending.then_some(stored.phase),
+                    path: stored.path.clone(),
+                })
+            })
+            .collect();
+        batch.sort_unstable_by_key(|state| state.sequence);
+        batch.dedup_by_key(|state| state.sequence);
+        batch
+    }
+}

@@ -1,0 +1,84 @@
+//! The list of alerts that an Alertmanager has rejected permanently.
+
+use std::collections::BTreeSet;
+
+use super::state::{CHANGE_ACCEPTED, FIRING_ACCEPTED, STATE_UNSENT};
+use super::{Ledger, RecordedOutcome};
+use crate::engine::store::alerts::{AlertSlot, Alerts};
+use crate::model::{AlertId, Change, Destination, LabelSet, Outcome, RejectedAlert, Timestamp};
+
+/// How many rejected alerts are kept; the oldest leaves first, and is counted all the same.
+const MAX_REJECTED_ALERTS: usize = 500;
+
+impl Ledger {
+    /// Keeps an alert that was refused for good where an operator finds it.
+    pub(in crate::engine) fn reject(&mut self, mut rejected: RejectedAlert, slot: AlertSlot) {
+        if let Some(index) = self.index_of(&rejected.destination) {
+            let state = &mut self.destinations[index];
+            state.set_flags(slot, state.flags(slot) & !CHANGE_ACCEPTED);
+        }
+        let same = |known: &RejectedAlert| {
+            known.destination == rejected.destination && known.labels == rejected.labels
+        };
+        if let Some(index) = self.rejected.iter().position(same) {
+            rejected.times += self.rejected.remove(index).map_or(0, |known| known.times);
+        } else if self.rejected.len() >= MAX_REJECTED_ALERTS {
+            self.rejected.pop_front();
+        }
+        self.rejected.push_back(rejected);
+    }
+
+    /// Forgets that an Alertmanager refused what it has taken now. One that only knows that the
+    /// alert is resolved has notified nobody.
+    pub(in crate::engine) fn remove_from_rejected(
+        &mut self,
+        destination: &Destination,
+        recorded: &[RecordedOutcome],
+        alerts: &Alerts,
+    ) {
+        let Some(index) = self.index_of(destination).filter(|_| !self.rejected.is_empty()) else {
+            return;
+        };
+        let state = &self.destinations[index];
+        self.rejected.retain(|rejected| {
+            let is_accepted = |id: AlertId| {
+                recorded
+                    .iter()
+                    .any(|recorded| recorded.id == id && recorded.outcome == Outcome::Delivered)
+                    && alerts
+                        .slot_of_id(id)
+                        .is_some_and(|slot| state.flags(slot) & FIRING_ACCEPTED != 0)
+            };
+            rejected.destination.url != state.destination.url
+                || !alerts.get(&rejected.labels).is_some_and(|stored| is_accepted(stored.id))
+        });
+    }
+
+    /// The newest states of these rejected alerts are to be sent once more, as if they had just
+    /// been heard. Gives those of which there is something to say: not what is over, and was never
+    /// known to fire.
+    pub(in crate::engine) fn retry(
+        &mut self,
+        now: Timestamp,
+        wanted: &[LabelSet],
+        alerts: &Alerts,
+    ) -> Vec<AlertId> {
+        let due = |rejected: &RejectedAlert| {
+            let stored = alerts.get(&rejected.labels)?;
+            let index = self.index_of(&rejected.destination)?;
+            let slot = alerts.slot_of_id(stored.id)?;
+            let is_noticed = self.destinations[index].flags(slot) & FIRING_ACCEPTED != 0;
+            let is_worth_it =
+                stored.is_firing_at(now) || (stored.phase == Change::Resolved && is_noticed);
+            is_worth_it.then_some((index, slot, stored.id))
+        };
+        let rejected = self.rejected.iter().filter(|rejected| wanted.contains(&rejected.labels));
+        let due: Vec<_> = rejected.filter_map(due).collect();
+        for (index, slot, _) in &due {
+            let state = &mut self.destinations[*index];
+            state.set_flags(*slot, state.flags(*slot) | STATE_UNSENT);
+        }
+        let ids: BTreeSet<AlertId> = due.into_iter().map(|(.., id)| id).collect();
+        ids.into_iter().collect()
+    }
+}

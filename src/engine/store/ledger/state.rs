@@ -1,0 +1,148 @@
+//! One destination's flags and balance.
+
+use crate::engine::store::alerts::AlertSlot;
+use crate::model::{Balance, Change, Destination, Outcome, Timestamp};
+
+/// That the alert fires is pending.
+pub(crate) const FIRING_PENDING: u8 = 1;
+/// That it is resolved is pending.
+pub(crate) const RESOLVED_PENDING: u8 = 2;
+/// The newest change was acknowledged.
+pub(crate) const CHANGE_ACCEPTED: u8 = 4;
+/// That the alert fires, or fired before it was resolved, was acknowledged.
+pub(crate) const FIRING_ACCEPTED: u8 = 8;
+/// The newest state, which may be a repeat, was not acknowledged. Not durable: no repeat is owed
+/// over a restart.
+pub(super) const STATE_UNSENT: u8 = 16;
+/// The Alertmanager restarted and must get this firing alert before any resolve. Not durable.
+pub(super) const LOST_IN_RESTART: u8 = 32;
+/// The latest push was not accepted by anything that notifies. Only the fallback sets it.
+pub(super) const PUSH_UNACCEPTED: u8 = 64;
+/// The flags that survive a restart.
+pub(crate) const DURABLE: u8 =
+    FIRING_PENDING | RESOLVED_PENDING | CHANGE_ACCEPTED | FIRING_ACCEPTED | PUSH_UNACCEPTED;
+pub(super) const PENDING: u8 = FIRING_PENDING | RESOLVED_PENDING;
+
+/// One destination's part of the ledger.
+#[derive(Debug, Clone)]
+pub(crate) struct DestinationState {
+    pub(crate) destination: Destination,
+    pub(crate) balance: Balance,
+    pub(crate) flags: Vec<u8>,
+    /// Set while resolves wait for the alerts that are [`LOST_IN_RESTART`]. Not durable.
+    pub(super) resolves_held_until: Option<Timestamp>,
+}
+
+impl DestinationState {
+    pub(crate) fn new(destination: Destination, balance: Balance) -> Self {
+        Self { destination, balance, flags: Vec::new(), resolves_held_until: None }
+    }
+
+    pub(super) fn flags(&self, slot: AlertSlot) -> u8 {
+        self.flags.get(slot as usize).copied().unwrap_or(0)
+    }
+
+    pub(crate) fn durable_flags(&self, slot: AlertSlot) -> u8 {
+        self.flags(slot) & DURABLE
+    }
+
+    /// Whether it has the alert's newest change.
+    pub(crate) fn has_accepted(&self, slot: AlertSlot) -> bool {
+        self.flags(slot) & CHANGE_ACCEPTED != 0
+    }
+
+    /// Returns true if it has accepted a firing alert's latest push, be it a resend.
+    pub(crate) fn has_latest_push(&self, slot: AlertSlot) -> bool {
+        self.flags(slot) & (FIRING_ACCEPTED | PUSH_UNACCEPTED) == FIRING_ACCEPTED
+    }
+
+    /// Whether it is owed a change of the alert.
+    pub(crate) fn is_pending(&self, slot: AlertSlot) -> bool {
+        self.flags(slot) & PENDING != 0
+    }
+
+    pub(crate) fn set_flags(&mut self, slot: AlertSlot, flags: u8) {
+        let index = slot as usize;
+        if index >= self.flags.len() {
+            if flags == 0 {
+                return;
+            }
+            self.flags.resize(index + 1, 0);
+        }
+        self.flags[index] = flags;
+    }
+
+    pub(crate) fn count_pending(&self) -> u64 {
+        self.flags.iter().map(|flags| u64::from((flags & PENDING).count_ones())).sum()
+    }
+
+    /// Counts what is pending from the flags: a snapshot with damage in it must not break the
+    /// balance.
+    pub(crate) fn recount(&mut self) {
+        let pending = self.count_pending();
+        self.balance.pending = pending;
+        self.balance.accepted = pending + self.balance.outcomes.iter().sum::<u64>();
+    }
+
+    /// Adds what is owed from now on.
+    pub(super) fn add_pending(&mut self, slot: AlertSlot, changes: u8) {
+        let count = u64::from((changes & PENDING).count_ones());
+        self.balance.accepted += count;
+        self.balance.pending += count;
+        self.set_flags(slot, self.flags(slot) | changes);
+    }
+
+    pub(crate) fn accept(&mut self, slot: AlertSlot, change: Option<Change>) {
+        let flags = self.flags(slot);
+        match change {
+            None => self.set_flags(slot, flags | STATE_UNSENT),
+            Some(Change::Firing) => {
+                self.set_flags(slot, flags & LOST_IN_RESTART | STATE_UNSENT);
+                self.add_pending(slot, FIRING_PENDING);
+            }
+            Some(Change::Resolved) => {
+                self.set_flags(slot, flags & (FIRING_PENDING | FIRING_ACCEPTED) | STATE_UNSENT);
+                self.add_pending(slot, RESOLVED_PENDING);
+            }
+        }
+    }
+
+    /// Gives a pending change its outcome; `false` if that says nothing new.
+    pub(crate) fn record_outcome(
+        &mut self,
+        slot: AlertSlot,
+        change: Change,
+        outcome: Outcome,
+    ) -> bool {
+        let flag = match change {
+            Change::Firing => FIRING_PENDING,
+            Change::Resolved => RESOLVED_PENDING,
+        };
+        let mut flags = self.flags(slot);
+        if flags & flag != 0 {
+            self.balance.pending -= 1;
+            self.balance.outcomes[usize::from(outcome.index())] += 1;
+            flags &= !flag;
+        } else if outcome != Outcome::Delivered || flags & (PENDING | CHANGE_ACCEPTED) != 0 {
+            return false;
+        }
+        // Or its outcome is counted already: it was rejected, and is taken now.
+        match outcome {
+            Outcome::Delivered if change == Change::Firing => {
+                flags |= FIRING_ACCEPTED
+                    | if flags & RESOLVED_PENDING == 0 { CHANGE_ACCEPTED } else { 0 };
+            }
+            Outcome::Delivered => flags |= CHANGE_ACCEPTED,
+            _ => {}
+        }
+        self.set_flags(slot, flags);
+        true
+    }
+
+    /// The final balance of one that is gone.
+    pub(super) fn into_balance(mut self, outcome: Outcome) -> Balance {
+        let pending = std::mem::take(&mut self.balance.pending);
+        self.balance.outcomes[usize::from(outcome.index())] += pending;
+        self.balance
+    }
+}

@@ -1,0 +1,10 @@
+//! The alert store: every alert's latest state, its limits, and what is pending for each
+//! Alertmanager.
+
+pub(super) mod alertname_limit;
+pub(super) mod alerts;
+pub(super) mod eviction;
+pub(super) mod ledger;
+pub(super) mod limits;
+pub(super) mod restart_grace;
+pub(super) mod rule_engines;

@@ -1,0 +1,137 @@
+//! Golden bytes of the journal format: one file per version, one `name hex` line per sample.
+//!
+//! The current version must encode byte for byte, and every version must decode. See `docs/dev/storage.md`.
+
+/// A named sample of each variant. The `match` stops compiling when the enum gains a variant that has no sample.
+macro_rules! variants {
+    ($type:ident: $($variant:ident $(($($value:expr),*))? $({$($field:ident: $named:expr),*})?),+ $(,)?) => {{
+        let _ = |value: &$type| match value { $($type::$variant { .. })|+ => () };
+        vec![$((stringify!($variant), $type::$variant $(($($value),*))? $({$($field: $named),*})?)),+]
+    }};
+}
+
+mod identifiers;
+mod records;
+mod snapshot;
+mod values;
+
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
+use std::path::PathBuf;
+
+use crate::engine::persist::codec::VERSION;
+use crate::engine::persist::record;
+use crate::engine::{Engine, StoreLimits};
+
+/// The first version with a golden file.
+const FIRST: u8 = 2;
+
+type Samples = BTreeMap<String, Vec<u8>>;
+
+fn path(version: u8) -> PathBuf {
+    PathBuf::from(env!("CARGO_MANIFEST_DIR"))
+        .join(format!("src/engine/tests/golden/v{version}.txt"))
+}
+
+fn golden(version: u8) -> Samples {
+    let text = std::fs::read_to_string(path(version)).unwrap_or_default();
+    let byte = |pair: &[u8]| u8::from_str_radix(std::str::from_utf8(pair).unwrap(), 16).unwrap();
+    let lines = text.lines().map(|line| line.split_once(' ').unwrap());
+    lines
+        .map(|(name, hex)| (name.to_owned(), hex.as_bytes().chunks(2).map(byte).collect()))
+        .collect()
+}
+
+fn line(name: &str, bytes: &[u8]) -> String {
+    bytes.iter().fold(format!("{name} "), |mut line, byte| {
+        write!(line, "{byte:02x}").unwrap();
+        line
+    }) + "\n"
+}
+
+fn current() -> Samples {
+    let mut samples = Samples::new();
+    for (name, bytes) in [identifiers::samples(), records::samples(), snapshot::samples()].concat()
+    {
+        assert!(samples.insert(name.clone(), bytes).is_none(), "two samples are named {name}");
+    }
+    samples
+}
+
+fn under<'a>(
+    samples: &'a Samples,
+    prefix: &'a str,
+) -> impl Iterator<Item = (&'a String, &'a Vec<u8>)> {
+    assert!(samples.keys().any(|name| name.starts_with(prefix)), "no golden bytes under {prefix}");
+    samples.iter().filter(move |(name, _)| name.starts_with(prefix))
+}
+
+fn restore(samples: &Samples) -> Engine {
+    let bytes: Vec<u8> = under(samples, "snapshot/").flat_map(|(_, bytes)| bytes.clone()).collect();
+    Engine::restore(StoreLimits::default(), &bytes[..]).unwrap()
+}
+
+#[test]
+fn the_current_version_encodes_byte_for_byte() {
+    let (golden, current) = (golden(VERSION), current());
+    for (name, bytes) in &golden {
+        assert_eq!(
+            current.get(name).map(|bytes| line(name, bytes)),
+            Some(line(name, bytes)),
+            "the stored bytes changed: raise VERSION and keep a reader for version {VERSION} (docs/dev/storage.md)"
+        );
+    }
+    let missing: Vec<&String> = current.keys().filter(|name| !golden.contains_key(*name)).collect();
+    // The existing lines were just compared, so this can only add lines.
+    if std::env::var_os("TOCSIN_ADD_GOLDEN").is_some() {
+        let text: String = current.iter().map(|(name, bytes)| line(name, bytes)).collect();
+        std::fs::write(path(VERSION), text).unwrap();
+    }
+    assert!(
+        missing.is_empty(),
+        "no golden bytes for {missing:?}: run once with TOCSIN_ADD_GOLDEN=1"
+    );
+}
+
+#[test]
+fn records_of_every_version_decode_to_the_same_facts() {
+    let facts = |bytes: &[u8]| -> Result<Vec<_>, _> {
+        record::parts(bytes)?.into_iter().map(record::decode).collect()
+    };
+    let current = current();
+    for version in FIRST..=VERSION {
+        for (name, bytes) in under(&golden(version), "record/") {
+            let decoded =
+                facts(bytes).unwrap_or_else(|error| panic!("version {version}: {name} {error}"));
+            if let Some(bytes) = current.get(name) {
+                assert_eq!(Ok(decoded), facts(bytes), "version {version}: {name}");
+            }
+        }
+    }
+}
+
+#[test]
+fn snapshots_of_every_version_restore_the_same_state() {
+    let expected = snapshot::contents(&snapshot::engine());
+    for version in FIRST..=VERSION {
+        assert_eq!(snapshot::contents(&restore(&golden(version))), expected, "version {version}");
+    }
+}
+
+#[test]
+fn a_restored_snapshot_encodes_to_the_same_bytes() {
+    let golden = golden(VERSION);
+    for (name, bytes) in snapshot::sections(&restore(&golden)) {
+        assert_eq!(line(&name, &bytes), line(&name, &golden[&name]));
+    }
+}
+
+#[test]
+fn identifiers_are_the_same_in_every_version() {
+    let current = current();
+    for version in FIRST..=VERSION {
+        for (name, bytes) in under(&golden(version), "identifier/") {
+            assert_eq!(current.get(name), Some(bytes), "version {version}: {name}");
+        }
+    }
+}

@@ -1,0 +1,157 @@
+//! A sample of every record kind, and of every enum variant that a record can contain.
+
+use std::time::Duration;
+
+use super::values::{self, Named, alert, at, cluster, destination, secs, silence};
+use crate::engine::DeliveryEvent;
+use crate::engine::persist::alerts_record::{AlertEntry, AlertsRecord, EVICTED};
+use crate::engine::persist::delivery_record::DeliveryRecord;
+use crate::engine::persist::record;
+use crate::engine::persist::record::Record;
+use crate::engine::store::ledger::RecordedOutcome;
+use crate::model::{
+    Alert, AlertId, Change, DeliveryId, DeliveryOutcome, Expiry, Outcome, Timestamp,
+};
+
+pub(super) fn samples() -> Vec<(String, Vec<u8>)> {
+    let destinations = record::destinations(at(10), &[destination()]);
+    let rejected = record::rejected(at(10), &destination(), AlertId(7), "400 Bad Request");
+    let mut samples = vec![
+        ("alerts".to_owned(), alerts()),
+        ("compressed".to_owned(), compressed()),
+        (
+            "joined".to_owned(),
+            record::joined(vec![destinations.clone(), rejected.clone()]).unwrap(),
+        ),
+        ("destinations".to_owned(), destinations),
+        ("rejected".to_owned(), rejected),
+        ("attempted".to_owned(), record::attempted(at(10), &destination(), true)),
+    ];
+    samples.extend(outcomes());
+    for (name, fact) in delivery_facts() {
+        samples.push((format!("delivery/{name}"), record::delivery(at(10), &fact)));
+    }
+    samples.into_iter().map(|(name, bytes)| (format!("record/{name}"), bytes)).collect()
+}
+
+/// These matches stop compiling when there is a new record kind or entry. Add a sample for it above.
+#[test]
+fn every_record_kind_and_entry_has_a_sample() {
+    let mut seen = [false; 9];
+    for (_, bytes) in samples() {
+        match record::decode(record::parts(&bytes).unwrap()[0]).unwrap().1 {
+            Record::Alerts { entries, .. } => entries.iter().for_each(|entry| match entry {
+                AlertEntry::New { .. } => seen[0] = true,
+                AlertEntry::Update { .. } => seen[1] = true,
+                AlertEntry::Removed(_, EVICTED) => seen[2] = true,
+                AlertEntry::Removed(..) => seen[3] = true,
+            }),
+            Record::Destinations(_) => seen[4] = true,
+            Record::Rejected { .. } => seen[5] = true,
+            Record::Outcomes { .. } => seen[6] = true,
+            Record::Delivery(_) => seen[7] = true,
+            Record::Attempted { .. } => seen[8] = true,
+        }
+    }
+    assert_eq!(seen, [true; 9]);
+}
+
+/// Sets each bit of an entry's tag on its own, then all changes together.
+fn alerts() -> Vec<u8> {
+    let stored = alert("DiskFull");
+    let annotations = [("dashboard", "disks"), ("summary", "95% used")].into_iter().collect();
+    let changed =
+        Alert { starts_at: at(6), annotations, generator_url: "/other".into(), ..stored.clone() };
+    let resends = [
+        Alert { ends_at: Timestamp::from_unix(at(240).unix_seconds(), 0), ..stored.clone() },
+        Alert { ends_at: Timestamp::ZERO + Duration::from_nanos(1), ..stored.clone() },
+        Alert { timeout: true, ..stored.clone() },
+        Alert { starts_at: changed.starts_at, ..stored.clone() },
+        Alert { annotations: changed.annotations.clone(), ..stored.clone() },
+        Alert { generator_url: changed.generator_url.clone(), ..stored.clone() },
+        changed,
+    ];
+    let mut record = AlertsRecord::new(at(10), Some("tocsin-a,tocsin-b"));
+    record.push(AlertId(300), &stored, None);
+    resends.iter().for_each(|resent| record.push(AlertId(7), resent, Some(&stored)));
+    record.push_removed(AlertId(8), EVICTED);
+    record.push_removed(AlertId(9), Outcome::Unnoticed);
+    record.finish().unwrap()
+}
+
+fn compressed() -> Vec<u8> {
+    let mut record = AlertsRecord::new(at(10), None);
+    record.push(AlertId(1), &alert(&"long".repeat(1100)), None);
+    record.finish().unwrap()
+}
+
+fn outcomes() -> Vec<(String, Vec<u8>)> {
+    let plain = variants!(Outcome:
+        Delivered, Superseded, Suppressed(values::suppressions()[0].1), Expired(Expiry::TooLate), Rejected, Unnoticed);
+    let mut all: Vec<Outcome> = plain.into_iter().map(|(_, outcome)| outcome).collect();
+    all.extend(
+        values::suppressions().into_iter().skip(1).map(|(_, reason)| Outcome::Suppressed(reason)),
+    );
+    let expiries = variants!(Expiry: TooLate, DestinationGone, StoreFull);
+    all.extend(expiries.into_iter().skip(1).map(|(_, reason)| Outcome::Expired(reason)));
+    let sample = |outcome: Outcome| {
+        let changes = variants!(Change: Firing, Resolved).into_iter();
+        let recorded: Vec<_> = changes
+            .map(|(_, change)| RecordedOutcome { id: AlertId(7), change, outcome })
+            .collect();
+        let bytes =
+            record::outcomes(at(10), &destination(), &recorded, &[AlertId(9), AlertId(7)]).unwrap();
+        (format!("outcomes/{outcome:?}"), bytes)
+    };
+    all.into_iter().map(sample).collect()
+}
+
+fn delivery_facts() -> Vec<(String, DeliveryRecord)> {
+    let (key, entry) = values::log_entries().remove(0).1;
+    let facts = variants!(DeliveryRecord:
+        Plan(values::plan().encode()),
+        Silences(vec![(silence(), at(9000))]),
+        Delivered(DeliveryId(11), true, key, entry),
+        Event(DeliveryEvent::Stopping),
+        Polled,
+        Waits(12, at(13)),
+    );
+    let mut all: Vec<_> = facts.into_iter().map(|(name, fact)| (name.to_owned(), fact)).collect();
+    all.push(("Plan/fallback".to_owned(), DeliveryRecord::Plan(values::fallback_plan().encode())));
+    let mut add =
+        |name: String, event| all.push((format!("Event/{name}"), DeliveryRecord::Event(event)));
+    for (name, event) in events() {
+        add(name.to_owned(), event);
+    }
+    for (name, (key, entry)) in values::log_entries() {
+        add(format!("PeerEntry/{name}"), DeliveryEvent::PeerEntry { key, entry });
+    }
+    for (reason_name, reason) in values::failure_reasons() {
+        let outcomes = variants!(DeliveryOutcome:
+            Delivered(Some(values::receiver_data())),
+            Retry { error: "503".into(), reason: reason, unconfirmed: true, after: Some(secs(3)) },
+            Failed { error: "400".into(), reason: reason, unconfirmed: false },
+        );
+        for (name, outcome) in outcomes.into_iter().skip(1) {
+            let event = DeliveryEvent::Finished { delivery: DeliveryId(11), outcome };
+            add(format!("Finished/{name}/{reason_name}"), event);
+        }
+    }
+    all
+}
+
+fn events() -> Named<DeliveryEvent> {
+    let (key, entry) = values::log_entries().remove(0).1;
+    variants!(DeliveryEvent:
+        Finished { delivery: DeliveryId(11), outcome: DeliveryOutcome::Delivered(Some(values::receiver_data())) },
+        PeerSilence { silence: Box::new(silence()), expires_at: at(9000) },
+        PeerEntry { key: key, entry: entry },
+        ClusterChanged(cluster()),
+        ClockSetBack(Duration::new(14, 15)),
+        Gap(secs(16)),
+        Started { cluster: cluster(), stopped_at: at(8) },
+        ReceiversReloaded,
+        Stopping,
+        SilenceGone(silence().id),
+    )
+}

@@ -1,0 +1,231 @@
+//! An engine whose snapshot contains every section, and every enum variant that a snapshot can contain.
+
+use std::sync::Arc;
+
+use serde_json::json;
+
+use super::values::{self, alert, at, destination, secs};
+use crate::engine::dispatch::batch::{FlushAlert, FlushBatch};
+use crate::engine::dispatch::flush::{Flush, Phase};
+use crate::engine::dispatch::flush::{IntegrationRun, RunState};
+use crate::engine::dispatch::group::AggregationGroup;
+use crate::engine::dispatch::member::GroupMember;
+use crate::engine::fallback::coverage::Coverage;
+use crate::engine::persist::codec::Reader;
+use crate::engine::routing::integration_set::IntegrationSet;
+use crate::engine::routing::route::RouteOptions;
+use crate::engine::store::restart_grace::RestartGrace;
+use crate::engine::{
+    AlertState, Engine, Event, GroupMarker, Plan, StoreLimits, StoredAlert, alert_hash, group_key,
+};
+use crate::model::{
+    Alert, Balance, DeliveryId, ForwardOutcome, NotificationReason, Outcome, Timestamp,
+};
+
+/// The length of `tocsin` and the version.
+const HEADER: usize = 7;
+
+pub(super) fn samples() -> Vec<(String, Vec<u8>)> {
+    sections(&engine())
+}
+
+/// The engine's snapshot, split so that a failure names the section. Sorting by name keeps the order.
+pub(super) fn sections(engine: &Engine) -> Vec<(String, Vec<u8>)> {
+    let bytes = engine.snapshot().into_bytes();
+    let (header, mut rest) = bytes.split_at(HEADER);
+    let mut sections = vec![("snapshot/00-header".to_owned(), header.to_vec())];
+    while let Some((number, after)) = rest.split_first() {
+        let content = Reader::new(after).bytes("section").unwrap();
+        let length_bytes = after.iter().position(|byte| *byte < 0x80).unwrap() + 1;
+        let section;
+        (section, rest) = rest.split_at(1 + length_bytes + content.len());
+        sections
+            .push((format!("snapshot/{:02}-section-{number}", sections.len()), section.to_vec()));
+    }
+    sections
+}
+
+/// What must survive every migration. Timers and running flushes may restart.
+pub(super) fn contents(engine: &Engine) -> Vec<String> {
+    let snapshot = engine.snapshot();
+    let delivery = engine.delivery();
+    let mut lines = vec![
+        format!(
+            "{:?}",
+            (snapshot.next_id, snapshot.gone, snapshot.destinations, snapshot.rejected)
+        ),
+        format!("{:?}", delivery.plan().map(|plan| plan.definition())),
+        format!("{:?}", delivery.nflog.sorted()),
+    ];
+    lines.extend(snapshot.alerts.iter().map(|alert| format!("{alert:?}")));
+    lines.extend(delivery.silences.iter().map(|silence| serde_json::to_string(&silence).unwrap()));
+    for group in delivery.dispatcher.groups() {
+        // A flush that restarts returns its pending changes to the group.
+        let pending = |id| {
+            group
+                .pending()
+                .iter()
+                .filter(|(of, _)| *of == id)
+                .fold(IntegrationSet::EMPTY, |all, (_, some)| all | *some)
+        };
+        let members =
+            group.members.iter().map(|member| (member.id, pending(member.id), member.orphaned));
+        lines.push(format!("{} {:?}", group.key, Vec::from_iter(members)));
+    }
+    lines
+}
+
+pub(super) fn engine() -> Engine {
+    let mut engine = forwarding();
+    (engine.swept_at, engine.polled_at) = (at(20), at(21));
+    let plan = Arc::new(values::plan());
+    let mut alerts: Vec<&StoredAlert> = engine.alerts.iter().collect();
+    alerts.sort_by_key(|stored| stored.id);
+    let delivery = &mut engine.delivery;
+    for number in 0..values::suppressions().len() {
+        delivery.dispatcher.insert(Box::new(group(number, &plan, alerts[0])));
+    }
+    delivery.plan = Some(plan);
+    delivery.cluster = values::cluster();
+    (delivery.outbox.next_delivery, delivery.dispatcher.next_serial) = (50, 51);
+    delivery.grace =
+        RestartGrace { stopped_at: at(22), previous_run: (at(23), at(24)), started_at: at(25) };
+    delivery.maintenance_at = Some(at(26));
+    let outcomes = std::array::from_fn(|index| index as u64 + 1);
+    let pending = delivery.count_pending();
+    delivery.balance =
+        Balance { accepted: pending + outcomes.iter().sum::<u64>(), pending, outcomes };
+    delivery.silences.merge(values::silence(), at(9000), Timestamp::ZERO);
+    for (_, (key, entry)) in values::log_entries() {
+        delivery.nflog.merge(key, entry, Timestamp::ZERO);
+    }
+    delivery.coverage = Some(coverage());
+    engine
+}
+
+/// Alerts with each durable ledger flag, and a rejected one. The flags are private, so events set them.
+fn forwarding() -> Engine {
+    let mut engine = Engine::new(StoreLimits::default());
+    engine.handle(at(10), Event::Destinations(vec![destination()]));
+    let names = ["Accepted", "ResolvePending", "Pending", "Rejected"];
+    let mut alerts = names.map(alert).to_vec();
+    alerts[2].timeout = true;
+    let accepted =
+        engine.handle(at(11), Event::Alerts { alerts, path: Some("tocsin-a".into()) }).accepted;
+    let outcomes = accepted[..2].iter().map(|alert| ForwardOutcome {
+        id: alert.id,
+        sequence: alert.sequence,
+        change: alert.change,
+        outcome: Outcome::Delivered,
+    });
+    let outcomes = outcomes.collect();
+    engine.handle(at(12), Event::Outcomes { destination: destination(), outcomes, notifies: true });
+    let alerts = vec![Alert { ends_at: at(12), ..alert(names[1]) }, alert(names[0])];
+    engine.handle(at(13), Event::Alerts { alerts, path: None });
+    let (id, reason) = (accepted[3].id, "400 Bad Request".to_owned());
+    engine.handle(at(14), Event::Rejected { destination: destination(), id, reason });
+    engine
+}
+
+/// The sample with this number, starting over after the last.
+fn nth<T: Clone>(samples: &[(&str, T)], number: usize) -> T {
+    samples[number % samples.len()].1.clone()
+}
+
+/// Each boolean is true in a different group, so that swapping two changes the bytes.
+fn group(number: usize, plan: &Plan, stored: &StoredAlert) -> AggregationGroup {
+    let route = plan.routes.get(number % 2).unwrap();
+    let labels = [("number", number.to_string())].into_iter().collect();
+    let mut marker = GroupMarker::default();
+    marker.set_muted(vec!["night".into()]);
+    let member = GroupMember {
+        id: stored.id,
+        alert: Arc::clone(&stored.alert),
+        hash: alert_hash(&stored.alert.labels),
+        pending: IntegrationSet::from_bits(1),
+        notified: IntegrationSet::from_bits(2),
+        unconfirmed: IntegrationSet::from_bits(8),
+        orphaned: number == 0,
+        state: nth(&variants!(AlertState: Unprocessed, Active, Suppressed), number),
+        muted_by: 0,
+    };
+    AggregationGroup {
+        serial: number as u64,
+        route: (number > 1).then_some(number % 2),
+        key: group_key(&route.key, &labels).into(),
+        route_key: Arc::clone(&route.key),
+        route_id: Arc::clone(&route.id),
+        options: Arc::clone(&route.options),
+        receiver: Arc::clone(plan.receiver("team").unwrap()),
+        labels,
+        flush: Some(Box::new(flush(number, &route.options, &member))),
+        members: vec![member],
+        failing: IntegrationSet::from_bits(16),
+        queued_since: Some(at(30)),
+        unconfirmed_at: at(31),
+        marker,
+        admitted: number == 1,
+        has_flushed: number == 2,
+        awaits_change: number == 3,
+        next_flush: Some(at(32)),
+    }
+}
+
+fn flush(number: usize, options: &RouteOptions, member: &GroupMember) -> Flush {
+    let alert = FlushAlert {
+        id: member.id,
+        alert: Arc::clone(&member.alert),
+        hash: member.hash,
+        resolved: number == 0,
+        restored: number == 1,
+        unmutable: number == 2,
+        firing_for: IntegrationSet::from_bits(1),
+        resolved_for: IntegrationSet::from_bits(2),
+        pending: IntegrationSet::from_bits(4),
+        muted: Some(nth(&values::suppressions(), number)),
+        muted_by: None,
+    };
+    let group_wait = if number == 0 { secs(7) } else { options.group_wait };
+    let fallback = (number == 0).then(|| "fallback:eu".into());
+    let options = Arc::new(RouteOptions { group_wait, fallback, ..options.clone() });
+    let phases = variants!(Phase: Settling, Waiting(at(33)), Notifying, Cancelled, Settled(at(34)));
+    Flush {
+        batch: FlushBatch { at: at(35), deadline: at(36), options, alerts: vec![alert] },
+        phase: nth(&phases, number),
+        runs: vec![run(number)],
+        is_stale: number == 3,
+    }
+}
+
+fn run(number: usize) -> IntegrationRun {
+    let states = variants!(RunState: New, InFlight, BackOff(at(37)), Done(true), Queued(at(38)));
+    let reasons = variants!(NotificationReason:
+        None, FirstNotification, NewAlertsAdded, SomeAlertsResolved, AllAlertsResolved, RepeatIntervalElapsed);
+    IntegrationRun {
+        integration: values::integration(),
+        send_resolved: number == 0,
+        bit: 0,
+        state: nth(&states, number),
+        reason: nth(&reasons, number),
+        delivery: DeliveryId(40 + number as u64),
+        attempts: 3,
+        started: at(39),
+        receiver_data: Some(values::receiver_data()),
+        last_error: Some(("503".into(), nth(&values::failure_reasons(), number))),
+        unconfirmed: number == 1,
+        logged_at: at(40),
+    }
+}
+
+/// The fields are private, so they are set by name.
+fn coverage() -> Coverage {
+    let fields = json!({
+        "alertmanagers": [{"destination": destination(), "down_at": at(41), "is_tried": true}],
+        "unaccepted": {"1": at(42)},
+        "deadlines": [[at(43), 2]],
+        "stranded": {"3": at(44)},
+        "forced_until": at(45),
+        "held_until": at(46),
+    });
+    serde_json::from_value(fields).unwrap()
+}

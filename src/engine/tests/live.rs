@@ -1,0 +1,278 @@
+//! Live state: what people are shown is what then happens.
+
+use std::sync::Arc;
+
+use tokio::time::Instant;
+
+use super::sim::{Answer, START, Sim, matcher, plan, root, secs, silence_matcher};
+use crate::engine::routing::definition::InhibitRuleDefinition;
+use crate::engine::{
+    Detail, Event, Held, Live, Options, PlanDefinition, Report, RouteDefinition, Standing,
+};
+use crate::model::{Destination, NamedTimeInterval, Silence, TimeInterval, TimeRange, Timestamp};
+
+fn live(sim: &Sim) -> Live {
+    sim.engine.live(sim.now)
+}
+
+/// How the first integration of each group of the alert `name` stands.
+fn standings(sim: &Sim, name: &str) -> Vec<Standing> {
+    let live = live(sim);
+    let alert =
+        live.alerts.iter().find(|alert| alert.alert.labels.get("name") == Some(name)).unwrap();
+    let groups = live.groups_of(alert.id);
+    groups
+        .filter_map(|(group, member)| {
+            group.standings(alert, member).next().map(|(_, standing)| standing)
+        })
+        .collect()
+}
+
+fn at(seconds: u64) -> Timestamp {
+    START + secs(seconds)
+}
+
+#[test]
+fn says_when_somebody_will_be_notified_and_is_right() {
+    let mut sim = Sim::new(plan(vec![root(&["group"])]));
+    sim.fire(&[("name", "a")]);
+    assert_eq!(standings(&sim, "a"), [Standing::Pending { next: Some(at(30)) }]);
+    sim.advance(secs(40));
+    sim.fire(&[("name", "b")]);
+    assert_eq!(standings(&sim, "b"), [Standing::Pending { next: Some(at(330)) }]);
+    sim.advance(secs(600));
+    let [Standing::Notified { at: Some(notified_at), next: Some(next) }] = standings(&sim, "a")[..]
+    else {
+        panic!("{:?}", standings(&sim, "a"));
+    };
+    assert_eq!(notified_at, at(330));
+    sim.take_sent();
+    sim.advance(secs(5 * 3600));
+    assert_eq!(sim.take_sent()[0].0, next.since(START).as_secs());
+}
+
+#[test]
+fn a_receiver_that_fails_is_tried_again_when_it_says() {
+    let mut sim = Sim::new(plan(vec![root(&["group"])]));
+    sim.answers.insert("team".to_owned(), Answer::Retry);
+    sim.fire(&[("name", "a")]);
+    sim.advance(secs(31));
+    let [Standing::Failed { next: Some(next), error: Some(error), .. }] = &standings(&sim, "a")[..]
+    else {
+        panic!("{:?}", standings(&sim, "a"));
+    };
+    assert_eq!(&**error, "503 Service Unavailable");
+    let attempts = sim.attempts;
+    sim.advance(next.since(sim.now));
+    assert_eq!(sim.attempts, attempts + 1);
+    sim.answers.clear();
+    sim.advance(secs(60));
+    assert!(matches!(standings(&sim, "a")[..], [Standing::Notified { .. }]));
+}
+
+#[test]
+fn says_what_holds_an_alert_back() {
+    let rule = InhibitRuleDefinition {
+        source_matchers: vec![matcher("name=source")],
+        target_matchers: vec![matcher("name=target")],
+        ..InhibitRuleDefinition::default()
+    };
+    let mut sim =
+        Sim::new(PlanDefinition { inhibit_rules: vec![rule], ..plan(vec![root(&["group"])]) });
+    for name in ["source", "target", "silenced"] {
+        sim.fire(&[("name", name)]);
+    }
+    let silence = Silence {
+        matcher_sets: vec![vec![silence_matcher("name=silenced")]].into(),
+        starts_at: sim.now,
+        ends_at: at(100),
+        created_by: "ana".to_owned(),
+        comment: "why".to_owned(),
+        ..Silence::default()
+    };
+    sim.handle(Event::SilenceSet { silence: Box::new(silence), new_id: "1".into() });
+    let live = live(&sim);
+    let held: Vec<String> = live
+        .alerts
+        .iter()
+        .map(|alert| match live.held(alert) {
+            Some(Held::Silenced(silence)) => format!("by {}", silence.created_by),
+            Some(Held::Inhibited(by)) => {
+                format!("by {}", by.labels.get("name").unwrap_or_default())
+            }
+            None => "free".to_owned(),
+        })
+        .collect();
+    assert_eq!(held, ["free", "by source", "by ana"]);
+}
+
+#[test]
+fn a_muted_route_says_until_when() {
+    let name: Arc<str> = Arc::from("lunch");
+    // The stories begin at noon.
+    let interval = TimeInterval {
+        times: Some(vec![TimeRange { start: 12 * 60, end: 13 * 60 + 5 }]),
+        ..TimeInterval::default()
+    };
+    let route =
+        RouteDefinition { mute_time_intervals: vec![Arc::clone(&name)], ..root(&["group"]) };
+    let quiet = RouteDefinition { matchers: vec![matcher("name=a")], ..route };
+    let time_intervals =
+        vec![NamedTimeInterval { name: Arc::clone(&name), intervals: vec![interval] }];
+    let mut sim =
+        Sim::new(PlanDefinition { time_intervals, ..plan(vec![root(&["group"]), quiet]) });
+    sim.fire(&[("name", "a")]);
+    let live = live(&sim);
+    let muted = live.delivery.as_ref().unwrap().muted(&live.groups[0].options, sim.now);
+    assert_eq!(muted, Some((vec![name], Some(at(65 * 60)))));
+}
+
+/// A fallback whose Alertmanager never responds.
+fn fallback(definition: PlanDefinition) -> Sim {
+    let options = Options {
+        fallback_after: Some(secs(120)),
+        fallback_name: Some("eu".into()),
+        ..Options::default()
+    };
+    let mut sim = Sim::new(PlanDefinition { options, ..definition });
+    sim.handle(Event::Destinations(vec![Destination { set: [1; 16], url: "http://am".into() }]));
+    sim
+}
+
+#[test]
+fn while_alertmanagers_notify_nobody_is_pending_here() {
+    let mut sim = fallback(plan(vec![root(&["group"])]));
+    sim.fire(&[("name", "a")]);
+    assert_eq!(standings(&sim, "a"), [Standing::Forwarded]);
+    sim.advance(secs(200));
+    assert!(
+        matches!(standings(&sim, "a")[..], [Standing::Notified { .. }]),
+        "no Alertmanager answered"
+    );
+}
+
+#[test]
+fn who_was_notified_that_an_alert_fired_before_knows_nothing_of_this_time() {
+    let mut sim = Sim::new(plan(vec![root(&["group"])]));
+    sim.fire(&[("name", "a")]);
+    sim.advance(secs(60));
+    let silence = Silence {
+        matcher_sets: vec![vec![silence_matcher("name=a")]].into(),
+        starts_at: sim.now,
+        ends_at: at(700),
+        ..Silence::default()
+    };
+    sim.handle(Event::SilenceSet { silence: Box::new(silence), new_id: "1".into() });
+    sim.resolve(&[("name", "a")]);
+    sim.advance(secs(700));
+    sim.take_sent();
+    sim.fire(&[("name", "a")]);
+    for _ in 0..2 {
+        let [Standing::NotifiedBefore { at: before, next: Some(next) }] = standings(&sim, "a")[..]
+        else {
+            panic!("{:?}", standings(&sim, "a"));
+        };
+        assert_eq!(before, at(30));
+        assert!(next > at(4 * 3600), "{next:?}");
+        sim.advance(secs(60));
+    }
+    sim.advance(secs(3 * 3600));
+    assert_eq!(sim.take_sent(), []);
+    sim.advance(secs(3600 + 600));
+    assert_eq!(sim.take_sent().len(), 1);
+}
+
+#[test]
+fn a_receiver_that_never_answers_is_failing() {
+    let mut sim = Sim::new(plan(vec![root(&["group"])]));
+    sim.answers.insert("team".to_owned(), Answer::Never);
+    sim.fire(&[("name", "a")]);
+    sim.advance(secs(31));
+    assert_eq!(
+        standings(&sim, "a"),
+        [Standing::Pending { next: Some(sim.now) }],
+        "it is on its way"
+    );
+    // The next flush is on its way.
+    sim.advance(secs(400));
+    let [Standing::Failed { next: Some(next), error: Some(error), .. }] = &standings(&sim, "a")[..]
+    else {
+        panic!("{:?}", standings(&sim, "a"));
+    };
+    assert_eq!((*next >= sim.now, &**error), (true, "no answer in time"));
+}
+
+#[test]
+fn rules_of_ours_hold_nothing_back_while_alertmanagers_notify() {
+    let rule = InhibitRuleDefinition {
+        source_matchers: vec![matcher("name=source")],
+        target_matchers: vec![matcher("name=target")],
+        ..InhibitRuleDefinition::default()
+    };
+    let mut sim =
+        fallback(PlanDefinition { inhibit_rules: vec![rule], ..plan(vec![root(&["group"])]) });
+    sim.engine.report(Detail::Changes);
+    sim.fire(&[("name", "source")]);
+    sim.fire(&[("name", "target")]);
+    let is_held = |sim: &Sim| live(sim).alerts.iter().any(|alert| live(sim).held(alert).is_some());
+    let is_reported = |sim: &mut Sim| {
+        sim.engine.take_reports().iter().any(|(_, report)| matches!(report, Report::Muted { .. }))
+    };
+    sim.advance(secs(60));
+    assert_eq!((is_held(&sim), is_reported(&mut sim)), (false, false));
+    sim.advance(secs(400));
+    assert_eq!((is_held(&sim), is_reported(&mut sim)), (true, true), "no Alertmanager answered");
+}
+
+#[test]
+fn an_alert_that_several_alertmanagers_missed_counts_once() {
+    let mut sim = Sim::new(plan(vec![root(&["group"])]));
+    let to = |url: &str| Destination { set: [1; 16], url: Arc::from(url) };
+    sim.handle(Event::Destinations(vec![to("http://one"), to("http://two")]));
+    sim.fire(&[("name", "a")]);
+    sim.resolve(&[("name", "a")]);
+    assert_eq!(sim.engine.unheard(sim.now).unnoticed, 0, "a request may still be in flight");
+    sim.advance(secs(180));
+    assert_eq!(sim.engine.unheard(sim.now).unnoticed, 1);
+}
+
+/// Whoever asks holds up the engine.
+#[test]
+fn to_count_what_nobody_could_hear_takes_no_look_at_all_alerts() {
+    let took = |count: usize| {
+        let mut sim = Sim::new(plan(vec![root(&["group"])]));
+        sim.handle(Event::Destinations(vec![Destination {
+            set: [1; 16],
+            url: Arc::from("http://one"),
+        }]));
+        let names: Vec<String> = (0..count).map(|number| number.to_string()).collect();
+        names.iter().for_each(|name| sim.fire(&[("name", name)]));
+        let one = |_time| {
+            let began = Instant::now();
+            for _time in 0..10 {
+                assert_eq!(sim.engine.unheard(sim.now).unnoticed, 0);
+            }
+            began.elapsed()
+        };
+        (0..20).map(one).min().unwrap()
+    };
+    let (few, many) = (took(10), took(10_000));
+    assert!(many < few * 100, "{few:?} {many:?}");
+}
+
+#[test]
+fn an_alert_that_is_remembered_has_not_timed_out() {
+    let mut sim = Sim::new(plan(vec![root(&["group"])]));
+    sim.push(&[("name", "a")], sim.now, sim.now + secs(240));
+    sim.advance(secs(60));
+    sim.kill();
+    sim.engine.report(Detail::Changes);
+    let has_timed_out = |sim: &mut Sim| {
+        sim.engine.take_reports().iter().any(|(_, report)| matches!(report, Report::TimedOut(_)))
+    };
+    sim.advance(secs(600));
+    assert_eq!((live(&sim).alerts.len(), has_timed_out(&mut sim)), (1, false));
+    assert_eq!(live(&sim).alerts[0].remembered_until, Some(at(60 + 900)));
+    sim.advance(secs(600));
+    assert_eq!((live(&sim).alerts.len(), has_timed_out(&mut sim)), (0, true));
+}

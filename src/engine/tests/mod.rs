@@ -1,0 +1,23 @@
+//! Tests of the engine in virtual time.
+
+mod dispatcher;
+mod fallback;
+mod golden;
+mod inhibition;
+mod live;
+mod log;
+mod memory;
+mod peers;
+mod property;
+mod reload;
+mod restored;
+mod routes;
+mod rule_engines;
+mod shadow;
+mod silences;
+mod sim;
+mod simulation;
+mod slow_silences;
+mod stages;
+mod store;
+mod storms;

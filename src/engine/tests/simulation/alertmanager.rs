@@ -1,0 +1,305 @@
+//! A plain Alertmanager, as small as it can be: what it keeps over a restart is its notification log.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::super::sim::{Answer, secs};
+use super::notifier::{Absence, Message, Notifier, name};
+use crate::engine::dispatch::nflog::NotifiedAlerts;
+use crate::engine::dispatch::pipeline::dedup::{Candidate, needs_update};
+use crate::engine::{Nflog, Plan, PlanDefinition, alert_hash};
+use crate::model::{
+    Alert, IntegrationId, LogEntry, LogKey, NotificationReason, NotifiedBy, Timestamp,
+    format_label_set,
+};
+
+type GroupName = (usize, String);
+
+struct Group {
+    key: Arc<str>,
+    alerts: BTreeMap<String, Arc<Alert>>,
+    next_flush: Timestamp,
+    flush: Option<Flush>,
+}
+
+struct Flush {
+    at: Timestamp,
+    deadline: Timestamp,
+    alerts: Vec<Arc<Alert>>,
+    runs: Vec<Run>,
+}
+
+/// One integration in a flush.
+struct Run {
+    integration: IntegrationId,
+    send_resolved: bool,
+    /// When it does something next; `None` when it is done.
+    due: Option<Timestamp>,
+    was_asked: bool,
+    failed: bool,
+}
+
+pub(super) struct Alertmanager {
+    now: Timestamp,
+    plan: Arc<Plan>,
+    /// How many members of the cluster come before it.
+    position: u32,
+    alerts: BTreeMap<String, Arc<Alert>>,
+    groups: BTreeMap<GroupName, Group>,
+    log: Nflog,
+    /// The log as it is on the disk, and since when.
+    saved: (Timestamp, Vec<(LogKey, LogEntry)>),
+    people: BTreeMap<String, Answer>,
+    messages: Vec<Message>,
+    gossip: Vec<(LogKey, LogEntry)>,
+}
+
+impl Alertmanager {
+    pub(super) fn new(now: Timestamp, definition: PlanDefinition, position: u32) -> Self {
+        Self {
+            now,
+            plan: Arc::new(Plan::new(definition).unwrap()),
+            position,
+            alerts: BTreeMap::new(),
+            groups: BTreeMap::new(),
+            log: Nflog::default(),
+            saved: (now, Vec::new()),
+            people: BTreeMap::new(),
+            messages: Vec::new(),
+            gossip: Vec::new(),
+        }
+    }
+
+    /// The alerts that it shows as active.
+    pub(super) fn active(&self) -> impl Iterator<Item = &Arc<Alert>> {
+        self.alerts.values().filter(|alert| !alert.is_resolved_at(self.now))
+    }
+
+    fn put(&mut self, alert: &Arc<Alert>) {
+        for place in self.plan.routes.matching(&alert.labels) {
+            let route = self.plan.routes.get(place).unwrap();
+            let labels = route.options.group_labels(&alert.labels);
+            let wait = route.options.group_wait;
+            let group =
+                self.groups.entry((place, format_label_set(&labels))).or_insert_with(|| Group {
+                    key: crate::engine::group_key(&route.key, &labels).into(),
+                    alerts: BTreeMap::new(),
+                    next_flush: if alert.starts_at + wait < self.now {
+                        self.now
+                    } else {
+                        self.now + wait
+                    },
+                    flush: None,
+                });
+            group.alerts.insert(name(alert), Arc::clone(alert));
+        }
+    }
+
+    /// Does what is due at its time.
+    fn fire(&mut self) {
+        let names: Vec<GroupName> = self.groups.keys().cloned().collect();
+        for name in names {
+            let Some(mut group) = self.groups.remove(&name) else { continue };
+            if group.flush.is_none() && group.next_flush <= self.now {
+                self.tick(&name, &mut group);
+            }
+            if let Some(mut flush) = group.flush.take() {
+                for place in 0..flush.runs.len() {
+                    self.run(&group.key, &mut flush, place);
+                }
+                if flush.runs.iter().any(|run| run.due.is_some()) {
+                    group.flush = Some(flush);
+                } else if flush.runs.iter().all(|run| !run.failed) {
+                    let is_over = |alert: &Arc<Alert>| alert.is_resolved_at(flush.at);
+                    for alert in flush.alerts.iter().filter(|alert| is_over(alert)) {
+                        let key = self::name(alert);
+                        if group
+                            .alerts
+                            .get(&key)
+                            .is_some_and(|now| now.updated_at == alert.updated_at)
+                        {
+                            group.alerts.remove(&key);
+                        }
+                    }
+                }
+            }
+            if !group.alerts.is_empty() || group.flush.is_some() {
+                self.groups.insert(name, group);
+            }
+        }
+    }
+
+    fn tick(&self, name: &GroupName, group: &mut Group) {
+        let options = &self.plan.routes.get(name.0).unwrap().options;
+        let wait = self.plan.options().peer_timeout * self.position;
+        let receiver = self.plan.receiver(&options.receiver).unwrap();
+        let run = |(integration, send_resolved): &(IntegrationId, bool)| Run {
+            integration: integration.clone(),
+            send_resolved: *send_resolved,
+            due: Some(self.now + wait),
+            was_asked: false,
+            failed: false,
+        };
+        group.next_flush = self.now + options.group_interval;
+        group.flush = Some(Flush {
+            at: self.now,
+            deadline: self.now + options.group_interval + wait,
+            alerts: group.alerts.values().cloned().collect(),
+            runs: receiver.integrations.iter().map(run).collect(),
+        });
+    }
+
+    fn run(&mut self, key: &Arc<str>, flush: &mut Flush, place: usize) {
+        let run = &mut flush.runs[place];
+        if run.due.is_none_or(|due| due > self.now) {
+            return;
+        }
+        if self.now >= flush.deadline {
+            (run.due, run.failed) = (None, true);
+            return;
+        }
+        let (resolved, firing): (Vec<_>, Vec<_>) =
+            flush.alerts.iter().partition(|alert| alert.is_resolved_at(flush.at));
+        let hashes = |alerts: &[&Arc<Alert>]| -> Vec<u64> {
+            alerts.iter().map(|alert| alert_hash(&alert.labels)).collect()
+        };
+        let candidate = Candidate {
+            firing: &hashes(&firing),
+            resolved: &hashes(&resolved),
+            send_resolved: run.send_resolved,
+            repeat_interval: Some(Duration::from_hours(100)),
+        };
+        let entry = self.log.get(key, &run.integration);
+        let is_new =
+            run.was_asked || needs_update(entry, candidate, flush.at) != NotificationReason::None;
+        if !is_new {
+            run.due = None;
+            return;
+        }
+        let wants_it = run.send_resolved || !firing.is_empty();
+        let receiver = &*run.integration.receiver;
+        let answer = self.people.get(receiver).copied().filter(|_| wants_it).unwrap_or(Answer::Ok);
+        if wants_it && !matches!(answer, Answer::Refuse | Answer::Retry) {
+            let fires = firing.iter().map(|alert| (name(alert), true));
+            let over =
+                resolved.iter().map(|alert| (name(alert), false)).filter(|_| run.send_resolved);
+            self.messages.push(Message {
+                at: self.now,
+                as_of: flush.at,
+                to: run.integration.to_string(),
+                group: key.to_string(),
+                alerts: fires.chain(over).collect(),
+                is_answered: answer == Answer::Ok,
+                is_fallback: false,
+                is_reminder: false,
+            });
+        }
+        run.was_asked = true;
+        match answer {
+            Answer::Retry | Answer::Lost => {
+                run.due = Some((self.now + secs(10)).min(flush.deadline))
+            }
+            Answer::Never => run.due = Some(flush.deadline),
+            Answer::Refuse => (run.due, run.failed) = (None, true),
+            Answer::Ok => {
+                run.due = None;
+                let notified = NotifiedAlerts {
+                    firing: hashes(&firing).into(),
+                    resolved: hashes(&resolved).into(),
+                    receiver_data: None,
+                    by: NotifiedBy::Us,
+                };
+                let key =
+                    LogKey { group_key: Arc::clone(key), integration: run.integration.clone() };
+                let entry =
+                    self.log.log(key.clone(), notified, Duration::from_hours(120), self.now);
+                self.gossip.push((key, entry));
+            }
+        }
+    }
+
+    fn save(&mut self) {
+        let entries = self.log.sorted().into_iter().map(|(key, entry)| (key, entry.clone()));
+        self.saved = (self.now, entries.collect());
+    }
+}
+
+impl Notifier for Alertmanager {
+    fn next_due(&self) -> Option<Timestamp> {
+        let due = |group: &Group| match &group.flush {
+            Some(flush) => flush.runs.iter().filter_map(|run| run.due).min(),
+            None => Some(group.next_flush),
+        };
+        self.groups.values().filter_map(due).min()
+    }
+
+    fn advance(&mut self, to: Timestamp) {
+        while let Some(due) = self.next_due().filter(|due| *due <= to) {
+            self.now = self.now.max(due);
+            self.fire();
+        }
+        self.now = to;
+        if to.since(self.saved.0) >= secs(900) {
+            self.save();
+        }
+    }
+
+    fn push(&mut self, alerts: Vec<Alert>) {
+        for alert in alerts {
+            let name = name(&alert);
+            let alert = match self.alerts.get(&name) {
+                Some(old) => old.followed_by(alert),
+                None => alert,
+            };
+            let alert = Arc::new(alert);
+            self.put(&alert);
+            self.alerts.insert(name, alert);
+        }
+    }
+
+    fn apply(&mut self, definition: PlanDefinition) {
+        self.plan = Arc::new(Plan::new(definition).unwrap());
+        self.groups.clear();
+        let alerts: Vec<Arc<Alert>> = self.active().cloned().collect();
+        alerts.iter().for_each(|alert| self.put(alert));
+    }
+
+    fn answers(&mut self, receiver: &str, answer: Answer) {
+        self.people.insert(receiver.to_owned(), answer);
+    }
+
+    fn leaves(&mut self, how: Absence) {
+        if how == Absence::Stop {
+            self.save();
+        }
+    }
+
+    fn returns(&mut self, how: Absence, now: Timestamp) {
+        self.now = now;
+        if how != Absence::Frozen {
+            self.alerts.clear();
+            self.groups.clear();
+            self.log = Nflog::default();
+            for (key, entry) in self.saved.1.clone() {
+                self.log.merge(key, entry, now);
+            }
+        }
+    }
+
+    fn log(&self) -> Vec<(LogKey, LogEntry)> {
+        self.log.sorted().into_iter().map(|(key, entry)| (key, entry.clone())).collect()
+    }
+
+    fn hears(&mut self, key: LogKey, entry: LogEntry) {
+        self.log.merge(key, entry, self.now);
+    }
+
+    fn gossip(&mut self) -> Vec<(LogKey, LogEntry)> {
+        std::mem::take(&mut self.gossip)
+    }
+
+    fn messages(&mut self) -> Vec<Message> {
+        std::mem::take(&mut self.messages)
+    }
+}

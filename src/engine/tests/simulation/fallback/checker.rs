@@ -1,0 +1,286 @@
+//! Checks the facts of a run against the guarantees of the fallback.
+//!
+//! - While tocsin runs and its receivers work, a stranded, unmuted alert is in an open fallback incident
+//!   within `group_wait` plus `group_interval` plus the peer wait. Time counts from the alert's first push
+//!   after a startup.
+//! - tocsin notifies an alert as firing only if it was stranded.
+//! - No two senders share an incident, so none can resolve another's.
+//! - tocsin resolves all of its incidents.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use super::coverage::Coverage;
+use super::{
+    ALERTS, Deployment, Fact, GROUP_INTERVAL, GROUP_WAIT, Message, NAMES, PEER_TIMEOUT, Sidecars,
+    index_of,
+};
+use crate::engine::tests::sim::{START, secs};
+use crate::model::Timestamp;
+
+/// An integration and a group key.
+type IncidentKey<'a> = (&'a str, &'a str);
+
+fn key_of(message: &Message) -> IncidentKey<'_> {
+    (&message.to, &message.group)
+}
+
+/// An incident as its last notification left it. It is open while it lists a firing alert.
+struct Incident {
+    /// `None` for an Alertmanager.
+    sidecar: Option<usize>,
+    firing: [bool; ALERTS],
+}
+
+#[derive(Default)]
+pub(super) struct Pager<'a>(BTreeMap<IncidentKey<'a>, Incident>);
+
+impl<'a> Pager<'a> {
+    pub(super) fn after(facts: &'a [(Timestamp, Fact)]) -> Self {
+        let mut pager = Self::default();
+        for (_, fact) in facts {
+            if let Fact::Notified { sidecar, message } = fact {
+                pager.receive(*sidecar, message);
+            }
+        }
+        pager
+    }
+
+    /// Returns the previous state of the incident.
+    fn receive(&mut self, sidecar: Option<usize>, message: &'a Message) -> Option<Incident> {
+        let mut firing = [false; ALERTS];
+        message.alerts.iter().for_each(|(name, fires)| firing[index_of(name)] = *fires);
+        self.0.insert(key_of(message), Incident { sidecar, firing })
+    }
+
+    fn has_fallback_incident(&self, alert: usize) -> bool {
+        self.0.values().any(|incident| incident.sidecar.is_some() && incident.firing[alert])
+    }
+
+    pub(super) fn open_fallback_incident(&self) -> Option<IncidentKey<'a>> {
+        let is_open =
+            |incident: &Incident| incident.sidecar.is_some() && incident.firing.contains(&true);
+        self.0.iter().find(|(_, incident)| is_open(incident)).map(|(key, _)| *key)
+    }
+}
+
+/// What the runs have exercised.
+#[derive(Debug, Default)]
+pub(super) struct Exercised {
+    /// How often a stranded alert had to get an incident.
+    pub(super) stranded: usize,
+    /// How often an Alertmanager notified a stranded alert as resolved.
+    pub(super) timed_out: usize,
+    /// The longest time without an incident, less the peer wait.
+    longest_gap: Duration,
+}
+
+impl Exercised {
+    pub(super) fn add(&mut self, other: &Self) {
+        self.stranded += other.stranded;
+        self.timed_out += other.timed_out;
+        self.longest_gap = self.longest_gap.max(other.longest_gap);
+    }
+}
+
+struct Sidecar<'a> {
+    coverage: Coverage,
+    last_stranded: [Option<Timestamp>; ALERTS],
+    /// Since when each alert has needed an incident and had none.
+    waiting_since: [Option<Timestamp>; ALERTS],
+    has_notified: [bool; ALERTS],
+    /// The time of the flush that last resolved an alert in an incident.
+    resolved_at: BTreeMap<(IncidentKey<'a>, usize), Timestamp>,
+}
+
+struct Checker<'a> {
+    deployment: Deployment,
+    sidecars: Vec<Sidecar<'a>>,
+    pager: Pager<'a>,
+    receivers_work: bool,
+    silenced_until: [Timestamp; ALERTS],
+    exercised: Exercised,
+}
+
+/// Returns the first violation in `facts`, which are in the order of time.
+pub(super) fn check(
+    deployment: Deployment,
+    facts: &[(Timestamp, Fact)],
+) -> Result<Exercised, String> {
+    let sidecar = |_| Sidecar {
+        coverage: Coverage::new(deployment),
+        last_stranded: [None; ALERTS],
+        waiting_since: [None; ALERTS],
+        has_notified: [false; ALERTS],
+        resolved_at: BTreeMap::new(),
+    };
+    let mut checker = Checker {
+        deployment,
+        sidecars: (0..deployment.sidecar_count()).map(sidecar).collect(),
+        pager: Pager::default(),
+        receivers_work: true,
+        silenced_until: [Timestamp::ZERO; ALERTS],
+        exercised: Exercised::default(),
+    };
+    let mut second = START;
+    for (at, fact) in facts {
+        while second < *at {
+            checker.observe(second)?;
+            second = second + secs(1);
+        }
+        checker.observe(*at)?;
+        checker
+            .apply(*at, fact)
+            .map_err(|violation| format!("at {:?}: {violation}", at.since(START)))?;
+        checker.observe(*at)?;
+    }
+    match checker.pager.open_fallback_incident() {
+        Some(key) => Err(format!("{key:?} is never resolved")),
+        None => Ok(checker.exercised),
+    }
+}
+
+impl<'a> Checker<'a> {
+    fn apply(&mut self, now: Timestamp, fact: &'a Fact) -> Result<(), String> {
+        match fact {
+            Fact::Started(sidecar) => self.sidecars[*sidecar].coverage.start(now),
+            Fact::Stopped(sidecar) => self.sidecars[*sidecar].coverage.stop(now),
+            Fact::Pushed { sidecar, pushes } => {
+                pushes.iter().for_each(|push| self.sidecars[*sidecar].coverage.push(*push, now));
+            }
+            Fact::Accepted { sidecar, alertmanager, pushes } => {
+                self.sidecars[*sidecar].coverage.accept(*alertmanager, pushes, now);
+            }
+            Fact::ReceiversWork(work) => self.receivers_work = *work,
+            Fact::Silenced { alert, until } => {
+                self.silenced_until[*alert] = self.silenced_until[*alert].max(*until);
+            }
+            Fact::Notified { sidecar, message } => return self.notified(now, *sidecar, message),
+        }
+        Ok(())
+    }
+
+    fn notified(
+        &mut self,
+        now: Timestamp,
+        sender: Option<usize>,
+        message: &'a Message,
+    ) -> Result<(), String> {
+        let key = key_of(message);
+        let site = |sidecar: Option<usize>| sidecar.map(|sidecar| self.deployment.site(sidecar));
+        if self
+            .pager
+            .receive(sender, message)
+            .is_some_and(|before| site(before.sidecar) != site(sender))
+        {
+            return Err(format!("{key:?} is another sender's incident"));
+        }
+        for (name, is_firing) in &message.alerts {
+            let alert = index_of(name);
+            let Some(index) = sender else {
+                let is_stranded =
+                    self.sidecars.iter().any(|sidecar| sidecar.coverage.is_stranded(alert, now));
+                self.exercised.timed_out += usize::from(is_stranded && !is_firing);
+                continue;
+            };
+            let is_from_peer = self.deployment.sidecars == Sidecars::Cluster
+                && self.sidecars[1 - index].has_notified[alert];
+            let sidecar = &mut self.sidecars[index];
+            if *is_firing {
+                let resolved_at = sidecar.resolved_at.get(&(key, alert)).copied().unwrap_or(START);
+                if !is_from_peer && sidecar.last_stranded[alert].is_none_or(|at| at < resolved_at) {
+                    return Err(format!("sidecar {index} notifies {name}, which was not stranded"));
+                }
+                sidecar.has_notified[alert] = true;
+            } else if message.is_answered {
+                sidecar.resolved_at.insert((key, alert), message.as_of);
+            }
+        }
+        Ok(())
+    }
+
+    /// Notes which alerts are stranded at `now`, and fails if one has waited too long for an incident.
+    fn observe(&mut self, now: Timestamp) -> Result<(), String> {
+        for (index, sidecar) in self.sidecars.iter_mut().enumerate() {
+            let is_second_peer = self.deployment.sidecars == Sidecars::Cluster && index == 1;
+            let peer_wait = if is_second_peer { PEER_TIMEOUT } else { Duration::ZERO };
+            for (alert, name) in NAMES.iter().enumerate() {
+                let is_stranded = sidecar.coverage.is_stranded(alert, now);
+                if is_stranded {
+                    sidecar.last_stranded[alert] = Some(now);
+                }
+                let is_waiting = is_stranded
+                    && sidecar.coverage.is_pushed_since_startup(alert)
+                    && self.receivers_work
+                    && self.silenced_until[alert] < now
+                    && !self.pager.has_fallback_incident(alert);
+                let since = &mut sidecar.waiting_since[alert];
+                if !is_waiting {
+                    *since = None;
+                    continue;
+                }
+                self.exercised.stranded += usize::from(since.is_none());
+                let since = *since.get_or_insert(now);
+                let gap = now.since(since).saturating_sub(peer_wait);
+                self.exercised.longest_gap = self.exercised.longest_gap.max(gap);
+                if gap > GROUP_WAIT + GROUP_INTERVAL {
+                    let (from, to) = (since.since(START), now.since(START));
+                    return Err(format!(
+                        "{name} is stranded at sidecar {index} without an incident from {from:?} to {to:?}"
+                    ));
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::{Push, SINGLE};
+    use super::*;
+
+    /// Checks these notifications of `a`, which is pushed at startup and never accepted: it is stranded at 20s.
+    fn violation(notifications: &[(u64, Option<usize>, bool)]) -> Option<String> {
+        let push = Push { alert: 0, is_firing: true, ends_at: START + secs(100) };
+        let mut facts = vec![
+            (START, Fact::Started(0)),
+            (START, Fact::Pushed { sidecar: 0, pushes: vec![push] }),
+        ];
+        for (seconds, sidecar, is_firing) in notifications {
+            let at = START + secs(*seconds);
+            let message = Message {
+                at,
+                as_of: at,
+                to: "team".to_owned(),
+                group: "key".to_owned(),
+                alerts: vec![("a".to_owned(), *is_firing)],
+                is_answered: true,
+                is_fallback: sidecar.is_some(),
+                is_reminder: false,
+            };
+            facts.push((at, Fact::Notified { sidecar: *sidecar, message }));
+        }
+        check(SINGLE, &facts).err()
+    }
+
+    #[test]
+    fn each_guarantee_can_fail() {
+        let resolve = (100, Some(0), false);
+        assert_eq!(violation(&[(20, Some(0), true), resolve]), None);
+        assert_eq!(violation(&[(38, Some(0), true), resolve]), None);
+        for (notifications, expected) in [
+            (&[(39, Some(0), true), resolve][..], "without an incident from 20s to 39s"),
+            (
+                &[(20, Some(0), true), (30, Some(0), false), resolve][..],
+                "without an incident from 30s to 49s",
+            ),
+            (&[(19, Some(0), true), resolve][..], "was not stranded"),
+            (&[(6, None, true), (20, Some(0), false)][..], "another sender's incident"),
+            (&[(20, Some(0), true)][..], "never resolved"),
+        ] {
+            let violation = violation(notifications).unwrap_or_default();
+            assert!(violation.contains(expected), "{expected}: {violation}");
+        }
+    }
+}

@@ -1,0 +1,189 @@
+//! The Alertmanagers, and the links from the sidecars to them.
+
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use tokio::time::sleep;
+
+use super::super::alertmanager::Alertmanager;
+use super::super::notifier::{Absence, Notifier};
+use super::super::process::Process;
+use super::{ALERTS, Fact, Push};
+use crate::engine::tests::sim::{START, secs};
+use crate::forward::{Answer, BoxFuture, Post, PostError, PostRequest};
+use crate::model::{Alert, LabelSet, MatcherMode, Timestamp, decode_alerts};
+
+/// What is wrong with a link.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Condition {
+    /// Requests time out.
+    Cut,
+    /// A proxy responds with 503.
+    Unavailable,
+    /// Requests arrive, and then time out.
+    LosesResponses,
+    /// Responses take two seconds.
+    Slow,
+}
+
+pub(super) struct Upstream {
+    pub(super) alertmanager: Alertmanager,
+    pub(super) down_until: Option<Timestamp>,
+    started_at: Timestamp,
+    /// For each sidecar, what is wrong with its link and until when.
+    pub(super) links: [Option<(Condition, Timestamp)>; 2],
+}
+
+impl Upstream {
+    pub(super) fn new(alertmanager: Alertmanager) -> Self {
+        Self { alertmanager, down_until: None, started_at: START, links: [None; 2] }
+    }
+
+    fn condition(&self, sidecar: usize, now: Timestamp) -> Option<Condition> {
+        self.links[sidecar].filter(|(_, until)| now < *until).map(|(condition, _)| condition)
+    }
+}
+
+pub(super) struct Network {
+    pub(super) upstreams: Vec<Upstream>,
+    /// For each alert, the status that a request with it gets, and until when.
+    pub(super) rejections: [Option<(u16, Timestamp)>; ALERTS],
+    pub(super) facts: Vec<(Timestamp, Fact)>,
+}
+
+impl Network {
+    pub(super) fn advance(&mut self, now: Timestamp) {
+        for upstream in &mut self.upstreams {
+            if upstream.down_until.take_if(|until| *until <= now).is_some() {
+                upstream.alertmanager.returns(Absence::Stop, now);
+                upstream.started_at = now;
+            }
+            if upstream.down_until.is_none() {
+                upstream.alertmanager.advance(now);
+            }
+            let messages = upstream.alertmanager.messages().into_iter();
+            self.facts.extend(
+                messages.map(|message| (message.at, Fact::Notified { sidecar: None, message })),
+            );
+        }
+    }
+
+    /// Hands alerts to an Alertmanager, and returns the status of its response.
+    fn receive(&mut self, index: usize, alerts: Vec<Alert>, now: Timestamp) -> u16 {
+        let mut rejections =
+            alerts.iter().filter_map(|alert| self.rejections[Push::of(alert).alert]);
+        if let Some((status, _)) = rejections.find(|(_, until)| now < *until) {
+            return status;
+        }
+        self.upstreams[index].alertmanager.advance(now);
+        self.upstreams[index].alertmanager.push(alerts);
+        200
+    }
+}
+
+pub(super) fn address(alertmanager: usize) -> String {
+    format!("am{alertmanager}:9093")
+}
+
+fn index_of(url: &str) -> usize {
+    usize::from(url.contains("am1:"))
+}
+
+/// The HTTP client of one tocsin process.
+#[derive(Clone)]
+pub(super) struct Client {
+    sidecar: usize,
+    process: Process,
+    network: Arc<Mutex<Network>>,
+    /// For each Alertmanager, the start time of the process that a connection is open to.
+    connections: Arc<Mutex<[Option<Timestamp>; 2]>>,
+}
+
+impl Client {
+    pub(super) fn new(sidecar: usize, process: Process, network: Arc<Mutex<Network>>) -> Self {
+        Self { sidecar, process, network, connections: Arc::default() }
+    }
+
+    /// The condition of the link to an Alertmanager, and its start time unless it is down.
+    fn look_up(&self, index: usize) -> (Option<Condition>, Option<Timestamp>) {
+        let upstream = &self.network.lock().unwrap().upstreams[index];
+        let started_at = upstream.down_until.is_none().then_some(upstream.started_at);
+        (upstream.condition(self.sidecar, self.process.now()), started_at)
+    }
+
+    async fn wait(&self, length: Duration) {
+        sleep(length).await;
+        self.process.runs().await;
+    }
+
+    async fn send(self, request: PostRequest) -> Result<u16, PostError> {
+        self.process.runs().await;
+        let (index, now) = (index_of(&request.url), self.process.now());
+        let (condition, started_at) = self.look_up(index);
+        let connection = self.connections.lock().unwrap()[index].take();
+        if !request.opens && (connection.is_none() || connection != started_at) {
+            return Err(PostError::NoConnection);
+        }
+        let alerts = decode_alerts(&request.body).unwrap().into_iter();
+        let alerts: Vec<Alert> = alerts
+            .map(|alert| alert.validate(now, secs(300), MatcherMode::Utf8Strict).unwrap())
+            .collect();
+        let pushes = alerts.iter().map(Push::of).collect();
+        let status = match (condition, started_at) {
+            (Some(Condition::Cut), _) => None,
+            (Some(Condition::Unavailable), _) => Some(503),
+            (_, None) => return Err(PostError::Failed("connection refused".to_owned())),
+            _ => Some(self.network.lock().unwrap().receive(index, alerts, now)),
+        };
+        let Some(status) = status.filter(|_| condition != Some(Condition::LosesResponses)) else {
+            self.wait(request.timeout).await;
+            return Err(PostError::Failed("timeout".to_owned()));
+        };
+        if condition == Some(Condition::Slow) {
+            self.wait(secs(2)).await;
+        }
+        self.connections.lock().unwrap()[index] = started_at;
+        if status == 200 {
+            let fact = Fact::Accepted { sidecar: self.sidecar, alertmanager: index, pushes };
+            self.network.lock().unwrap().facts.push((self.process.now(), fact));
+        }
+        Ok(status)
+    }
+}
+
+impl Post for Client {
+    fn post(&self, request: PostRequest) -> BoxFuture<Result<Answer, PostError>> {
+        let status = self.clone().send(request);
+        Box::pin(async move { status.await.map(|status| Answer { status, ..Answer::default() }) })
+    }
+
+    fn started_at(
+        &self,
+        url: Arc<str>,
+        timeout: Duration,
+    ) -> BoxFuture<Result<Option<Timestamp>, String>> {
+        let this = self.clone();
+        Box::pin(async move {
+            this.process.runs().await;
+            match this.look_up(index_of(&url)) {
+                (Some(Condition::Cut | Condition::LosesResponses), _) => {
+                    this.wait(timeout).await;
+                    Ok(None)
+                }
+                (Some(Condition::Unavailable), _) => Ok(None),
+                (_, None) => Err("connection refused".to_owned()),
+                (_, started_at) => Ok(started_at),
+            }
+        })
+    }
+
+    /// Only a sidecar sends each alert to these Alertmanagers, and an empty result is always allowed.
+    fn firing(
+        &self,
+        _url: Arc<str>,
+        _timeout: Duration,
+    ) -> BoxFuture<HashMap<LabelSet, Timestamp>> {
+        Box::pin(std::future::ready(HashMap::new()))
+    }
+}

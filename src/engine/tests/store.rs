@@ -1,0 +1,388 @@
+use std::sync::Arc;
+use std::time::Duration;
+
+use proptest::prelude::*;
+
+use crate::engine::persist::record;
+use crate::engine::*;
+use crate::model::{
+    Alert, Change, Destination, ForwardOutcome, LabelSet, Outcome, Sequence, Timestamp,
+};
+
+fn at(seconds: i64) -> Timestamp {
+    Timestamp::from_unix(1_700_000_000 + seconds, 0)
+}
+
+fn alert(name: &str, starts: i64, ends: i64) -> Alert {
+    Alert {
+        labels: LabelSet::from_iter([("alertname", name), ("instance", "host:9100")]),
+        annotations: LabelSet::from_iter([("summary", "it burns"), ("value", "1")]),
+        starts_at: at(starts),
+        ends_at: at(ends),
+        updated_at: Timestamp::ZERO,
+        generator_url: Arc::from("http://prometheus:9090/graph?g0.expr=up"),
+        timeout: false,
+    }
+}
+
+fn destination(name: &str) -> Destination {
+    Destination { set: [7; 16], url: Arc::from(format!("http://{name}:9093/api/v2/alerts")) }
+}
+
+fn alerts(list: Vec<Alert>) -> Event {
+    Event::Alerts { alerts: list, path: None }
+}
+
+fn active(names: &[&str]) -> Event {
+    Event::Destinations(names.iter().map(|name| destination(name)).collect())
+}
+
+fn outcome(name: &str, accepted: &crate::model::Accepted, outcome: Outcome) -> Event {
+    let outcome = ForwardOutcome {
+        id: accepted.id,
+        sequence: accepted.sequence,
+        change: accepted.change,
+        outcome,
+    };
+    Event::Outcomes { destination: destination(name), outcomes: vec![outcome], notifies: true }
+}
+
+fn count(engine: &Engine, outcome: Outcome) -> u64 {
+    engine.ledger().balance().count(outcome)
+}
+
+#[test]
+fn a_repeat_costs_under_ten_bytes_and_a_changed_annotation_costs_itself() {
+    let mut engine = Engine::new(StoreLimits::default());
+    let many =
+        |ends: i64| (0..100).map(|n| alert(&format!("alert{n}"), 0, ends)).collect::<Vec<_>>();
+    engine.handle(at(0), alerts(many(240)));
+    let empty = 20;
+    let repeat = engine.handle(at(60), alerts(many(300))).record.expect("something changed");
+    assert!(repeat.len() < empty + 100 * 6, "{} bytes", repeat.len());
+    let off_the_millisecond = Timestamp::from_unix(1_700_000_120, 123_456_789);
+    let repeat =
+        engine.handle(off_the_millisecond, alerts(many(360))).record.expect("something changed");
+    assert!(repeat.len() < empty + 100 * 10, "{} bytes", repeat.len());
+
+    let mut changed = alert("alert7", 0, 420);
+    changed.annotations = LabelSet::from_iter([("summary", "it burns"), ("value", "12345")]);
+    let one = engine.handle(at(180), alerts(vec![changed])).record.expect("something changed");
+    assert!(one.len() < empty + 10 + "value12345".len() + 4, "{} bytes", one.len());
+}
+
+#[test]
+fn many_new_alerts_are_recorded_in_less_than_their_texts() {
+    let (mut engine, mut recovered) =
+        (Engine::new(StoreLimits::default()), Engine::new(StoreLimits::default()));
+    let many = (0..100).map(|n| alert(&format!("alert{n}"), 0, 240)).collect();
+    let record = engine.handle(at(0), alerts(many)).record.unwrap();
+    assert!(record.len() < 100 * 20, "{} bytes", record.len());
+    assert!(recovered.replay(&record[..record.len() - 1]).is_err());
+    recovered.replay(&record).unwrap();
+    assert!(recovered.snapshot().into_bytes() == engine.snapshot().into_bytes());
+}
+
+#[test]
+fn after_a_million_states_a_snapshot_is_due_once() {
+    let mut engine = Engine::new(StoreLimits::default());
+    engine.sequence = Sequence(999_999);
+    assert!(!engine.is_snapshot_due());
+    engine.handle(at(0), alerts(vec![alert("a", 0, 240)]));
+    assert_eq!([engine.is_snapshot_due(), engine.is_snapshot_due()], [true, false]);
+
+    engine.sequence = Sequence(2_000_000);
+    drop(engine.begin_snapshot());
+    assert!(!engine.is_snapshot_due(), "one that the journal has asked for counts");
+}
+
+#[test]
+fn refuses_unknown_alerts_beyond_the_limit() {
+    let mut engine = Engine::new(StoreLimits { alerts_max: 2, ..StoreLimits::default() });
+    let handled = engine
+        .handle(at(0), alerts(vec![alert("a", 0, 240), alert("b", 0, 240), alert("c", 0, 240)]));
+    assert_eq!((handled.accepted.len(), handled.refused), (2, 1));
+    let handled = engine.handle(at(60), alerts(vec![alert("a", 0, 300), alert("c", 0, 300)]));
+    assert_eq!((handled.accepted.len(), handled.refused), (1, 1));
+}
+
+/// A full store of 200 resolved alerts, all pending but the first.
+fn full_of_resolves() -> Engine {
+    let mut engine = Engine::new(StoreLimits { alerts_max: 200, ..StoreLimits::default() });
+    engine.handle(at(0), active(&["am"]));
+    let resolves = (0..200).map(|n| alert(&format!("alert{n}"), -10, -1)).collect();
+    let accepted = engine.handle(at(0), alerts(resolves)).accepted;
+    engine.handle(at(0), outcome("am", &accepted[0], Outcome::Delivered));
+    engine
+}
+
+#[test]
+fn the_resolve_of_an_unknown_alert_evicts_no_pending_alert() {
+    let mut engine = full_of_resolves();
+    let handled =
+        engine.handle(at(1), alerts(vec![alert("fits", -10, -1), alert("unknown", -10, -1)]));
+    assert_eq!((handled.accepted.len(), handled.refused), (1, 1));
+    assert_eq!(engine.ledger().balance().pending, 200);
+}
+
+#[test]
+fn a_firing_alert_evicts_pending_resolves_only_when_nothing_else_is_left() {
+    let mut engine = full_of_resolves();
+    let evicted =
+        |engine: &Engine| count(engine, Outcome::Expired(crate::model::Expiry::StoreFull));
+    assert_eq!(engine.handle(at(1), alerts(vec![alert("first", 0, 240)])).refused, 0);
+    assert_eq!(evicted(&engine), 0);
+    let handled =
+        engine.handle(at(2), alerts(vec![alert("unknown", -10, -1), alert("second", 0, 240)]));
+    assert_eq!((handled.accepted[0].alert.name(), handled.refused), ("second", 1));
+    assert!(evicted(&engine) > 0);
+}
+
+#[test]
+fn a_resolved_alert_leaves_once_everybody_has_acknowledged_it() {
+    let mut engine = Engine::new(StoreLimits::default());
+    engine.handle(at(0), active(&["am"]));
+    engine.handle(at(0), alerts(vec![alert("a", 0, 240)]));
+    let ended = engine.handle(at(100), alerts(vec![alert("a", 0, 100)])).accepted;
+    engine.poll(at(100 + 3600));
+    assert_eq!(engine.alerts().len(), 1, "its end is pending");
+    engine.handle(at(3800), outcome("am", &ended[0], Outcome::Delivered));
+    engine.poll(at(3900));
+    assert_eq!(engine.alerts().len(), 0);
+    assert_eq!((count(&engine, Outcome::Unnoticed), count(&engine, Outcome::Delivered)), (1, 1));
+    assert_eq!(engine.alerts().iter().count(), 0);
+}
+
+#[test]
+fn a_damaged_record_costs_only_what_it_first_named() {
+    let mut engine = Engine::new(StoreLimits::default());
+    let records: Vec<Vec<u8>> = [
+        (0, alert("a", 0, 240)),
+        (1, alert("b", 0, 240)),
+        (2, alert("a", 0, 300)),
+        (3, alert("b", 0, 300)),
+        (4, alert("c", 0, 300)),
+    ]
+    .into_iter()
+    .filter_map(|(now, state)| engine.handle(at(now), alerts(vec![state])).record)
+    .collect();
+    let mut recovered = Engine::new(StoreLimits::default());
+    let replayed: Vec<_> = records
+        .iter()
+        .enumerate()
+        .filter(|(place, _)| *place != 1)
+        .map(|(_, record)| recovered.replay(record).expect("it is intact"))
+        .collect();
+    assert_eq!(replayed.iter().map(|replayed| replayed.skipped).collect::<Vec<_>>(), [0, 0, 1, 0]);
+    for name in ["a", "c"] {
+        let labels = alert(name, 0, 0).labels;
+        assert_eq!(
+            recovered.alerts().get(&labels).map(|stored| &stored.alert),
+            engine.alerts().get(&labels).map(|stored| &stored.alert)
+        );
+    }
+    recovered.handle(at(60), alerts(vec![alert("b", 0, 360)]));
+    assert_eq!(recovered.alerts().len(), 3);
+}
+
+/// What a rule engine, two Alertmanagers and service discovery can do.
+#[derive(Debug, Clone)]
+enum Deed {
+    Push { alert: u8, starts: i64, lasts: i64, annotation: u8, timeout: bool },
+    Outcome { destination: u8, nth: usize, outcome: u8 },
+    Active { which: u8 },
+    Rejected { destination: u8, nth: usize },
+    Owed { destination: u8 },
+    Poll,
+}
+
+fn deeds() -> impl Strategy<Value = Vec<(i64, Deed)>> {
+    let push = (0..6_u8, -200..10_i64, -60..400_i64, 0..4_u8, any::<bool>()).prop_map(
+        |(alert, starts, lasts, annotation, timeout)| Deed::Push {
+            alert,
+            starts,
+            lasts,
+            annotation,
+            timeout,
+        },
+    );
+    let outcomes = (0..3_u8, 0..100_usize, 0..16_u8)
+        .prop_map(|(destination, nth, outcome)| Deed::Outcome { destination, nth, outcome });
+    let deed = prop_oneof![
+        6 => push,
+        4 => outcomes,
+        1 => (0..8_u8).prop_map(|which| Deed::Active { which }),
+        1 => (0..3_u8, 0..100_usize).prop_map(|(destination, nth)| Deed::Rejected { destination, nth }),
+        1 => (0..3_u8).prop_map(|destination| Deed::Owed { destination }),
+        1 => Just(Deed::Poll),
+    ];
+    prop::collection::vec((prop_oneof![0..90_i64, 0..90_000_i64], deed), 1..80)
+}
+
+const NAMES: [&str; 3] = ["one", "two", "three"];
+
+fn event(deed: &Deed, now: i64, outcomes: &[crate::model::Accepted]) -> Option<Event> {
+    match *deed {
+        Deed::Push { alert: number, starts, lasts, annotation, timeout } => {
+            let mut state = alert(&format!("alert{number}"), now + starts, now + starts.max(lasts));
+            state.annotations =
+                (0..annotation).map(|n| (format!("a{n}"), format!("{now}"))).collect();
+            state.timeout = timeout;
+            Some(alerts(vec![state]))
+        }
+        Deed::Outcome { destination: which, nth, outcome: index } => {
+            let accepted =
+                outcomes.get(outcomes.len().checked_sub(nth % outcomes.len().max(1) + 1)?)?;
+            Some(outcome(NAMES[usize::from(which)], accepted, Outcome::from_index(index)?))
+        }
+        Deed::Active { which } => {
+            let named = NAMES.iter().enumerate().filter(|(place, _)| which & 1 << place != 0);
+            let mut active: Vec<_> = named.map(|(_, name)| destination(name)).collect();
+            if active.is_empty() {
+                active.push(Destination { url: Arc::from(""), ..destination("") });
+            }
+            Some(Event::Destinations(active))
+        }
+        Deed::Rejected { destination: which, nth } => {
+            let id = outcomes.get(nth % outcomes.len().max(1))?.id;
+            let reason = format!("no {nth}");
+            Some(Event::Rejected {
+                destination: destination(NAMES[usize::from(which)]),
+                id,
+                reason,
+            })
+        }
+        Deed::Owed { .. } | Deed::Poll => None,
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 400, ..ProptestConfig::default() })]
+
+    /// A snapshot at any point and the records since give the very state; the balance holds after every step.
+    #[test]
+    fn replay_gives_the_same_state(deeds in deeds(), cut in 0..80_usize) {
+        let mut engine = Engine::new(StoreLimits::default());
+        let (mut snapshot, mut records) = (engine.snapshot().into_bytes(), Vec::new());
+        let (mut now, mut outcomes) = (0, Vec::new());
+        for (step, (pause, deed)) in deeds.iter().enumerate() {
+            now += pause;
+            if step == cut {
+                engine.record_requests();
+                (snapshot, records) = (engine.snapshot().into_bytes(), Vec::new());
+            }
+            if let Deed::Owed { destination: which } = deed {
+                engine.owed(at(now), &destination(NAMES[usize::from(*which)]), at(0), pause % 2 == 0, 3);
+            } else if let Some(event) = event(deed, now, &outcomes) {
+                let handled = engine.handle(at(now), event);
+                records.extend(handled.record);
+                outcomes.extend(handled.accepted);
+            } else {
+                engine.poll(at(now));
+            }
+            prop_assert!(engine.ledger().balance().holds());
+            for (_, balance) in engine.ledger().balances() {
+                prop_assert!(balance.holds());
+            }
+        }
+        engine.poll(at(now));
+        records.extend(engine.record_requests());
+        let mut recovered = Engine::restore(StoreLimits::default(), &snapshot[..]).expect("it is intact");
+        for record in &records {
+            let replayed = recovered.replay(record).expect("it is intact");
+            prop_assert_eq!(replayed.skipped, 0);
+        }
+        recovered.poll(at(now));
+        prop_assert_eq!(recovered.snapshot().into_bytes(), engine.snapshot().into_bytes());
+        prop_assert_eq!(recovered.ledger().balance(), engine.ledger().balance());
+    }
+
+    /// Any bytes are read or refused, and a state that is read can go on.
+    #[test]
+    fn decoding_is_total(bytes in prop::collection::vec(any::<u8>(), 0..200), flip in any::<prop::sample::Index>()) {
+        let _refused = record::decode(&bytes);
+        let _refused = Engine::restore(StoreLimits::default(), &bytes[..]);
+        let mut engine = Engine::new(StoreLimits::default());
+        engine.handle(at(0), active(&["one"]));
+        let mut record = engine.handle(at(0), alerts(vec![alert("a", 0, 9), alert("b", 0, 9)])).record.unwrap_or_default();
+        let mut snapshot = engine.snapshot().into_bytes();
+        if let Some(byte) = bytes.first() {
+            let place = flip.index(record.len());
+            record[place] ^= byte;
+            let place = flip.index(snapshot.len());
+            snapshot[place] ^= byte;
+        }
+        if let Ok(mut damaged) = Engine::restore(StoreLimits::default(), &snapshot[..]) {
+            let _refused = damaged.replay(&record);
+            damaged.handle(at(60), alerts(vec![alert("a", 0, 300)]));
+            prop_assert!(damaged.ledger().balances().all(|(_, balance)| balance.holds()));
+        }
+    }
+}
+
+#[test]
+fn sweeps_are_not_late_however_long_the_pause() {
+    let mut engine = Engine::new(StoreLimits {
+        resolved_retention: Duration::from_secs(900),
+        ..StoreLimits::default()
+    });
+    engine.handle(at(0), alerts(vec![alert("a", 0, 60)]));
+    let next = engine.next_timeout().expect("there is an alert");
+    assert!(next > at(0) && next <= at(60));
+    let again =
+        engine.handle(at(86_400), alerts(vec![alert("a", 86_400, 86_640)])).accepted.remove(0);
+    assert_eq!((again.change, again.sequence), (Some(Change::Firing), Sequence(2)));
+    assert_ne!(again.id.0, 1, "the old one had left");
+}
+
+/// It fired again before it would have left, and would leave now.
+#[test]
+fn a_shorter_retention_removes_nothing_that_fires() {
+    let limits = |seconds| StoreLimits {
+        resolved_retention: Duration::from_secs(seconds),
+        ..StoreLimits::default()
+    };
+    let mut engine = Engine::new(limits(900));
+    let mut records = Vec::new();
+    for (now, ends) in [(0, 240), (60, 60), (600, 1000)] {
+        records.extend(engine.handle(at(now), alerts(vec![alert("a", 0, ends)])).record);
+    }
+    let mut engine = Engine::new(limits(10));
+    for record in records {
+        assert_eq!(engine.replay(&record).unwrap().skipped, 0);
+    }
+    engine.poll(at(700));
+    assert_eq!(engine.alerts().iter().filter(|stored| stored.is_firing_at(at(700))).count(), 1);
+}
+
+#[test]
+fn an_alertname_has_its_limit_and_what_has_ended_makes_room() {
+    let limits = StoreLimits { per_alertname: 2, ..StoreLimits::default() };
+    let mut engine = Engine::new(limits.clone());
+    let at = |seconds| Timestamp::from_unix(1_000_000 + seconds, 0);
+    let alert = |instance: &str, name: &str, ends: i64| Alert {
+        labels: [("alertname", name), ("instance", instance)].into_iter().collect(),
+        annotations: LabelSet::default(),
+        starts_at: at(0),
+        ends_at: at(ends),
+        updated_at: at(0),
+        generator_url: Arc::from(""),
+        timeout: false,
+    };
+    let push = |engine: &mut Engine, now: i64, alerts: Vec<Alert>| {
+        let handled = engine.handle(at(now), Event::Alerts { alerts, path: None });
+        (handled.accepted.len(), handled.limited, handled.refused)
+    };
+    let three = vec![
+        alert("1", "A", 100),
+        alert("2", "A", 500),
+        alert("3", "A", 500),
+        alert("3", "B", 500),
+    ];
+    assert_eq!(push(&mut engine, 1, three), (3, 1, 0));
+    // A known one always passes; a restart does not change what counts.
+    assert_eq!(push(&mut engine, 2, vec![alert("2", "A", 600)]), (1, 0, 0));
+    let mut engine = Engine::restore(limits, &engine.snapshot().into_bytes()[..]).unwrap();
+    assert_eq!(push(&mut engine, 99, vec![alert("3", "A", 500)]), (0, 1, 0));
+    assert_eq!(push(&mut engine, 101, vec![alert("3", "A", 500), alert("4", "A", 500)]), (1, 1, 0));
+}

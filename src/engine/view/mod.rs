@@ -1,0 +1,9 @@
+//! Read-only copies of the engine's state. They are cheap to make, and querying them does not block
+//! the engine.
+
+pub(super) mod delivery;
+pub(super) mod live;
+pub(super) mod live_alert;
+pub(super) mod notify_status;
+pub(super) mod undelivered;
+pub(super) mod version;

@@ -1,0 +1,280 @@
+//! How the integrations of a group stand towards its alerts that fire.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::live_alert::LiveAlert;
+use crate::engine::dispatch::flush::{IntegrationRun, Phase, RunState};
+use crate::engine::dispatch::group::AggregationGroup;
+use crate::engine::dispatch::local_delivery::LocalDelivery;
+use crate::engine::dispatch::member::GroupMember;
+use crate::engine::routing::integration_set::IntegrationSet;
+use crate::engine::routing::receiver::PlannedReceiver;
+use crate::engine::routing::route::RouteOptions;
+use crate::engine::store::restart_grace::RestartGrace;
+use crate::model::{AlertId, IntegrationId, LabelSet, LogEntry, NotifiedBy, Timestamp};
+
+/// An aggregation group, and what the integrations of its receiver know.
+#[derive(Debug, Clone)]
+pub struct LiveGroup {
+    pub labels: LabelSet,
+    pub options: Arc<RouteOptions>,
+    /// Its alerts, ascending by id. Some may be over: [`Live::members`](super::Live::members) has those that fire.
+    pub members: Vec<LiveMember>,
+    receiver: Arc<PlannedReceiver>,
+    /// In the order of the receiver's integrations.
+    integrations: Vec<LiveIntegration>,
+    /// `None` while it waits for room among the groups, or for the end of its flush.
+    next_flush: Option<Timestamp>,
+    /// Whether every firing alert is acknowledged or covered, so that no notification is repeated.
+    is_quiet: bool,
+    /// When the reminders of its stranded alerts are due.
+    reminders: Vec<Timestamp>,
+}
+
+/// An alert in a group; a bit for each integration.
+#[derive(Debug, Clone, Copy)]
+pub struct LiveMember {
+    pub id: AlertId,
+    notified: IntegrationSet,
+}
+
+#[derive(Debug, Clone, Default)]
+struct LiveIntegration {
+    notified_at: Option<Timestamp>,
+    notified_by: Option<NotifiedBy>,
+    is_failing: bool,
+    attempts: u32,
+    error: Option<Arc<str>>,
+    /// When the next attempt is due: now, if one is under way.
+    attempt_at: Option<Timestamp>,
+    /// Whether the members of the cluster before us have their turn.
+    is_waiting_for_peers: bool,
+    is_queued: bool,
+    /// Whether the log says of all that the group has not notified yet that it fires: nobody was notified that it was
+    /// resolved before it fired again.
+    is_known: bool,
+}
+
+/// How an integration stands towards an alert that fires and is not held.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Standing {
+    /// It knows, since `at`; if nothing changes it is notified again at `next`.
+    Notified { at: Option<Timestamp>, next: Option<Timestamp> },
+    /// It was notified at `at`, before this alert fired again, and not that it was resolved meanwhile: it counts as
+    /// notified, and is notified of this at `next`.
+    NotifiedBefore { at: Timestamp, next: Option<Timestamp> },
+    /// A shadow would have notified it at `at`, and would again at `next`.
+    Withheld { at: Option<Timestamp>, next: Option<Timestamp> },
+    /// It will be notified at `next`; `None`: as soon as there is room among the groups.
+    Pending { next: Option<Timestamp> },
+    /// Other members of the cluster have until `next` to notify it; then it is our turn.
+    PeersFirst { next: Option<Timestamp> },
+    /// It will be notified as soon as there is room among the requests.
+    Queued,
+    /// It cannot be notified now, and is tried again at `next`.
+    Failed { next: Option<Timestamp>, attempts: u32, error: Option<Arc<str>> },
+    /// The Alertmanagers notify.
+    Forwarded,
+}
+
+impl LocalDelivery {
+    pub(super) fn live_group(&self, group: &AggregationGroup, now: Timestamp) -> Option<LiveGroup> {
+        let mut firing = firing(group, self.grace, now).peekable();
+        firing.peek()?;
+        let mut repeating = firing
+            .filter(|member| !self.is_covered(member.id))
+            .filter(|member| !self.silences.is_acknowledged(member.id, member.alert.starts_at, now))
+            .peekable();
+        let is_quiet = repeating.peek().is_none();
+        let reminders = self.coverage.as_ref().map(|coverage| {
+            repeating
+                .filter_map(|member| coverage.reminder_at(member.id, group.options.group_interval))
+                .collect()
+        });
+        // What a flush before this one could not say counts until somebody was notified.
+        let failed_before = |bit: u8, id| {
+            let counts = self.counts.integrations.get(id).filter(|_| group.failing.contains(bit));
+            counts
+                .and_then(|counts| counts.trouble.as_ref())
+                .map(|trouble| Arc::from(trouble.error.as_str()))
+        };
+        let integrations = (0..).zip(&group.receiver.integrations).map(|(bit, (id, _))| {
+            let entry = self.nflog.get(&group.key, id);
+            let notified_at = entry.map(|entry| entry.timestamp);
+            let flush = group.flush.as_deref();
+            let run = flush.and_then(|flush| flush.runs.iter().find(|run| run.integration == *id));
+            let wait_ends_at = flush.and_then(|flush| match flush.phase {
+                Phase::Waiting(until) => Some(until),
+                _ => None,
+            });
+            match run.filter(|run| !run.is_done() && wait_ends_at.is_none()) {
+                Some(run) => {
+                    let error = error_of(run).or_else(|| failed_before(bit, id));
+                    LiveIntegration::running(run, notified_at, error, now)
+                }
+                None => LiveIntegration {
+                    notified_at,
+                    notified_by: entry.map(|entry| entry.by),
+                    is_failing: group.failing.contains(bit),
+                    error: run.and_then(error_of).or_else(|| failed_before(bit, id)),
+                    attempts: run.map_or(0, |run| run.attempts),
+                    attempt_at: wait_ends_at,
+                    is_waiting_for_peers: wait_ends_at.is_some(),
+                    is_queued: false,
+                    is_known: entry.is_some_and(|entry| is_known(entry, group, bit)),
+                },
+            }
+        });
+        Some(LiveGroup {
+            labels: group.labels.clone(),
+            options: Arc::clone(&group.options),
+            members: group
+                .members
+                .iter()
+                .filter(|member| !member.orphaned)
+                .map(|member| LiveMember { id: member.id, notified: member.notified })
+                .collect(),
+            integrations: integrations.collect(),
+            receiver: Arc::clone(&group.receiver),
+            next_flush: group.next_flush,
+            is_quiet,
+            reminders: reminders.unwrap_or_default(),
+        })
+    }
+}
+
+fn firing(
+    group: &AggregationGroup,
+    grace: RestartGrace,
+    now: Timestamp,
+) -> impl Iterator<Item = &GroupMember> {
+    group
+        .members
+        .iter()
+        .filter(move |member| !member.orphaned && grace.is_firing(&member.alert, now))
+}
+
+/// Whether the log has as firing all that an integration was not notified of by the group.
+fn is_known(entry: &LogEntry, group: &AggregationGroup, bit: u8) -> bool {
+    let mut new = group.members.iter().filter(|member| !member.notified.contains(bit)).peekable();
+    if !new.peek().is_some_and(|first| entry.firing.contains(&first.hash)) {
+        return false;
+    }
+    let firing: HashSet<u64> = entry.firing.iter().copied().collect();
+    new.all(|member| firing.contains(&member.hash))
+}
+
+fn error_of(run: &IntegrationRun) -> Option<Arc<str>> {
+    run.last_error.as_ref().map(|(error, _)| Arc::from(error.as_str()))
+}
+
+impl LiveIntegration {
+    fn running(
+        run: &IntegrationRun,
+        notified_at: Option<Timestamp>,
+        error: Option<Arc<str>>,
+        now: Timestamp,
+    ) -> Self {
+        let attempt_at = match run.state {
+            RunState::BackOff(at) => Some(at),
+            RunState::InFlight | RunState::Queued(_) => Some(now),
+            RunState::New | RunState::Done(_) => None,
+        };
+        let is_failing = error.is_some();
+        let attempts = run.attempts;
+        Self {
+            notified_at,
+            notified_by: None,
+            is_failing,
+            attempts,
+            error,
+            attempt_at,
+            is_waiting_for_peers: false,
+            is_queued: matches!(run.state, RunState::Queued(_)),
+            is_known: false,
+        }
+    }
+}
+
+impl LiveGroup {
+    /// Whether it notifies anybody: its receiver has integrations.
+    #[must_use]
+    pub fn has_integrations(&self) -> bool {
+        !self.integrations.is_empty()
+    }
+
+    /// How each integration of the receiver stands towards one of the group's alerts.
+    pub fn standings(
+        &self,
+        alert: &LiveAlert,
+        member: LiveMember,
+    ) -> impl Iterator<Item = (&IntegrationId, Standing)> {
+        let starts_at = alert.starts_at;
+        let integrations = self.receiver.integrations.iter();
+        let is_forwarded = alert.is_covered && member.notified.is_empty();
+        (0..).zip(integrations.zip(&self.integrations)).map(move |(bit, ((id, _), integration))| {
+            let standing = || self.standing(starts_at, member, bit, integration);
+            (id, if is_forwarded { Standing::Forwarded } else { standing() })
+        })
+    }
+
+    fn standing(
+        &self,
+        starts_at: Timestamp,
+        member: LiveMember,
+        bit: u8,
+        integration: &LiveIntegration,
+    ) -> Standing {
+        let next = integration.attempt_at.or(self.next_flush);
+        if integration.is_failing {
+            let attempts = integration.attempts;
+            let error = integration.error.clone();
+            return Standing::Failed { next, attempts, error };
+        }
+        if !member.notified.contains(bit) && integration.is_waiting_for_peers {
+            return Standing::PeersFirst { next };
+        }
+        if !member.notified.contains(bit) && !integration.is_known {
+            return if integration.is_queued {
+                Standing::Queued
+            } else {
+                Standing::Pending { next }
+            };
+        }
+        let at = integration.notified_at;
+        let next = at.and_then(|at| self.repeat_after(at));
+        match at {
+            _ if integration.notified_by == Some(NotifiedBy::Nobody) => {
+                Standing::Withheld { at, next }
+            }
+            // A peer may have heard of it earlier, from another rule engine.
+            Some(at) if at < starts_at && integration.notified_by != Some(NotifiedBy::Peer) => {
+                Standing::NotifiedBefore { at, next }
+            }
+            _ => Standing::Notified { at, next },
+        }
+    }
+
+    /// The tick at which a notification of `at` is repeated: the first one that is more than the repeat interval later,
+    /// or at which a reminder is due.
+    fn repeat_after(&self, at: Timestamp) -> Option<Timestamp> {
+        if self.is_quiet {
+            return None;
+        }
+        let tick = self.next_flush?;
+        let interval = self.options.group_interval;
+        let reminders = self
+            .reminders
+            .iter()
+            .filter(|due| **due > at)
+            .map(|due| *due - Duration::from_nanos(1));
+        let due = reminders.fold(at + self.options.repeat_interval, Timestamp::min);
+        if tick > due {
+            return Some(tick);
+        }
+        let ticks = due.since(tick).as_nanos().checked_div(interval.as_nanos())? + 1;
+        Some(tick + interval.saturating_mul(u32::try_from(ticks).ok()?))
+    }
+}
