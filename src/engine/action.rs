@@ -1,4 +1,4 @@
-//! What the pipeline asks the outside to do, what it has to report, and what it counts.
+//! What the engine asks its caller to do.
 
 use std::sync::Arc;
 
@@ -10,71 +10,48 @@ use crate::model::{
     Alert, DeliveryId, IntegrationId, LogEntry, LogKey, Notification, Silence, Timestamp,
 };
 
-/// Something to be done outside. Actions of replayed events are dropped: what matters is decided anew.
+/// A side effect for the caller to perform. Actions from replayed events are discarded, because
+/// startup decides again what is still needed.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Action {
-    /// Make one attempt to deliver this, and report how it ended, always and once.
+    /// Make one delivery attempt, and report its outcome exactly once.
     Deliver(Box<Notification>),
-    /// Give the attempt up; it is out of time.
+    /// Abort the attempt. Its outcome must still be reported.
     Cancel(DeliveryId),
-    /// Tell the peers of this version of a silence.
+    /// Broadcast this version of a silence, with the end of its retention.
     GossipSilence(Arc<Silence>, Timestamp),
-    /// Give the peers what was notified to an integration.
+    /// Broadcast a notification log entry.
     GossipEntry(LogKey, LogEntry),
-    /// Take this alert of our own, with the labels that pushed ones get ([`Engine::raised`](super::Engine::raised)).
+    /// Push an alert that tocsin itself raises. The caller labels it like any pushed alert and
+    /// passes it through `Engine::raised`.
     Raise(Box<Alert>),
-    /// Tell the operator.
+    /// Log a message for the operator.
     Notice(Notice),
 }
 
-/// Something that an operator can act on.
+/// An event that an operator should know about.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Notice {
-    /// There are as many groups as there may be: an alert waits until one is gone.
+    /// The group limit is reached, so an alert waits until a group is removed.
     GroupLimitReached {
-        /// How many groups there are.
         groups: usize,
         /// `--dispatch.max-aggregation-groups`.
         limit: usize,
-        /// The alert's name.
         alert: String,
     },
-    /// A flush failed. It is made again at the group's next tick.
+    /// A flush failed. The group flushes again at its next tick.
     NotifyFailed {
-        /// The group.
         group_key: Arc<str>,
-        /// How many alerts it has.
         alerts: usize,
-        /// What each integration that failed said last.
+        /// The last error of each integration that failed.
         errors: Vec<String>,
     },
-    /// An attempt failed for a reason that is not that of the attempt before, and is made again.
-    NotifyRetry {
-        /// The group.
-        group_key: Arc<str>,
-        /// Who was to be notified.
-        integration: IntegrationId,
-        /// How many attempts there were.
-        attempts: u32,
-        /// What went wrong.
-        error: String,
-    },
-    /// A silence of a peer has no effect here, or only some of its sets of matchers have.
-    SilenceRefused {
-        /// Which one.
-        id: SmolStr,
-        /// Why.
-        error: SilenceError,
-    },
-    /// All alerts of a rule engine that fired have timed out: it has fallen silent.
+    /// An attempt failed with a different error than the previous one, and will be retried.
+    NotifyRetry { group_key: Arc<str>, integration: IntegrationId, attempts: u32, error: String },
+    /// A peer's silence was rejected, or some of its matcher sets are unusable.
+    SilenceRefused { id: SmolStr, error: SilenceError },
+    /// A rule engine has stopped pushing, and all its firing alerts have timed out.
     RuleEngineSilent(SilentRuleEngine),
-    /// An attempt after the first succeeded.
-    NotifyRecovered {
-        /// The group.
-        group_key: Arc<str>,
-        /// Who was notified.
-        integration: IntegrationId,
-        /// How many attempts it took.
-        attempts: u32,
-    },
+    /// A retry succeeded.
+    NotifyRecovered { group_key: Arc<str>, integration: IntegrationId, attempts: u32 },
 }

@@ -2,17 +2,16 @@
 
 use serde::{Deserialize, Serialize};
 
-/// Where we stand in the cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Cluster {
-    /// Our place among the peers, sorted by name: how many are to notify before us.
+    /// The index among the peers sorted by name, which is the number of peers that notify first.
     pub position: u32,
-    /// Whether the cluster has settled; until then nobody is notified.
+    /// No notification is sent until the cluster has settled.
     pub settled: bool,
 }
 
 impl Default for Cluster {
-    /// No cluster: the first place, settled.
+    /// A single instance.
     fn default() -> Self {
         Self { position: 0, settled: true }
     }

@@ -4,32 +4,29 @@ use std::collections::BTreeMap;
 
 use crate::model::{FailureReason, IntegrationId, Suppression, Timestamp};
 
-/// What the metrics of the pipeline read.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct PipelineCounts {
     /// `alertmanager_dispatcher_aggregation_group_limit_reached_total`.
     pub group_limit_reached: u64,
-    /// `alertmanager_notifications_suppressed_total` by reason: of silence, inhibition, mute and
-    /// active time.
+    /// `alertmanager_notifications_suppressed_total` by reason.
     pub suppressed: BTreeMap<Suppression, u64>,
-    /// `alertmanager_alerts_subscriber_channel_writes_total`: states that the inhibitor was given.
+    /// `alertmanager_alerts_subscriber_channel_writes_total` for the inhibitor.
     pub inhibitor_writes: u64,
-    /// The same of the dispatcher.
+    /// The same metric for the dispatcher.
     pub dispatcher_writes: u64,
-    /// By integration, for those that had something to do.
+    /// Only integrations that have been used have an entry.
     pub integrations: BTreeMap<IntegrationId, IntegrationCounts>,
-    /// Log entries and silences from peers that were new, to be passed on.
+    /// New log entries from peers, which are gossiped on.
     pub entries_propagated: u64,
-    /// Silences from peers that were new.
+    /// New silence versions from peers, which are gossiped on.
     pub silences_propagated: u64,
 }
 
-/// The counts of one integration.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct IntegrationCounts {
     /// `alertmanager_notifications_total`.
     pub notifications: u64,
-    /// Those that a shadow did not send.
+    /// Notifications that shadow mode did not send.
     pub withheld: u64,
     /// `alertmanager_notifications_failed_total` by reason.
     pub failed: BTreeMap<FailureReason, u64>,
@@ -37,25 +34,24 @@ pub struct IntegrationCounts {
     pub requests: u64,
     /// `alertmanager_notification_requests_failed_total`.
     pub requests_failed: u64,
-    /// When the last request succeeded.
+    /// When a request last succeeded.
     pub succeeded_at: Option<Timestamp>,
-    /// What goes wrong since then.
+    /// The failures since then.
     pub trouble: Option<Trouble>,
 }
 
-/// Requests to an integration that all have failed.
+/// Consecutive failed requests to an integration.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Trouble {
-    /// When the first of them failed.
+    /// When the first one failed.
     pub since: Timestamp,
-    /// How many there were.
     pub requests: u64,
-    /// What went wrong last.
+    /// The latest error.
     pub error: String,
 }
 
 impl IntegrationCounts {
-    /// Counts a request that has ended; `error` says why it failed.
+    /// Counts a finished request. `error` is `None` for a success.
     pub(super) fn add_request(&mut self, error: Option<&str>, now: Timestamp) {
         self.requests += 1;
         let Some(error) = error else {

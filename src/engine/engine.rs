@@ -1,4 +1,5 @@
-//! The state machine that holds the parts together.
+//! The engine's state and its accessors. `handle` applies events to it, and `poll` fires its
+//! timers.
 
 use super::action::Action;
 use super::dispatch::local_delivery::LocalDelivery;
@@ -12,7 +13,8 @@ use super::store::limits::StoreLimits;
 use super::store::rule_engines::{RuleEngines, SilentRuleEngine};
 use crate::model::{Sequence, Timestamp};
 
-/// Alertmanager's state as a pure function of events and their times.
+/// The alert store, the forwarding ledger and local delivery, as a pure function of events and
+/// their times.
 #[derive(Debug)]
 pub struct Engine {
     pub(super) limits: StoreLimits,
@@ -22,24 +24,24 @@ pub struct Engine {
     pub(super) delivery: LocalDelivery,
     pub(super) rule_engines: RuleEngines,
     pub(super) sequence: Sequence,
-    /// The last state before a snapshot was due, or begun.
+    /// The value of `sequence` when the last snapshot was requested or begun.
     pub(super) snapshot_sequence: Sequence,
     pub(super) swept_at: Timestamp,
-    /// The last sweep after which alerts left.
+    /// The last sweep for which expired alerts have been removed.
     pub(super) cleaned_at: Timestamp,
-    /// The last time up to which everything due was done.
+    /// Every timer up to this time has fired.
     pub(super) polled_at: Timestamp,
-    /// How many of the requests that were asked for follow from what the journal has; `None` if time alone has brought
-    /// something else that is reported: a history that is made anew must come to that too.
+    /// How many notification requests a replay of the journal would reproduce. `None` forces a
+    /// record, because timers have caused something else that a replay must reproduce, such as a
+    /// report for the history.
     pub(super) recorded_requests: Option<u64>,
-    /// Records that the journal has to have before the next one.
+    /// Records that must reach the journal before the next one.
     pub(super) unwritten_records: Vec<Vec<u8>>,
-    /// How many events have changed something that people are shown.
+    /// Counts the events that changed what the API and the web UI show.
     pub(super) revision: u64,
 }
 
 impl Engine {
-    /// An engine that knows nothing.
     #[must_use]
     pub fn new(limits: StoreLimits) -> Self {
         Self {
@@ -60,84 +62,81 @@ impl Engine {
         }
     }
 
-    /// What the store holds, and for how long.
     #[must_use]
     pub fn limits(&self) -> &StoreLimits {
         &self.limits
     }
 
-    /// The time up to which everything that was due has certainly been done.
+    /// The time up to which every timer has fired.
     #[must_use]
     pub fn ran_until(&self) -> Timestamp {
         self.polled_at
     }
 
-    /// The store.
     #[must_use]
     pub fn alerts(&self) -> &Alerts {
         &self.alerts
     }
 
-    /// What Alertmanagers are owed, and what they have acknowledged.
+    /// What is pending for each Alertmanager, and what it has accepted.
     #[must_use]
     pub fn ledger(&self) -> &Ledger {
         &self.ledger
     }
 
-    /// Groups, silences and notification log.
     #[must_use]
     pub fn delivery(&self) -> &LocalDelivery {
         &self.delivery
     }
 
-    /// The rule engines that have fallen silent, by name.
+    /// The rule engines that have stopped pushing, sorted by name.
     pub fn silent_rule_engines(&self) -> impl Iterator<Item = SilentRuleEngine> {
         self.rule_engines.silent()
     }
 
-    /// From now on questions to the notification log and to the silences are measured.
+    /// Times queries of the notification log and the silences.
     pub fn measure_queries(&mut self, nflog: Stopwatch, silences: Stopwatch) {
         self.delivery.nflog.stopwatch = nflog;
         self.delivery.silences.stopwatch = silences;
     }
 
-    /// From now on what is decided is reported in this detail.
+    /// Sets how much is reported.
     pub fn report(&mut self, detail: Detail) {
         self.delivery.outbox.reports.detail = detail;
     }
 
-    /// Also reports what only the event recorder wants to know.
+    /// Enables the reports that only the event recorder needs.
     pub fn report_events(&mut self) {
         self.delivery.outbox.reports.with_events = true;
     }
 
-    /// From now on only what was decided after `at` is reported: while a journal is replayed, whose beginning is known.
+    /// Discards reports up to `at`. A replay uses this to skip what the history already has.
     pub fn report_after(&mut self, at: Timestamp) {
         self.delivery.outbox.reports.after = at;
     }
 
-    /// Reports something from outside, in its place among what is decided.
+    /// Adds a report from the caller, in order with the engine's own.
     pub fn note(&mut self, at: Timestamp, report: Report) {
         self.delivery.outbox.reports.note(at, || report);
     }
 
-    /// What was decided since the last call, each with its time.
+    /// Returns the reports since the last call, each with its time.
     pub fn take_reports(&mut self) -> Vec<(Timestamp, Report)> {
         self.delivery.outbox.reports.take()
     }
 
-    /// How much is done at a time of what may take long.
+    /// Sets how much silence matching is done at a time.
     pub fn work_in(&mut self, budget: Shares) {
         self.delivery.silences.budget = budget;
     }
 
-    /// What is to be done outside next: after every event, and after every [`Self::poll`], until there is nothing.
+    /// The next side effect. Call this until it returns `None` after every event and every poll.
     pub fn next_action(&mut self) -> Option<Action> {
         self.delivery.next_action()
     }
 
-    /// Grows with whatever changes who fires and who is notified, but for what time alone changes. Repeats of alerts
-    /// change nothing.
+    /// A counter that grows whenever an event changes which alerts fire or who is notified. Resends
+    /// and the mere passing of time do not change it.
     #[must_use]
     pub fn changes(&self) -> u64 {
         self.revision + self.delivery.requests()

@@ -1,4 +1,4 @@
-//! What can happen to the engine, and what it answers.
+//! The engine's input, and the result of handling it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,121 +14,107 @@ use crate::model::{
     LogKey, Silence, Timestamp,
 };
 
-/// Something that happened. With the time at which it did, it is all that the engine ever learns.
+/// Events and their times are the engine's only input.
 #[derive(Debug, Clone)]
 #[non_exhaustive]
 pub enum Event {
-    /// Alerts arrived: validated, with external labels and global relabelling applied. Their `updated_at` is set
-    /// by the engine.
+    /// Alerts were pushed. They are validated, with external labels and global relabelling applied.
+    /// The engine sets `updated_at`.
     Alerts {
-        /// The states, in the order received.
+        /// In the order received.
         alerts: Vec<Alert>,
-        /// The ids of the tocsins they came through, separated by commas; `None` from a rule engine.
+        /// The comma-separated ids of the tocsin instances that they passed through. `None` if they
+        /// come straight from a rule engine.
         path: Option<Arc<str>>,
     },
-    /// The Alertmanagers that there are now, all of them. An entry of the configuration of which none is discovered is
-    /// there without a URL.
+    /// The complete list of Alertmanagers. An `alertmanagers` entry that has discovered none is
+    /// listed with an empty URL.
     Destinations(Vec<Destination>),
-    /// An Alertmanager acknowledged states, or it was decided not to send them.
+    /// An Alertmanager accepted or rejected states, or the forwarder decided not to send them.
     Outcomes {
-        /// Which one.
         destination: Destination,
-        /// What became of which state.
         outcomes: Vec<ForwardOutcome>,
-        /// Whether somebody notifies people there: a tocsin takes alerts though all behind it may be dead.
+        /// Whether the destination sends notifications. Another tocsin may accept alerts while all
+        /// Alertmanagers behind it are down.
         notifies: bool,
     },
-    /// A request to an Alertmanager has ended, be it a probe. It follows the request's [`Self::Outcomes`].
+    /// A request or probe to an Alertmanager has ended. This follows the request's
+    /// [`Self::Outcomes`].
     Attempted {
-        /// Which one.
         destination: Destination,
         /// Whether the request was accepted by something that notifies.
         accepted: bool,
     },
-    /// An Alertmanager refused an alert for good.
+    /// An Alertmanager rejected an alert permanently. [`Self::Outcomes`] reports the outcome
+    /// separately.
     Rejected {
-        /// Which one.
         destination: Destination,
-        /// Which alert; its outcome is reported beside this.
         id: AlertId,
-        /// Why.
         reason: String,
     },
-    /// An `alertmanager.yml` was read: local delivery works by this plan from now on.
+    /// An `alertmanager.yml` was loaded.
     PlanApplied(Arc<Plan>),
-    /// There is no `alertmanager.yml` any longer: nothing is notified here from now on. Silences and the
-    /// notification log stay.
+    /// The `alertmanager.yml` was removed, which ends local delivery. Silences and the notification
+    /// log are kept.
     PlanRemoved,
-    /// Somebody sets a silence.
+    /// A user creates or updates a silence.
     SilenceSet {
-        /// What is asked for; with an id, what that silence is to become.
+        /// Has an id if this is an update.
         silence: Box<Silence>,
-        /// The id for a silence that has to be made anew: a random UUID.
+        /// A random UUID, used if a new silence must be created.
         new_id: SmolStr,
     },
-    /// Somebody ends a silence.
+    /// A user expires a silence.
     SilenceExpired(SmolStr),
-    /// Something happened to local delivery.
     Delivery(DeliveryEvent),
 }
 
-/// What follows from an event.
+/// The result of an event.
 #[derive(Debug, Default)]
 pub struct Handled {
-    /// What the journal must keep; `None` when nothing durable changed.
+    /// The record to append to the journal. `None` if nothing durable changed.
     pub record: Option<Vec<u8>>,
-    /// The states that were accepted, in the order received: to be forwarded.
+    /// The accepted states, in the order received, for forwarding.
     pub accepted: Vec<Accepted>,
-    /// How many alerts were refused because the store is full ([`StoreLimits`](super::StoreLimits)).
-    /// They are not accepted: whoever sent them must send them again.
+    /// How many alerts were rejected because the store is full. The sender must retry them.
     pub refused: usize,
-    /// How many alerts [`StoreLimits::per_alertname`](super::StoreLimits::per_alertname) dropped.
+    /// How many alerts `--alerts.per-alertname-limit` dropped.
     pub limited: usize,
-    /// What [`Event::SilenceSet`] and [`Event::SilenceExpired`] did.
+    /// The result of [`Event::SilenceSet`] or [`Event::SilenceExpired`].
     pub silence: Option<Result<SilenceChange, SilenceError>>,
 }
 
-/// What happens to local delivery. With the alerts and the time, it is all that decides.
+/// An event for local delivery. Records store it, so the variant names are part of the journal
+/// format.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum DeliveryEvent {
-    /// An attempt ended.
-    Finished {
-        /// Of which delivery.
-        delivery: DeliveryId,
-        /// How.
-        outcome: DeliveryOutcome,
-    },
-    /// A peer, a snapshot file or an import tells of a version of a silence.
+    /// A delivery attempt ended.
+    Finished { delivery: DeliveryId, outcome: DeliveryOutcome },
+    /// A version of a silence arrived from a peer, a snapshot file or an import.
     PeerSilence {
-        /// The version.
         silence: Box<Silence>,
-        /// Until when it is kept.
+        /// The end of its retention.
         expires_at: Timestamp,
     },
-    /// A peer's or a snapshot file's entry of the notification log.
-    PeerEntry {
-        /// Which integration, and of which group.
-        key: LogKey,
-        /// What.
-        entry: LogEntry,
-    },
-    /// Our place in the cluster changed, or it settled.
+    /// A notification log entry arrived from a peer or a snapshot file.
+    PeerEntry { key: LogKey, entry: LogEntry },
+    /// The position in the cluster changed, or the cluster settled.
     ClusterChanged(Cluster),
-    /// The clock was set back.
+    /// The clock was set back by this much.
     ClockSetBack(Duration),
-    /// Nothing happened here for so long: the process was stopped, the machine slept, or the clock was set forward.
+    /// The engine did not run for this long: the process was suspended, the machine slept, or the
+    /// clock jumped forward.
     Gap(Duration),
-    /// We start, or start again: what was in flight is decided anew.
+    /// tocsin has started. Flushes that were running are decided again.
     Started {
-        /// Our place in the cluster.
         cluster: Cluster,
-        /// Until when we certainly ran ([`Engine::ran_until`](super::Engine::ran_until)).
+        /// The last time at which tocsin is known to have been running (`Engine::ran_until`).
         stopped_at: Timestamp,
     },
     /// The configuration was reloaded. The plan does not show a receiver's corrected URL or secret.
     ReceiversReloaded,
-    /// We are about to stop: no more requests are asked for.
+    /// tocsin is shutting down, so no more requests are started.
     Stopping,
-    /// With the fallback: no Alertmanager has the silence with this id any more.
+    /// In fallback mode: no Alertmanager has the silence with this id any more.
     SilenceGone(SmolStr),
 }

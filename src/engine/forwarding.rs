@@ -9,8 +9,9 @@ use super::store::ledger::backlog::Recipient;
 use crate::model::{Accepted, AlertId, Destination, LabelSet, Owed, RejectedAlert, Timestamp};
 
 impl Engine {
-    /// What a destination is owed to which no request failed since `works_since`, at most `limit`
-    /// alerts; if it has started anew, also all that fires and was heard since our own start.
+    /// Up to `limit` alerts that are due for a destination. No request to it has failed since
+    /// `works_since`. If it `has_restarted`, the firing alerts received since tocsin's startup are
+    /// due again.
     pub fn owed(
         &mut self,
         now: Timestamp,
@@ -23,13 +24,12 @@ impl Engine {
         self.ledger.backlog(now, to, has_restarted, self.delivery.grace, limit, &self.alerts)
     }
 
-    /// Makes rejected alerts due once more, as far as there is something to say of them, and gives
-    /// those.
+    /// Makes rejected alerts due again, if they are still worth sending, and returns their ids.
     pub fn retry_rejected(&mut self, now: Timestamp, wanted: &[LabelSet]) -> Vec<AlertId> {
         self.ledger.retry(now, wanted, &self.alerts)
     }
 
-    /// The newest states of these alerts, as far as they are still to be sent to a destination.
+    /// The latest states of those of `ids` that are still due for a destination.
     #[must_use]
     pub fn batch(
         &self,
@@ -41,7 +41,7 @@ impl Engine {
         self.ledger.batch(now, Recipient { destination, works_since }, ids, &self.alerts)
     }
 
-    /// Returns true if the Alertmanagers changed.
+    /// Returns true if the set of Alertmanagers changed.
     pub(super) fn set_destinations(&mut self, now: Timestamp, active: &[Destination]) -> bool {
         let changed = self.ledger.set_destinations(now, active, &self.alerts);
         if changed {
@@ -50,7 +50,7 @@ impl Engine {
         changed
     }
 
-    /// Notes why an alert was refused. Whether it is there.
+    /// Records why an Alertmanager rejected an alert. Returns false if the alert is unknown.
     pub(super) fn reject(
         &mut self,
         now: Timestamp,

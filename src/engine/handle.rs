@@ -13,9 +13,8 @@ use super::routing::plan::Plan;
 use crate::model::{Alert, AlertId, Silence, Timestamp};
 
 impl Engine {
-    /// What the journal must have before requests leave that were asked for because their time had
-    /// come: that it had. So we know after a crash what was in flight. `None` if the records say
-    /// it.
+    /// Returns the record that must be durable before timer-driven requests are sent, so that
+    /// recovery knows what was in flight. `None` if earlier records cover it.
     pub fn record_requests(&mut self) -> Option<Vec<u8>> {
         let requests = self.delivery.requests();
         if self.recorded_requests.replace(requests) != Some(requests) {
@@ -24,7 +23,7 @@ impl Engine {
         record::joined(std::mem::take(&mut self.unwritten_records))
     }
 
-    /// Takes an event that happened at `now`, after all that was due before.
+    /// Fires the timers that are due, then applies an event that happened at `now`.
     pub fn handle(&mut self, now: Timestamp, event: Event) -> Handled {
         let due = match &event {
             Event::Delivery(event) => Self::due_before(now, event),
@@ -47,8 +46,8 @@ impl Engine {
         handled
     }
 
-    /// What was due until when before an event. After a start, a gap, and when the clock was set
-    /// back, what seems overdue is not: the event says what is due.
+    /// The time up to which timers fire before a delivery event. After a startup or a clock step,
+    /// `now` says nothing about what was due.
     pub(super) fn due_before(now: Timestamp, event: &DeliveryEvent) -> Option<Timestamp> {
         match event {
             DeliveryEvent::Started { .. } => None,
@@ -114,7 +113,7 @@ impl Engine {
         }
     }
 
-    /// What an event of local delivery means for the store and its Alertmanagers.
+    /// Applies a delivery event to the store, the ledger and the rule engine watchdog.
     pub(super) fn apply_to_store(&mut self, now: Timestamp, event: &DeliveryEvent) {
         let reports = &mut self.delivery.outbox.reports;
         match *event {
@@ -135,7 +134,8 @@ impl Engine {
             DeliveryEvent::ClockSetBack(by) => {
                 self.rule_engines.forget();
                 self.alerts.set_back(now, *by);
-                // Or a start would take the time until then for another step back.
+                // Otherwise the next startup would see a later time in the journal and assume
+                // another step back.
                 self.swept_at = self.swept_at.min(now);
                 self.polled_at = now;
             }

@@ -57,14 +57,14 @@ impl Engine {
         handled
     }
 
-    /// Somebody speaks for a rule engine that was silent.
+    /// Resolves a rule engine's `RuleEngineSilent` alert.
     fn resolve_silent_alert(&mut self, name: &str, now: Timestamp) {
         let resolved = rule_engines::resolved_silent_alert(name, now);
         self.delivery.outbox.push(Action::Raise(Box::new(resolved)));
     }
 
-    /// An alert of our own ([`Action::Raise`]), now that it has the labels that pushed ones get: as
-    /// it is to be accepted. That one is resolved is nothing if it does not fire.
+    /// Takes an alert from `Action::Raise` after labelling, and returns the state to push. Returns
+    /// `None` for the resolve of an alert that is not firing.
     #[must_use]
     pub fn raised(&self, now: Timestamp, alert: Alert) -> Option<Alert> {
         if !alert.is_resolved_at(now) {
@@ -74,7 +74,8 @@ impl Engine {
         Some(Alert { ends_at: now, ..Alert::clone(&stored.alert) })
     }
 
-    /// Looks whether a rule engine has fallen silent. Whoever we notify hears of that.
+    /// Logs each rule engine that has stopped pushing, and raises an alert for it if there is a
+    /// plan.
     pub(super) fn check_rule_engines(&mut self, now: Timestamp) {
         if self.rule_engines.next_check().is_none_or(|at| at > now) {
             return;
@@ -117,7 +118,7 @@ impl Engine {
             |old: &&Arc<Alert>| !old.is_resolved_at(old.updated_at) && old.is_resolved_at(now);
         let timed_out = put.previous.as_ref().filter(|_| put.change.is_some()).filter(timed_out);
         if let Some(old) = timed_out.filter(|old| old.ends_at > self.swept_at) {
-            // No sweep has seen that it was over.
+            // No sweep has reported this timeout.
             self.delivery.outbox.reports.note(now, || Report::TimedOut(Arc::clone(old)));
         }
         if let Some(change) = put.change {

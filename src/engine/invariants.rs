@@ -1,5 +1,5 @@
-//! The accounting invariants, which debug builds check after every event: each accepted change is pending
-//! or has exactly one outcome.
+//! The accounting invariants, which debug builds check after every event: each accepted change is
+//! pending or has exactly one outcome.
 
 use super::engine::Engine;
 

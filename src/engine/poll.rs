@@ -8,25 +8,25 @@ use super::persist::record;
 use super::store::eviction::SWEEP_INTERVAL_SECONDS;
 use crate::model::Timestamp;
 
-/// How much later a group is due whose alerts could not be compared with all silences yet. A second
-/// one waits twice as long, and so on: each gets its turn.
+/// How long a group is postponed if its alerts have not been compared with all silences. Within one
+/// poll, the nth such group waits n times as long, so that each gets its turn.
 const POSTPONE_STEP: Duration = Duration::from_millis(10);
 
 impl Engine {
-    /// Whether silences are still to be compared with alerts.
+    /// Returns true if silences remain to be compared with alerts.
     #[must_use]
     pub fn is_behind(&self) -> bool {
         self.delivery.silences.matches.is_behind()
     }
 
-    /// Compares silences with alerts of which one is new, for some ten milliseconds. A group for
-    /// which that is not done when it is due waits.
+    /// Compares new silences and new alerts for about 10ms. A group that comes due before its
+    /// comparisons are done is postponed.
     pub fn compare_silences(&mut self) {
-        // What is due next counts as of its own time, which may be over.
+        // The next timer fires as of its own time, which may already have passed.
         self.delivery.silences.compare_ahead(&self.alerts, self.polled_at);
     }
 
-    /// When [`Self::poll`] has something to do next; `None` while there is nothing.
+    /// When [`Self::poll`] next has work, if ever.
     #[must_use]
     pub fn next_timeout(&self) -> Option<Timestamp> {
         let sweep = (!self.alerts.is_empty()).then(|| {
@@ -44,9 +44,10 @@ impl Engine {
         timeouts.into_iter().flatten().min()
     }
 
-    /// Fires what is due at `now`, as if each had been fired on time. A group waits if the silences
-    /// could not be compared with its alerts in the time of a step: nobody is paged through a
-    /// silence, and nothing else is held up.
+    /// Fires the timers that are due at `now`, each as of its own time.
+    ///
+    /// A group is postponed if its alerts cannot be compared with all silences within the work
+    /// budget. That way no silenced alert is notified, and other work is not blocked.
     pub fn poll(&mut self, now: Timestamp) {
         let mut slice = self.delivery.silences.budget.next_poll_slice();
         let mut until = now;
@@ -65,8 +66,8 @@ impl Engine {
         }
         self.delivery.silences.budget.end_poll_slice(&slice);
         self.delivery.silences.matches.count_work(&slice);
-        // After a crash only that time counts against the Alertmanagers of which the journal knows
-        // that we ran.
+        // After a crash, the fallback counts only the time for which the journal shows that tocsin
+        // was running.
         let counts =
             now.unix_seconds() != self.polled_at.unix_seconds() && self.is_fallback_counting(now);
         self.finish_poll(now);
@@ -77,8 +78,8 @@ impl Engine {
         self.debug_assert_invariants();
     }
 
-    /// When local delivery is due next, if that is by `now`. The store has been swept until then,
-    /// and the timers of the fallback have fired.
+    /// The next delivery timer that is due at `now`. First sweeps the store and fires the
+    /// fallback's timers up to that time.
     pub(super) fn first_due(&mut self, now: Timestamp) -> Option<Timestamp> {
         loop {
             let due = self.delivery.next_timeout().filter(|due| *due <= now);

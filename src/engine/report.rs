@@ -1,5 +1,5 @@
-//! What the engine says of its decisions, for people: the log at debug level and the history are written from it.
-//! Nothing is decided by it, and nobody pays for it while nobody listens.
+//! Reports of the engine's decisions, from which the history and the debug log are written. They
+//! never influence a decision, and are not built while reporting is off.
 
 use std::sync::Arc;
 
@@ -15,61 +15,60 @@ use crate::model::{
 pub enum Detail {
     #[default]
     Nothing,
-    /// What changes: for the history.
+    /// Changes only, for the history.
     Changes,
-    /// Also what stays as it is, at every flush: for the log.
+    /// Every flush, even if nothing changed, for the debug log.
     Everything,
 }
 
-/// Something that happened.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Report {
-    /// An alert fires, or is resolved. The hash is that of its labels ([`hash_labels`](crate::model::hash_labels)).
+    /// An alert fired or resolved. `hash` is the `hash_labels` of its labels.
     Changed {
         alert: Arc<Alert>,
         hash: u64,
         change: Change,
     },
-    /// An alert that fired is resolved, since nobody has repeated it.
+    /// A firing alert was not resent before its `endsAt`.
     TimedOut(Arc<Alert>),
-    /// An alert is heard of for the first time. Only the event recorder wants to know, and of the next three.
+    /// An alert is new to the store. This and the next three are only for the event recorder.
     Created(Arc<Alert>),
-    /// An alert comes into a group.
+    /// An alert joined a group.
     Grouped {
         group: GroupOrigin,
         alert: Arc<Alert>,
     },
-    /// Alerts leave their group: whoever is to be notified has heard that they are resolved.
+    /// Resolved alerts left their group after a successful flush.
     Ungrouped {
         group: GroupOrigin,
         alerts: Vec<Arc<Alert>>,
     },
-    /// Somebody has made a silence here, or changed one.
+    /// A user created or updated a silence on this instance.
     SilenceSet {
         silence: Arc<Silence>,
         is_new: bool,
     },
-    /// An alert was not accepted: this rule or limit dropped it.
+    /// A pushed alert was dropped by the named rule or limit.
     Dropped {
         labels: LabelSet,
         by: String,
     },
-    /// There is a new version of a silence.
+    /// A new version of a silence, from any source.
     Silence(Arc<Silence>),
-    /// The configuration was read, at a start or a reload.
+    /// The configuration was loaded, at startup or on a reload.
     Configured,
-    /// We start: no answer comes any more to what was on its way.
+    /// tocsin started. Requests that were in flight will get no response.
     Started,
-    /// We are back: nothing was heard or decided since this time, at most.
+    /// tocsin was down or suspended, from this time at the earliest.
     Away(Timestamp),
-    /// The journal begins anew: all that was decided until now has been reported.
+    /// A snapshot begins, and every earlier decision has been reported.
     Snapshot,
-    /// What became of changes at an Alertmanager.
+    /// The outcomes of changes at an Alertmanager.
     Forwarded {
         to: Destination,
         outcomes: Vec<(Arc<Alert>, Change, Outcome)>,
     },
-    /// An Alertmanager refuses an alert for good.
+    /// An Alertmanager rejected an alert permanently.
     Rejected {
         url: Arc<str>,
         alert: Arc<Alert>,
@@ -80,14 +79,14 @@ pub enum Report {
         group: Arc<str>,
         alerts: Vec<Arc<Alert>>,
     },
-    /// Nobody is notified of these alerts by their group.
+    /// A group's flush dropped these alerts.
     Muted {
         group: GroupOrigin,
         reason: Suppression,
         alerts: Vec<MutedAlert>,
     },
     NotifiedByPeer(Box<PeerNotification>),
-    /// A request to notify somebody leaves, or has ended.
+    /// A notification request started or ended.
     Notify {
         request: Box<NotifyRequest>,
         answer: NotifyAnswer,
@@ -95,7 +94,7 @@ pub enum Report {
 }
 
 impl Report {
-    /// Whether it says how a request of this delivery has ended.
+    /// Returns true if this reports the end of a request of `delivery`.
     #[must_use]
     pub fn is_answer_to(&self, delivery: DeliveryId) -> bool {
         matches!(self, Self::Notify { request, answer }
@@ -103,30 +102,29 @@ impl Report {
     }
 }
 
-/// Which group, and whence its settings.
+/// Identifies a group and its route.
 #[derive(Debug, Clone, PartialEq)]
 pub struct GroupOrigin {
     pub key: Arc<str>,
     pub labels: LabelSet,
     pub receiver: Arc<str>,
-    /// The place of its route in the plan; `None` once a reload has taken the route away.
+    /// The route's index in the plan. `None` once a reload has removed the route.
     pub route: Option<usize>,
 }
 
-/// An alert of which nobody is notified.
 #[derive(Debug, Clone, PartialEq)]
 pub struct MutedAlert {
     pub alert: Arc<Alert>,
     pub by: MutedBy,
-    /// Whether that was otherwise at the flush before.
+    /// Whether the cause differs from the previous flush.
     pub is_new: bool,
 }
 
-/// What keeps people from being notified of an alert.
+/// What mutes an alert.
 #[derive(Debug, Clone, PartialEq)]
 pub enum MutedBy {
     Silence(Arc<Silence>),
-    /// The place of the rule in the plan, and an alert that fires and inhibits.
+    /// The rule's index in the plan, and a firing source alert.
     Inhibition {
         rule: usize,
         source: Arc<Alert>,
@@ -136,7 +134,8 @@ pub enum MutedBy {
 }
 
 impl MutedBy {
-    /// A number that changes when something else mutes the alert. Which alert of many inhibits it does not matter.
+    /// A nonzero hash of the cause, to detect when it changes. Sources of the same inhibition rule
+    /// count as one cause.
     pub(super) fn key(&self) -> u32 {
         let hash = match self {
             Self::Silence(silence) => xxh64(silence.id.as_bytes(), 1),
@@ -147,65 +146,63 @@ impl MutedBy {
     }
 }
 
-/// A notification on its way.
+/// One attempt to send a notification.
 #[derive(Debug, Clone, PartialEq)]
 pub struct NotifyRequest {
     pub delivery: DeliveryId,
     pub group: GroupOrigin,
     pub integration: IntegrationId,
     pub reason: NotificationReason,
-    /// Whether we only step in for the Alertmanagers (`--delivery.local=fallback`).
+    /// Whether tocsin is standing in for the Alertmanagers (`--delivery.local=fallback`).
     pub fallback: bool,
-    /// Which attempt it is, from 1.
+    /// The number of this attempt, from 1.
     pub attempts: u32,
-    /// An alert is notified as firing if it was not resolved then.
+    /// An alert is sent as firing if it was not resolved at this time.
     pub flushed_at: Timestamp,
     pub alerts: Vec<Arc<Alert>>,
-    /// Those that this flush keeps from people, if the event recorder wants to know.
+    /// The alerts that the flush dropped. Empty unless the event recorder is on.
     pub muted: Vec<Arc<Alert>>,
 }
 
-/// A peer of the cluster has notified an integration of these alerts.
+/// A notification that a peer sent.
 #[derive(Debug, Clone, PartialEq)]
 pub struct PeerNotification {
     pub at: Timestamp,
-    /// Which one, if it says so.
+    /// The peer's name, if its log entry has one.
     pub peer: Option<Arc<str>>,
     pub group: GroupOrigin,
     pub integration: IntegrationId,
     pub alerts: Vec<Arc<Alert>>,
 }
 
-/// What is known of a request.
+/// The status of a notification request.
 #[derive(Debug, Clone, PartialEq)]
 pub enum NotifyAnswer {
-    /// It has just left.
+    /// The request has just started.
     Awaited,
-    /// It would have left: this is a shadow.
+    /// Shadow mode did not send it.
     Withheld,
     Accepted,
-    /// What went wrong, and whether there is another attempt.
     Failed {
         error: String,
         is_retried: bool,
-        /// Whether a request may have arrived all the same.
+        /// Whether a request may have arrived anyway.
         unconfirmed: bool,
     },
 }
 
-/// Reports that wait to be taken, each with its time.
+/// The reports that the caller has not taken yet, each with its time.
 #[derive(Debug, Default)]
 pub(crate) struct Reports {
     pub(super) detail: Detail,
-    /// Whether the event recorder listens.
+    /// Whether the event recorder is on.
     pub(super) with_events: bool,
-    /// What was decided until then is known.
+    /// Reports up to this time are discarded.
     pub(super) after: Timestamp,
     waiting: Vec<(Timestamp, Report)>,
 }
 
 impl Reports {
-    /// Whether anybody wants to know of changes.
     pub(crate) fn is_enabled(&self) -> bool {
         self.detail >= Detail::Changes
     }
@@ -216,14 +213,14 @@ impl Reports {
         }
     }
 
-    /// Reports a change, if anybody wants to know.
+    /// Builds and adds a report if reporting is on.
     pub(crate) fn note(&mut self, at: Timestamp, report: impl FnOnce() -> Report) {
         if self.is_enabled() {
             self.push(at, report());
         }
     }
 
-    /// Reports what only the event recorder wants to know, if it listens.
+    /// Builds and adds a report if the event recorder is on.
     pub(super) fn note_event(&mut self, at: Timestamp, report: impl FnOnce() -> Report) {
         if self.with_events {
             self.push(at, report());
@@ -235,7 +232,7 @@ impl Reports {
     }
 
     pub(super) fn take(&mut self) -> Vec<(Timestamp, Report)> {
-        // As many may come again, and a list that grows is copied.
+        // The next batch is probably as large, so avoid regrowing the vector.
         let next = Vec::with_capacity(self.waiting.len());
         std::mem::replace(&mut self.waiting, next)
     }

@@ -1,17 +1,17 @@
-//! How long the engine's questions to its own tables take. The engine has no clock: whoever runs it brings one, and
-//! nothing is decided by it.
+//! Times the engine's queries for the metrics. The engine has no clock, so the caller supplies one.
+//! It affects no decision.
 
 use std::fmt;
 use std::sync::Arc;
 
 type Measure = dyn Fn(&mut dyn FnMut()) + Send + Sync;
 
-/// Runs a question and measures it; by default it only runs it.
+/// Runs a query and measures it. The default only runs it.
 #[derive(Clone, Default)]
 pub struct Stopwatch(Option<Arc<Measure>>);
 
 impl Stopwatch {
-    /// `measure` has to call what it is given exactly once.
+    /// `measure` must call its argument exactly once.
     pub fn new(measure: impl Fn(&mut dyn FnMut()) + Send + Sync + 'static) -> Self {
         Self(Some(Arc::new(measure)))
     }

@@ -1,11 +1,10 @@
-//! The aggregation groups, and when they are due.
+//! The table of aggregation groups and their timers.
 //!
-//! A group waits `group_wait` for more
-//! alerts, or flushes at once when its first alert is older than that; then it flushes every `group_interval`. It
-//! flushes one at a time: a tick that finds a flush at work waits for its end. A group that has lost all its alerts
-//! is gone, and the next alert begins a new one.
+//! A new group flushes after `group_wait`, or at once if its first alert is older than that. It
+//! then flushes every `group_interval`. A group runs one flush at a time: a tick during a flush
+//! waits for it to end. An empty group is removed, and the next alert creates a new one.
 //!
-//! All timers of all groups are in one queue, ordered by time and then by the groups' age.
+//! All timers are in one queue, ordered by time and then by the age of the group.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
@@ -20,31 +19,30 @@ use crate::engine::routing::route::group_key;
 use crate::engine::store::alerts::AlertSlot;
 use crate::model::{AlertId, LabelSet, Timestamp};
 
-/// No group has this slot.
 const NO_GROUP: GroupSlot = GroupSlot::MAX;
 
-/// The groups and their timers.
 #[derive(Debug, Default)]
 pub struct Dispatcher {
     pub(crate) groups: Vec<Option<Box<AggregationGroup>>>,
     free: Vec<GroupSlot>,
     pub(super) lookup: HashMap<(usize, LabelSet), GroupSlot>,
-    /// By an alert's slot in the store: the group that it was last put into, if the routes lead it to no other.
+    /// By store slot: the alert's group, if it matches exactly one route.
     pub(super) only_groups: Vec<GroupSlot>,
-    /// Alerts that are in groups which their route no longer leads to.
+    /// For each orphan, the groups that its routes no longer lead to.
     pub(crate) orphans: HashMap<AlertId, Vec<GroupSlot>>,
     pub(in crate::engine) timers: BTreeSet<Timer>,
     pub(super) send_queue: SendQueue,
-    /// Groups that wait for room, by serial.
+    /// The groups that exceed the group limit, by serial.
     pub(in crate::engine) waiting: BTreeSet<(u64, GroupSlot)>,
     admitted: usize,
-    /// Those of them that a reload has left only orphaned alerts. They take no room from the groups that follow them.
+    /// The admitted groups that have only orphans. They do not count against the limit, so that
+    /// they cannot block their successors.
     pub(super) orphan_only: BTreeSet<GroupSlot>,
     pub(crate) next_serial: u64,
 }
 
 impl Dispatcher {
-    /// The groups that there are, oldest first.
+    /// All groups, oldest first.
     pub fn groups(&self) -> impl Iterator<Item = &AggregationGroup> {
         let mut groups: Vec<&AggregationGroup> =
             self.groups.iter().flatten().map(Box::as_ref).collect();
@@ -58,7 +56,6 @@ impl Dispatcher {
         self.admitted - self.orphan_only.len()
     }
 
-    /// Whether there is no group.
     #[cfg(test)]
     #[must_use]
     pub fn is_empty(&self) -> bool {
@@ -73,7 +70,7 @@ impl Dispatcher {
         self.groups.get_mut(slot as usize)?.as_deref_mut()
     }
 
-    /// The slots in use, by age of the group.
+    /// The slots in use, oldest group first.
     pub(crate) fn slots(&self) -> Vec<GroupSlot> {
         let mut slots: Vec<(u64, GroupSlot)> = (0..)
             .zip(&self.groups)
@@ -83,16 +80,16 @@ impl Dispatcher {
         slots.into_iter().map(|(_, slot)| slot).collect()
     }
 
-    /// The group of this route and these labels.
+    /// The group of the route with this index and these group labels.
     pub(crate) fn find(&self, route: usize, labels: &LabelSet) -> Option<GroupSlot> {
-        // A clone of a label set is a counter.
+        // Cloning a label set only increments a reference count.
         self.lookup.get(&(route, labels.clone())).copied()
     }
 
-    /// The one group that the routes lead an alert to, if it is known to be there already. Not to go through the routes again
-    /// saves a seventh of what a repeat costs under a single route, and more under many.
+    /// The cached group of an alert that matches exactly one route. Skipping the route search makes
+    /// a resend about 15% cheaper with a single route, and more with many.
     pub(super) fn only_group(&self, store_slot: AlertSlot, id: AlertId) -> Option<GroupSlot> {
-        // Both slots may be another's by now.
+        // Either slot may have been reused since.
         let slot = *self.only_groups.get(store_slot as usize)?;
         let group = self.group(slot)?;
         (group.admitted && !group.member(id)?.orphaned).then_some(slot)
@@ -106,7 +103,7 @@ impl Dispatcher {
         self.only_groups[store_slot] = slot.unwrap_or(NO_GROUP);
     }
 
-    /// A new group without alerts, admitted if there is room. Its timer is not set yet.
+    /// Creates an empty, unscheduled group. It is admitted if the group limit allows.
     pub(crate) fn create(
         &mut self,
         plan: &Plan,
@@ -140,11 +137,11 @@ impl Dispatcher {
         Some(self.insert(Box::new(group)))
     }
 
-    /// Puts a group into the table, with its timers.
+    /// Adds a group and its timers.
     pub(crate) fn insert(&mut self, mut group: Box<AggregationGroup>) -> GroupSlot {
         let slot = self.free.pop().unwrap_or_else(|| {
             self.groups.push(None);
-            // Four thousand million groups do not fit into memory.
+            // 2^32 groups do not fit in memory.
             u32::try_from(self.groups.len() - 1).unwrap_or(u32::MAX)
         });
         self.register(slot, &group);
@@ -173,7 +170,8 @@ impl Dispatcher {
         }
     }
 
-    /// Alerts have left a group, or were orphaned. Whether it has made room.
+    /// Updates `orphan_only` after alerts have left or were orphaned. Returns true if the group has
+    /// stopped counting against the limit.
     pub(super) fn update_orphan_only(&mut self, slot: GroupSlot) -> bool {
         if self.group(slot).is_some_and(|group| group.admitted && group.has_only_orphans()) {
             return self.orphan_only.insert(slot);
@@ -182,7 +180,7 @@ impl Dispatcher {
         false
     }
 
-    /// Takes a group out of the table, with its timers.
+    /// Removes a group and its timers.
     pub(crate) fn remove(&mut self, slot: GroupSlot) -> Option<Box<AggregationGroup>> {
         let flush = self.take_flush(slot);
         let mut group = self.groups.get_mut(slot as usize)?.take()?;
@@ -205,7 +203,7 @@ impl Dispatcher {
         Some(group)
     }
 
-    /// The first group that waits for room, if there is room.
+    /// Admits the oldest waiting group, if the limit allows.
     pub(crate) fn admit(&mut self, limit: usize) -> Option<GroupSlot> {
         if limit > 0 && self.len() >= limit {
             return None;
@@ -218,14 +216,14 @@ impl Dispatcher {
 }
 
 impl Dispatcher {
-    /// Forgets which group is whose, for a reload: the groups stay in their slots with their timers.
+    /// Clears the indexes for a reload. The groups keep their slots and timers.
     pub(crate) fn clear_lookup(&mut self) {
         self.lookup.clear();
         self.only_groups.clear();
         self.orphans.clear();
     }
 
-    /// Says that the group of `route` and its labels is the one in `slot`.
+    /// Attaches a group to the route with this index.
     pub(crate) fn set_route(&mut self, slot: GroupSlot, route: usize) {
         let Some(group) = self.groups.get_mut(slot as usize).and_then(Option::as_deref_mut) else {
             return;
@@ -234,7 +232,6 @@ impl Dispatcher {
         self.lookup.insert((route, group.labels.clone()), slot);
     }
 
-    /// Says that an alert is in a group that its route does not lead to.
     pub(crate) fn add_orphan(&mut self, id: AlertId, slot: GroupSlot) {
         let slots = self.orphans.entry(id).or_default();
         if !slots.contains(&slot) {
@@ -242,7 +239,7 @@ impl Dispatcher {
         }
     }
 
-    /// Forgets that these alerts were orphaned in a group, if they are no longer in it.
+    /// Removes the orphan entries of those of `ids` that have left the group.
     pub(crate) fn drop_orphans(&mut self, slot: GroupSlot, ids: impl IntoIterator<Item = AlertId>) {
         if self.orphans.is_empty() {
             return;

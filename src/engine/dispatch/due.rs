@@ -1,4 +1,4 @@
-//! What local delivery has to do at some time, in the order in which it is due.
+//! Fires the timers of local delivery in the order in which they are due.
 
 use super::flush::Phase;
 use super::local_delivery::LocalDelivery;
@@ -8,32 +8,31 @@ use super::timer::{Timer, TimerKind};
 use crate::engine::mute::budget::WorkSlice;
 use crate::model::Timestamp;
 
-/// What has a time at which it is due.
 enum Due {
     Maintenance(Timestamp),
     Timer(Timer),
 }
 
 impl LocalDelivery {
-    /// When [`Self::fire`] has something to do next.
+    /// When [`Self::fire`] next has work.
     #[must_use]
     pub fn next_timeout(&self) -> Option<Timestamp> {
         let timer = self.dispatcher.first_timer().map(|timer| timer.at);
         timer.into_iter().chain(self.maintenance_at).min()
     }
 
-    /// What is due first, if it is due at `now`.
     fn first_due(&self, now: Timestamp) -> Option<Due> {
         let timer = self.dispatcher.first_timer().filter(|timer| timer.at <= now);
         let is_first = |at: &Timestamp| *at <= now && timer.is_none_or(|timer| *at < timer.at);
         self.maintenance_at.filter(is_first).map(Due::Maintenance).or_else(|| timer.map(Due::Timer))
     }
 
-    /// Fires what is due first, if it is due at `now`, at its own time. Whether there was anything.
+    /// Fires the earliest timer that is due at `now`, as of that timer's own time. Returns false if
+    /// none is due.
     pub fn fire(&mut self, now: Timestamp) -> bool {
         let Some(due) = self.first_due(now) else { return false };
         if let Due::Timer(timer) = &due {
-            // Whatever comes of it: what stays due would be done for ever.
+            // Remove it first: a timer that its handler left in place would fire forever.
             self.dispatcher.timers.remove(timer);
         }
         match due {
@@ -54,7 +53,7 @@ impl LocalDelivery {
         true
     }
 
-    /// The group that asks the silences next, if that is what is due first at `now`: by its serial.
+    /// The serial of the group whose timer is due next, if firing it will run the silence stage.
     pub(in crate::engine) fn next_silence_check(&self, now: Timestamp) -> Option<u64> {
         let Due::Timer(timer) = self.first_due(now)? else { return None };
         let is_idle =
@@ -67,7 +66,8 @@ impl LocalDelivery {
         (runs_silences && self.cluster.settled).then_some(timer.serial)
     }
 
-    /// Whether all silences have been compared with the alerts of the group that asks them next, or could be just now.
+    /// Compares the alerts of the next due group with new silences, within `slice`. Returns true if
+    /// no comparison is left.
     pub(in crate::engine) fn compare_due_group(
         &mut self,
         now: Timestamp,
@@ -82,7 +82,7 @@ impl LocalDelivery {
         )
     }
 
-    /// The group that is due first waits until then. Whether it is this one.
+    /// Postpones the next due group until `until`. Returns false if its serial is not `serial`.
     pub(in crate::engine) fn wait(&mut self, serial: u64, until: Timestamp) -> bool {
         let Some(timer) = self.dispatcher.first_timer().filter(|timer| timer.serial == serial)
         else {
@@ -99,14 +99,14 @@ impl LocalDelivery {
 }
 
 impl LocalDelivery {
-    /// Gives the room that there is to those who are queued.
+    /// Starts queued runs while there is capacity.
     pub(super) fn drain_send_queue(&mut self, now: Timestamp) {
         while let Some(queued) = self.next_queued() {
             self.on_flush(queued.slot, FlushEvent::Retry(queued.run_index), now);
         }
     }
 
-    /// Who has been queued for longest, of the integrations that have room.
+    /// The longest-queued run among the integrations that have capacity.
     fn next_queued(&self) -> Option<QueuedRun> {
         let limit = self.plan.as_ref()?.options().max_requests;
         self.dispatcher.send_queue.first(|integration| self.outbox.has_capacity(integration, limit))

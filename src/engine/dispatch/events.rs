@@ -9,11 +9,11 @@ use crate::engine::event::DeliveryEvent;
 use crate::engine::persist::delivery_record::DeliveryRecord;
 use crate::model::{DeliveryId, DeliveryOutcome, LogEntry, LogKey, Timestamp};
 
-/// What the longest error in a record has, in bytes.
+/// Longer error messages are truncated before they are recorded.
 const MAX_ERROR_BYTES: usize = 512;
 
 impl LocalDelivery {
-    /// Takes an event. Whether anything durable changed.
+    /// Applies an event. Returns true if durable state changed.
     pub fn handle(&mut self, now: Timestamp, event: DeliveryEvent) -> bool {
         match event {
             DeliveryEvent::Finished { delivery, outcome } => self.finished(now, delivery, outcome),
@@ -40,7 +40,7 @@ impl LocalDelivery {
         }
     }
 
-    /// Like [`Self::handle`]; what the journal must keep of it.
+    /// Handles an event and returns what the journal must record, if anything.
     pub(in crate::engine) fn handle_recorded(
         &mut self,
         now: Timestamp,
@@ -81,8 +81,7 @@ impl LocalDelivery {
         changed
     }
 
-    /// Whoever was notified by a peer that an alert is resolved does not take it for firing any
-    /// longer, though we remember that it did.
+    /// Clears `notified` for the restored alerts that a peer has sent as resolved.
     fn forget_resolved(&mut self, key: &LogKey, entry: &LogEntry, now: Timestamp) {
         let grace = self.grace;
         if entry.resolved.is_empty() || now >= grace.ends_at() {

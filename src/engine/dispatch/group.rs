@@ -1,10 +1,11 @@
-//! An aggregation group: alerts that are notified together, and what each integration of the receiver knows of them.
+//! An aggregation group: alerts that are notified together.
 //!
-//! A group is known by the key of its route, its receiver and the labels its alerts share. When a reload leads an alert
-//! elsewhere, it is *orphaned* here: it is no reason to notify, and in no message, until all orphaned alerts of the
-//! group have been over for a `group_interval`. Then whoever was notified that they fire is notified that they are
-//! resolved, under the old key. If one fires again before that, nothing is said here; nor while another group with that key
-//! fires.
+//! A group is identified by its route's key, its receiver and its group labels. When a reload
+//! routes an alert elsewhere, the alert stays behind as an *orphan*. Orphans cause no notifications
+//! and appear in none, until all of the group's orphans have been resolved for a `group_interval`.
+//! The integrations that were sent them as firing then get a resolve under the old group key. That
+//! resolve is postponed if an orphan fires again, and while another group with the same key is
+//! firing.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -23,15 +24,14 @@ use crate::engine::routing::route::RouteOptions;
 use crate::engine::store::restart_grace::RestartGrace;
 use crate::model::{Alert, AlertId, Balance, Change, LabelSet, Outcome, Timestamp};
 
-/// The place of a group in the dispatcher's table; given again when the group is gone.
+/// A group's index in the dispatcher's table. It is reused after the group is removed.
 pub(crate) type GroupSlot = u32;
 
-/// Alerts that are notified together.
 #[derive(Debug)]
 pub struct AggregationGroup {
-    /// Ascending in the order of creation: groups that are due at the same time flush in this order.
+    /// Increases with each new group. Groups that are due at the same time flush in this order.
     pub(crate) serial: u64,
-    /// The place of its route; `None` once a reload has taken the route away.
+    /// The index of its route. `None` once a reload has removed the route.
     pub(crate) route: Option<usize>,
     pub(crate) route_key: Arc<str>,
     pub(crate) route_id: Arc<str>,
@@ -41,37 +41,39 @@ pub struct AggregationGroup {
     pub(crate) labels: LabelSet,
     /// Sorted by id.
     pub(crate) members: Vec<GroupMember>,
-    /// The integrations that could not be notified at the last flush, or not yet at this one.
+    /// The integrations that failed in the last flush, or are queued in the current one.
     pub(crate) failing: IntegrationSet,
-    /// Its place in the queues, if its last flush was over before its turn came.
+    /// Its position in the send queue, if its last flush ended while queued.
     pub(crate) queued_since: Option<Timestamp>,
-    /// When the last request without an answer was sent. What a peer notified later is confirmed by that.
+    /// When the last unconfirmed request was sent. A later notification by a peer supersedes that
+    /// request.
     pub(crate) unconfirmed_at: Timestamp,
     pub(crate) marker: GroupMarker,
-    /// Whether it counts among the groups; otherwise it waits until there is room.
+    /// False while the group limit keeps it from flushing.
     pub(crate) admitted: bool,
-    /// Whether it has flushed: the next alert waits for its tick, not for a `group_wait`.
+    /// After the first flush, a new alert waits for the next tick instead of `group_wait`.
     pub(crate) has_flushed: bool,
-    /// Its tick came while we were away, and nothing is owed: it flushes as soon as one of its alerts is heard of.
+    /// Its tick passed during downtime with nothing pending, so it flushes when one of its alerts
+    /// is next pushed.
     pub(crate) awaits_change: bool,
-    /// The time of its tick; `None` while it waits for room, or for its flush to end.
+    /// The next tick. `None` while the group is not admitted, or has missed a tick during its
+    /// flush.
     pub(crate) next_flush: Option<Timestamp>,
     pub(crate) flush: Option<Box<Flush>>,
 }
 
 impl AggregationGroup {
-    /// Whether it waits for its next flush because a notification failed.
+    /// Returns true if a notification failed and the group is waiting for its next flush.
     pub(crate) fn has_failed(&self) -> bool {
         !self.failing.is_empty() && self.admitted && self.flush.is_none()
     }
 
-    /// Whether it has orphaned alerts, and no others.
     pub(crate) fn has_only_orphans(&self) -> bool {
         !self.members.is_empty() && self.members.iter().all(|member| member.orphaned)
     }
 
-    /// Whether an alert fires of which an integration was not notified, although the group has flushed: a reload may have
-    /// brought either of them here.
+    /// Returns true if the group has flushed, but an integration has not been sent one of its
+    /// firing alerts. A reload may have added either.
     pub(crate) fn has_unnotified_alerts(&self, grace: RestartGrace, now: Timestamp) -> bool {
         let all = self.receiver.all();
         let is_unknown = |member: &GroupMember| {
@@ -83,26 +85,24 @@ impl AggregationGroup {
         self.has_flushed && self.members.iter().any(is_unknown)
     }
 
-    /// The labels that its alerts share.
     #[must_use]
     pub fn labels(&self) -> &LabelSet {
         &self.labels
     }
 
-    /// The key by which the log, peers and receivers know it.
+    /// The key that identifies the group in the notification log, to peers and to receivers.
     #[cfg(test)]
     #[must_use]
     pub fn key(&self) -> &Arc<str> {
         &self.key
     }
 
-    /// The id of its route.
     #[must_use]
     pub fn route_id(&self) -> &Arc<str> {
         &self.route_id
     }
 
-    /// Which group it is, for reports.
+    /// Identifies the group in reports.
     pub(crate) fn origin(&self) -> GroupOrigin {
         GroupOrigin {
             key: Arc::clone(&self.key),
@@ -112,19 +112,17 @@ impl AggregationGroup {
         }
     }
 
-    /// What its route says.
     #[must_use]
     pub fn options(&self) -> &Arc<RouteOptions> {
         &self.options
     }
 
-    /// Its alerts with what the last flush made of them, in the order of their arrival.
+    /// Its alerts in order of arrival, with their state after the last flush.
     #[cfg(test)]
     pub fn alerts(&self) -> impl ExactSizeIterator<Item = (&Arc<Alert>, AlertState)> {
         self.members.iter().map(|member| (&member.alert, member.state))
     }
 
-    /// Which time intervals mute it.
     #[must_use]
     pub fn marker(&self) -> &GroupMarker {
         &self.marker
@@ -143,7 +141,8 @@ impl AggregationGroup {
         id.place_in(&self.members, |member| member.id)
     }
 
-    /// For which integrations the changes of its alerts are pending: here, and in the flush that has taken them along.
+    /// Each alert's pending integrations. An alert appears a second time if it is in the running
+    /// flush.
     pub(crate) fn pending(&self) -> Vec<(AlertId, IntegrationSet)> {
         let in_flush = self
             .flush
@@ -153,8 +152,8 @@ impl AggregationGroup {
         self.members.iter().map(|member| (member.id, member.pending)).chain(in_flush).collect()
     }
 
-    /// Puts the newest state of an alert into the group. A change is pending for every integration that it concerns;
-    /// an older one that still is, is superseded.
+    /// Stores an alert's latest state. A change becomes pending for its recipients, and supersedes
+    /// any older pending change.
     pub(crate) fn insert(
         &mut self,
         id: AlertId,
@@ -189,14 +188,14 @@ impl AggregationGroup {
         }
     }
 
-    /// When all orphaned alerts will have been over for a `group_interval`; `None` without any.
+    /// When all orphans will have been resolved for a `group_interval`. `None` without orphans.
     pub(super) fn orphans_due(&self, grace: RestartGrace) -> Option<Timestamp> {
         let orphans = self.members.iter().filter(|member| member.orphaned);
         let last = orphans.map(|member| grace.end_of(&member.alert)).max()?;
         Some(last + self.options.group_interval)
     }
 
-    /// The tick after that at `at`. A group of which only orphaned alerts are left flushes when they are due.
+    /// The tick after the one at `at`. A group with only orphans flushes earlier if they are due.
     pub(crate) fn tick_after(&self, at: Timestamp, grace: RestartGrace) -> Timestamp {
         let next = at + self.options.group_interval;
         let due = self.orphans_due(grace).filter(|due| *due > at);
@@ -206,7 +205,7 @@ impl AggregationGroup {
         }
     }
 
-    /// The alerts as a flush at `at` takes them along, in the order in which receivers see them.
+    /// Copies the alerts for a flush at `at`, in notification order.
     pub(crate) fn take_alerts(
         &mut self,
         with_orphans: bool,
@@ -214,7 +213,8 @@ impl AggregationGroup {
         grace: RestartGrace,
     ) -> Vec<FlushAlert> {
         let all = self.receiver.all();
-        // Room for four would be some 200 bytes more of the 2,400 that a group of one takes in a storm.
+        // `collect` would reserve four elements, adding 200 bytes to the 2,400 of a one-alert
+        // group.
         let mut alerts = Vec::with_capacity(self.members.len());
         let members = self.members.iter_mut().filter(|member| !member.orphaned || with_orphans);
         alerts.extend(members.map(|member| FlushAlert::take_from(member, all, grace, at)));
@@ -222,8 +222,8 @@ impl AggregationGroup {
         alerts
     }
 
-    /// Takes back what a flush leaves open: changes that still have to be notified, and what had no answer. A change
-    /// that came meanwhile supersedes the older one.
+    /// Takes back a flush's undelivered changes, and records its failed and unconfirmed requests. A
+    /// change that arrived during the flush supersedes the older one.
     pub(crate) fn absorb_flush(&mut self, flush: &Flush, balance: &mut Balance) {
         // The bit of an integration that a reload has removed may belong to another one by now.
         for run in flush.runs.iter().filter(|run| self.receiver.bit_of(&run.integration).is_some())
@@ -252,7 +252,8 @@ impl AggregationGroup {
         }
     }
 
-    /// Removes the alerts that were over when the flush, which succeeded, began and have not changed since.
+    /// After a successful flush, removes the alerts that it found resolved and that have not
+    /// changed since.
     pub(crate) fn remove_resolved(&mut self, flush: &Flush) -> Vec<Arc<Alert>> {
         let resolved =
             flush.batch.alerts.iter().filter(|alert| alert.is_removable(!flush.runs.is_empty()));
@@ -271,7 +272,8 @@ impl AggregationGroup {
         removed.into_iter().map(|alert| Arc::clone(&alert.alert)).collect()
     }
 
-    /// Removes the orphaned alerts of which nobody was notified, but for those that were `sent` just now.
+    /// Removes the orphans that no integration knows of, except for those `sent` by the running
+    /// flush.
     pub(crate) fn remove_unnotified_orphans(
         &mut self,
         sent: &HashSet<AlertId>,

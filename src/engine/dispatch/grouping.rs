@@ -13,8 +13,7 @@ use crate::engine::store::alerts::AlertSlot;
 use crate::model::{Alert, AlertId, Change, LabelSet, LogEntry, Outcome, Timestamp};
 
 impl LocalDelivery {
-    /// Takes the newest state of an alert, as the store has merged it: into the inhibitor and into
-    /// the group of every route that it reaches.
+    /// Passes an alert's merged state to the inhibitor and to the group of every matching route.
     pub(in crate::engine) fn put(
         &mut self,
         now: Timestamp,
@@ -41,7 +40,7 @@ impl LocalDelivery {
         }
     }
 
-    /// Puts the newest state of an alert into a group; one that waited for a change flushes now.
+    /// Stores an alert's state in a group. A group that `awaits_change` is scheduled at once.
     fn insert(
         &mut self,
         slot: GroupSlot,
@@ -64,7 +63,7 @@ impl LocalDelivery {
         }
     }
 
-    /// The groups that an alert's routes lead to, of those that there are.
+    /// The existing groups that `labels` are routed to.
     pub(in crate::engine) fn slots_of(&self, labels: &LabelSet) -> Vec<GroupSlot> {
         let Some(plan) = &self.plan else { return Vec::new() };
         let routes = plan
@@ -79,7 +78,7 @@ impl LocalDelivery {
             .collect()
     }
 
-    /// Puts an alert into its group under the route at `place`, and says which that is.
+    /// Adds an alert to its group under one route, creating the group if needed.
     pub(super) fn group_alert(
         &mut self,
         plan: &Plan,
@@ -92,7 +91,7 @@ impl LocalDelivery {
         let route = plan.routes.get(route_index)?;
         let labels = route.options.group_labels(&alert.labels);
         let found = self.dispatcher.find(route_index, &labels);
-        // A repeat of what is over is for those who have heard of the alert, not for whom it is
+        // A resent resolve goes only to groups that know the alert, not to those that it has been
         // routed to since.
         if change.is_none()
             && !self.grace.is_firing(alert, now)
@@ -118,7 +117,7 @@ impl LocalDelivery {
         Some(slot)
     }
 
-    /// Whether an alert is in a group, or its receiver was notified of it.
+    /// Returns true if the alert is in the group or in one of its log entries.
     fn knows_alert(&self, slot: GroupSlot, id: AlertId, alert: &Alert) -> bool {
         let Some(group) = self.dispatcher.group(slot) else { return false };
         let hash = alert_hash(&alert.labels);
@@ -130,8 +129,8 @@ impl LocalDelivery {
                 .any(|(integration, _)| self.nflog.get(&group.key, integration).is_some_and(knows))
     }
 
-    /// Whether a group still has something to say of the alert, so that the store must keep it. One
-    /// that waits for room says nothing of what is over.
+    /// Returns true if a group may still notify about the alert, so the store must keep it. Groups
+    /// that are not admitted do not count.
     #[must_use]
     pub fn holds(&self, id: AlertId, labels: &LabelSet) -> bool {
         self.dispatcher.orphans.contains_key(&id)
@@ -142,7 +141,7 @@ impl LocalDelivery {
                 .any(|group| group.admitted && group.member(id).is_some())
     }
 
-    /// Takes note that an alert left the store.
+    /// Removes an alert that left the store from the coverage, the silence cache and the inhibitor.
     pub fn forget(&mut self, id: AlertId, labels: &LabelSet) {
         self.coverage.iter_mut().for_each(|coverage| coverage.forget(id));
         self.silences.matches.alert_removed(id);
@@ -151,7 +150,7 @@ impl LocalDelivery {
         }
     }
 
-    /// Removes an alert everywhere; what is pending of it ends as `outcome`.
+    /// Removes an alert from all groups and flushes. Its pending changes end with `outcome`.
     pub(in crate::engine) fn evict(
         &mut self,
         now: Timestamp,
@@ -175,7 +174,7 @@ impl LocalDelivery {
         }
     }
 
-    /// Removes a group that has lost its alerts, and lets those in that wait for room.
+    /// Removes a group if it is empty, and admits waiting groups if that frees capacity.
     pub(in crate::engine) fn sweep_group(&mut self, slot: GroupSlot, now: Timestamp) {
         let gone = self
             .dispatcher
@@ -189,7 +188,7 @@ impl LocalDelivery {
         }
     }
 
-    /// Lets groups in that wait for room, as far as there is room.
+    /// Admits waiting groups up to the group limit.
     pub(super) fn admit(&mut self, now: Timestamp) {
         let limit = self.options().max_aggregation_groups;
         while let Some(slot) = self.dispatcher.admit(limit) {
@@ -201,8 +200,8 @@ impl LocalDelivery {
     }
 }
 
-/// When a group that is new at `now` flushes first: at once, if its first alert fires for longer
-/// than the group would wait.
+/// When a new group first flushes: after `group_wait`, or at once if an alert started longer ago
+/// than that.
 pub(super) fn first_flush(group: &AggregationGroup, now: Timestamp) -> Timestamp {
     let group_wait = group.options.group_wait;
     let is_overdue = group.members.iter().any(|member| member.alert.starts_at + group_wait < now);

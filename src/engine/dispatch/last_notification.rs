@@ -4,10 +4,10 @@ use std::collections::HashSet;
 
 use crate::model::{Alert, LogEntry, NotifiedBy, Timestamp};
 
-/// What an integration was last notified of, asked about many remembered alerts.
+/// An integration's log entry, prepared for many lookups.
 pub(crate) struct LastNotification {
     firing: HashSet<u64>,
-    /// When a peer notified it.
+    /// The entry's timestamp, if a peer wrote it.
     by_peer: Option<Timestamp>,
 }
 
@@ -21,9 +21,8 @@ impl LastNotification {
         }
     }
 
-    /// What is known as firing goes on firing, whatever its `endsAt`. The rest is owed its first
-    /// page while its `endsAt` has not passed, unless a peer has notified the group since we heard
-    /// of it.
+    /// Returns true if a restored alert counts as firing: the log lists it, whatever its `endsAt`,
+    /// or its first notification is still due.
     pub(super) fn counts_as_firing(&self, alert: &Alert, hash: u64, now: Timestamp) -> bool {
         self.firing.contains(&hash) || self.needs_first_notification(alert, hash, now)
     }
@@ -32,7 +31,7 @@ impl LastNotification {
         self.firing.contains(&hash)
     }
 
-    /// Whether it was notified of firing alerts beside the `known` ones.
+    /// Returns true if the entry lists firing alerts besides the `known` hashes.
     pub(super) fn has_others_firing(&self, known: impl Iterator<Item = u64>) -> bool {
         let known: HashSet<u64> = known.filter(|hash| self.has_firing(*hash)).collect();
         known.len() < self.firing.len()
@@ -42,7 +41,6 @@ impl LastNotification {
         self.by_peer.is_some()
     }
 
-    /// Whether a peer has notified it since: what had no answer then is confirmed by that.
     pub(super) fn is_by_peer_after(&self, time: Timestamp) -> bool {
         self.by_peer.is_some_and(|notified_at| notified_at > time)
     }

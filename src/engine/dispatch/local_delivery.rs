@@ -1,8 +1,8 @@
-//! Local delivery: groups, inhibition, silences, notification log and pipeline, held together.
+//! The state of local delivery: groups, inhibitor, silences and notification log.
 //!
-//! The engine hands it every accepted alert in the same step, and the events that concern it. What it wants done
-//! outside waits in a queue of actions ([`LocalDelivery::next_action`]); what is due fires by [`LocalDelivery::fire`],
-//! each timer at its own time. Without a plan, which is without an `alertmanager.yml`, it holds nothing.
+//! The engine passes on each alert in the step that accepts it. Side effects queue up for
+//! [`LocalDelivery::next_action`], and timers fire in [`LocalDelivery::fire`]. Without a plan there
+//! are no groups.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
@@ -25,7 +25,7 @@ use crate::engine::routing::receiver::PlannedReceiver;
 use crate::engine::store::restart_grace::RestartGrace;
 use crate::model::{AlertId, Balance, Fingerprint, IntegrationId, LabelSet, Timestamp};
 
-/// Everything behind the store of alerts.
+/// The built-in Alertmanager, apart from the alert store.
 #[derive(Debug, Default)]
 pub struct LocalDelivery {
     pub(in crate::engine) plan: Option<Arc<Plan>>,
@@ -40,16 +40,15 @@ pub struct LocalDelivery {
     pub(in crate::engine) counts: PipelineCounts,
     pub(in crate::engine) outbox: Outbox,
     pub(in crate::engine) grace: RestartGrace,
-    /// When expired silences and log entries are removed next.
+    /// When expired silences and log entries are next removed.
     pub(in crate::engine) maintenance_at: Option<Timestamp>,
 }
 
-/// What an alert's status is made of, computed when it is asked for.
+/// What mutes an alert. It is computed on request.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct AlertStatus {
-    /// The ids of the silences that hold it.
+    /// Silence ids.
     pub silenced_by: Vec<SmolStr>,
-    /// The fingerprints of the alerts that inhibit it.
     pub inhibited_by: Vec<Fingerprint>,
 }
 
@@ -60,19 +59,17 @@ impl LocalDelivery {
         self.plan.as_ref()
     }
 
-    /// The groups and their timers.
     #[must_use]
     pub fn dispatcher(&self) -> &Dispatcher {
         &self.dispatcher
     }
 
-    /// The silences.
     #[must_use]
     pub fn silences(&self) -> &Silences {
         &self.silences
     }
 
-    /// How many requests have been asked for.
+    /// How many requests this process has started or withheld.
     pub(in crate::engine) fn requests(&self) -> u64 {
         self.outbox.requests_started
     }
@@ -83,7 +80,7 @@ impl LocalDelivery {
         &self.nflog
     }
 
-    /// The balance of all integrations together.
+    /// The total balance of all integrations.
     #[must_use]
     pub fn balance(&self) -> &Balance {
         &self.balance
@@ -95,13 +92,11 @@ impl LocalDelivery {
         pending.map(|(_, integrations)| integrations.len()).sum()
     }
 
-    /// What the metrics of the pipeline read.
     #[must_use]
     pub fn counts(&self) -> &PipelineCounts {
         &self.counts
     }
 
-    /// Which silences hold an alert with `labels` now, and which alerts inhibit it.
     #[cfg(test)]
     #[must_use]
     pub fn status(&self, labels: &LabelSet, now: Timestamp) -> AlertStatus {
@@ -112,14 +107,14 @@ impl LocalDelivery {
         }
     }
 
-    /// The names of the receivers that an alert with `labels` goes to, in the order of the routes.
+    /// The receivers that `labels` are routed to, in route order.
     #[cfg(test)]
     #[must_use]
     pub fn receivers(&self, labels: &LabelSet) -> Vec<Arc<str>> {
         self.plan.as_ref().map(|plan| plan.receivers_of(labels)).unwrap_or_default()
     }
 
-    /// The integrations that a group still has to do with, those that the plan has lost included.
+    /// The integrations that groups refer to, including any that a reload has removed.
     #[must_use]
     pub fn integrations_in_use(&self) -> BTreeSet<IntegrationId> {
         let groups = self.dispatcher.groups.iter().flatten();
@@ -132,7 +127,8 @@ impl LocalDelivery {
             .collect()
     }
 
-    /// How many alerts that fire are in which state, each counted once by the highest: `alertmanager_alerts`.
+    /// The number of firing alerts in each state, for `alertmanager_alerts`. An alert in several
+    /// groups counts once, with its highest state.
     #[must_use]
     pub fn alert_states(&self, now: Timestamp) -> BTreeMap<AlertState, usize> {
         let mut states: HashMap<AlertId, AlertState> = HashMap::new();
@@ -149,12 +145,11 @@ impl LocalDelivery {
         counts
     }
 
-    /// What is to be done outside next.
     pub fn next_action(&mut self) -> Option<Action> {
         self.outbox.next()
     }
 
-    /// Drops all actions: those of replayed events.
+    /// Discards the queued actions, after replaying an event.
     pub fn drop_actions(&mut self) {
         self.outbox.clear_actions();
     }

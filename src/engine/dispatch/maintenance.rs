@@ -15,7 +15,8 @@ impl LocalDelivery {
         let next = now + self.options().maintenance_interval.max(Duration::from_secs(1));
         self.maintenance_at = Some(next);
         self.renew_fallback_entries(now, next);
-        // After a long stop what has expired says who was notified of what is still remembered.
+        // After long downtime, expired entries are the only evidence of which restored alerts were
+        // notified.
         if now > self.grace.ends_at() {
             self.nflog.gc(now);
         }

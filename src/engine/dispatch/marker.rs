@@ -1,25 +1,24 @@
-//! What the last flush found of an alert, and which time intervals mute a group.
+//! What the last flush found: each alert's state, and the time intervals that muted the group.
 
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-/// What the pipeline last did with an alert in a group: the label `state` of the metric `alertmanager_alerts`.
+/// An alert's state in a group, as in the `state` label of `alertmanager_alerts`.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize,
 )]
 pub enum AlertState {
-    /// No flush has looked at it.
+    /// Not flushed yet.
     #[default]
     Unprocessed,
-    /// It was not muted.
     Active,
-    /// A silence or an inhibition rule muted it.
+    /// Silenced or inhibited.
     Suppressed,
 }
 
 impl AlertState {
-    /// The word that the metric uses.
+    /// The label value.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -30,17 +29,17 @@ impl AlertState {
     }
 }
 
-/// The names of the time intervals by which a group was muted at its last flush; usually none.
+/// The names of the time intervals that muted a group at its last flush.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct GroupMarker(Option<Arc<[Arc<str>]>>);
 
 impl GroupMarker {
-    /// Marks the group as muted by `names`; by none, as not muted.
+    /// An empty list clears the mark.
     pub fn set_muted(&mut self, names: Vec<Arc<str>>) {
         self.0 = if names.is_empty() { None } else { Some(names.into()) };
     }
 
-    /// The names; empty while the group is not muted.
+    /// Empty if the group is not muted.
     #[must_use]
     pub fn muted_by(&self) -> &[Arc<str>] {
         self.0.as_deref().unwrap_or_default()

@@ -1,5 +1,5 @@
-//! The notification log: what every integration was last notified of every group. Deduplication asks it, peers
-//! share it, and it survives restarts.
+//! The notification log: the last notification of each group to each integration. The dedup stage
+//! reads it, peers exchange it, and it survives restarts.
 
 use std::cmp::Reverse;
 use std::collections::HashMap;
@@ -13,50 +13,51 @@ use crate::model::{
     IntegrationId, LabelSet, LogEntry, LogKey, NotifiedBy, ReceiverData, Timestamp,
 };
 
-/// What the entries of groups in which nothing fires may take, in bytes: no limit of the store counts their keys.
+/// The memory limit for entries without firing alerts. No store limit covers their keys.
 const MAX_RESOLVED_BYTES: usize = 32 << 20;
-/// What an entry takes beside its key and its alerts.
+/// The memory that an entry needs besides its key and hashes.
 const ENTRY_OVERHEAD_BYTES: usize = 250;
 
-/// The number by which the log knows an alert: XXH64 with seed 0 over its sorted labels, names and values each
-/// followed by the byte 0xff.
+/// The hash that identifies an alert in the log: XXH64 with seed 0 over the sorted labels, with the
+/// byte 0xff after each name and value.
 #[must_use]
 pub fn alert_hash(labels: &LabelSet) -> u64 {
-    // One text: with many short ones the hash takes five times as long, 5 % of what a new alert costs.
+    // Hash one buffer. Many short updates take five times as long, which is 5% of the cost of a new
+    // alert.
     let mut text = Vec::new();
     labels.push_separated(&mut text);
     xxh64(&text, 0)
 }
 
-/// What was in a notification, for [`Nflog::log`].
+/// The contents of a notification, for [`Nflog::log`].
 #[derive(Debug, Clone)]
 pub struct NotifiedAlerts {
     /// The hashes of the firing alerts.
     pub firing: Arc<[u64]>,
-    /// The hashes of the ended ones.
+    /// The hashes of the resolved alerts.
     pub resolved: Arc<[u64]>,
-    /// What the integration keeps.
+    /// Integration-specific state, such as the id of a message to update.
     pub receiver_data: Option<Arc<ReceiverData>>,
     pub by: NotifiedBy,
 }
 
-/// The log. What a shadow would have sent stands beside what was notified, and counts until that is forgotten.
+/// The notification log. An entry from shadow mode is stored next to the real one, and hides it
+/// until shadow mode ends.
 #[derive(Debug, Default)]
 pub struct Nflog {
-    /// The last entry of an integration counts.
+    /// By group key. If an integration has two entries, the later one applies.
     entries: HashMap<Arc<str>, Vec<(IntegrationId, LogEntry)>>,
     count: usize,
-    /// What counts against [`MOST_RESOLVED`].
+    /// The memory that counts against `MAX_RESOLVED_BYTES`.
     resolved_bytes: usize,
-    /// How often it was asked.
     pub queries: u64,
-    /// How often there was no answer.
+    /// Queries that found no entry.
     pub not_found: u64,
     pub(in crate::engine) stopwatch: Stopwatch,
 }
 
 impl Nflog {
-    /// The entry of a group and an integration. One past its expiry counts until it is collected.
+    /// An expired entry is returned until it is garbage collected.
     #[must_use]
     pub fn get(&self, group_key: &str, integration: &IntegrationId) -> Option<&LogEntry> {
         self.entries
@@ -66,7 +67,7 @@ impl Nflog {
             .map(|(_, entry)| entry)
     }
 
-    /// Like [`Self::get`], counted for the metrics.
+    /// Like [`Self::get`], but counted and timed for the metrics.
     pub fn query(&mut self, group_key: &str, integration: &IntegrationId) -> Option<LogEntry> {
         self.queries += 1;
         let entry = self.stopwatch.run(|| self.get(group_key, integration).cloned()).flatten();
@@ -74,8 +75,10 @@ impl Nflog {
         entry
     }
 
-    /// Writes what was notified at `now`, for as long as `expiry`. An entry that claims to be later, from before the clock was
-    /// set back or from a peer whose clock is ahead, must not hide it: the new one is dated just after it.
+    /// Logs a notification at `now`, to be kept for `expiry`.
+    ///
+    /// An existing entry may have a later timestamp, if the clock was set back or a peer's clock is
+    /// ahead. The new entry is then dated just after it, so that it wins.
     pub fn log(
         &mut self,
         key: LogKey,
@@ -100,8 +103,8 @@ impl Nflog {
         entry
     }
 
-    /// Keeps an entry for longer. When the integration was notified stays as it is, but for the nanosecond by which the
-    /// peers see that it is newer.
+    /// Extends an entry's expiry. Its timestamp advances by one nanosecond, so that peers accept it
+    /// as newer.
     pub fn renew(&mut self, key: &LogKey, expiry: Duration, now: Timestamp) -> Option<LogEntry> {
         let mut entry = self.get(&key.group_key, &key.integration)?.clone();
         entry.timestamp = entry.timestamp + Duration::from_nanos(1);
@@ -110,8 +113,8 @@ impl Nflog {
         Some(entry)
     }
 
-    /// Takes an entry from a peer or a file: the later of two wins. An expired one is ignored, and so is
-    /// an estimate. Returns true if the log changed.
+    /// Merges an entry from a peer or a file. The later timestamp wins. Expired entries and version
+    /// 2's estimates are ignored. Returns true if the log changed.
     pub fn merge(&mut self, key: LogKey, entry: LogEntry, now: Timestamp) -> bool {
         let old = self.get(&key.group_key, &key.integration);
         if entry.expires_at < now
@@ -124,12 +127,12 @@ impl Nflog {
         true
     }
 
-    /// Removes what has expired; how many there were.
+    /// Removes the expired entries and returns their number.
     pub fn gc(&mut self, now: Timestamp) -> usize {
         self.retain(|_, entry| entry.expires_at > now)
     }
 
-    /// Forgets what a shadow would have sent: whoever notifies from now on has notified nobody of it.
+    /// Removes the entries from shadow mode, whose notifications were never sent.
     pub(super) fn forget_withheld(&mut self) {
         self.retain(|_, entry| entry.by != NotifiedBy::Nobody);
     }
@@ -148,14 +151,12 @@ impl Nflog {
         before - self.count
     }
 
-    /// How many entries there are.
     #[cfg(test)]
     #[must_use]
     pub fn len(&self) -> usize {
         self.count
     }
 
-    /// Whether there are none.
     #[cfg(test)]
     #[must_use]
     pub fn is_empty(&self) -> bool {
@@ -202,7 +203,8 @@ impl Nflog {
         self.resolved_bytes += bytes;
     }
 
-    /// Forgets a quarter of what is resolved, which is notified as if there were no entry: the longest keys first, then the oldest.
+    /// Frees a quarter of `MAX_RESOLVED_BYTES`, starting with the longest keys and then the oldest
+    /// entries. This is safe, because dedup treats a missing entry like one without firing alerts.
     fn evict_resolved(&mut self) {
         let rank = |key: &str, entry: &LogEntry| (Reverse(key.len() >> 10), entry.timestamp);
         let all = self

@@ -1,4 +1,4 @@
-//! What the engine wants done outside, and which requests it waits for.
+//! The engine's queued side effects, and the notification requests in flight.
 
 use std::collections::{HashMap, VecDeque};
 
@@ -7,19 +7,18 @@ use crate::engine::action::Action;
 use crate::engine::report::Reports;
 use crate::model::{DeliveryId, IntegrationId, LogEntry, LogKey, Notification, NotifiedBy};
 
-/// Actions that wait to be done, and the requests that are under way.
 #[derive(Debug, Default)]
 pub(crate) struct Outbox {
     actions: VecDeque<Action>,
-    /// Which integration of which group waits for which delivery.
+    /// For each request: its group, the index of its run in the flush, and its integration.
     in_flight: HashMap<DeliveryId, (GroupSlot, u8, IntegrationId)>,
-    /// How many of these requests each integration has.
+    /// The number of requests in flight per integration.
     counts: HashMap<IntegrationId, usize>,
     pub(crate) next_delivery: u64,
-    /// How many requests have been asked for in the life of the process.
+    /// How many requests this process has started or withheld.
     pub(crate) requests_started: u64,
     pub(crate) reports: Reports,
-    /// We are about to stop: what is due from now on waits for the next start.
+    /// Set during shutdown. New requests then wait for the next startup.
     pub(crate) is_closed: bool,
 }
 
@@ -37,14 +36,14 @@ impl Outbox {
         DeliveryId(self.next_delivery - 1)
     }
 
-    /// Counts a request that a shadow does not make: the journal has to have that its time had come.
+    /// Counts a request that shadow mode withholds, so that the journal records it like a real one.
     pub(crate) fn withhold(&mut self) -> DeliveryId {
         self.requests_started += 1;
         self.new_delivery()
     }
 
-    /// Gives the peers what was notified. They would not notify what they take for notified, so a shadow's entries stay
-    /// here.
+    /// Broadcasts a log entry. Entries from shadow mode stay local, because peers would treat them
+    /// as sent.
     pub(crate) fn gossip_entry(&mut self, key: LogKey, entry: LogEntry) {
         if entry.by != NotifiedBy::Nobody {
             self.push(Action::GossipEntry(key, entry));
@@ -68,25 +67,27 @@ impl Outbox {
         *self.counts.entry(integration.clone()).or_default() += 1;
     }
 
-    /// Whether the integration may have one more request under way, of `most` in all. It may have as many as are left for
-    /// the others, and a first one up to twice as many: however many hang, the next integration finds room.
+    /// Returns true if the integration may start another request, with `limit` requests in total.
+    ///
+    /// An integration may hold as many as remain for the others. Its first request is allowed up to
+    /// twice the limit, so that hanging integrations do not block a working one.
     pub(crate) fn has_capacity(&self, integration: &IntegrationId, limit: usize) -> bool {
         let count = self.counts.get(integration).copied().unwrap_or_default();
         let limit = if count == 0 { limit.saturating_mul(2) } else { limit };
         !self.is_closed && count < limit.saturating_sub(self.in_flight.len())
     }
 
-    /// Tells a request to stop; it still says how it ended.
+    /// Aborts a request. Its outcome is still reported.
     pub(crate) fn cancel(&mut self, delivery: DeliveryId) {
         self.push(Action::Cancel(delivery));
     }
 
-    /// Which integration of which group the request was for.
+    /// The group and run index of a request in flight.
     pub(crate) fn find(&self, delivery: DeliveryId) -> Option<(GroupSlot, u8)> {
         self.in_flight.get(&delivery).map(|(slot, run_index, _)| (*slot, *run_index))
     }
 
-    /// Waits no longer for a request.
+    /// Stops tracking a request.
     pub(crate) fn forget(&mut self, delivery: DeliveryId) -> Option<(GroupSlot, u8)> {
         let (slot, run_index, integration) = self.in_flight.remove(&delivery)?;
         if let Some(count) = self.counts.get_mut(&integration) {
@@ -95,7 +96,7 @@ impl Outbox {
         Some((slot, run_index))
     }
 
-    /// Waits for nothing any more; what was asked for.
+    /// Stops tracking all requests and returns their ids.
     pub(crate) fn forget_all(&mut self) -> Vec<DeliveryId> {
         let mut all: Vec<_> = self.in_flight.drain().map(|(delivery, _)| delivery).collect();
         all.sort_unstable();

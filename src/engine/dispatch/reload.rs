@@ -1,10 +1,12 @@
-//! A new plan: groups that are the same keep everything, the rest is made anew.
+//! Applies a new plan to the existing groups.
 //!
-//! A group is the same across a reload if its route's key, receiver, fallback name and group labels are; where several routes share
-//! key and receiver, their order decides. It keeps its alerts, timers and what is in flight, and
-//! changed intervals apply from its next flush. Alerts are routed again: they leave groups that their routes no
-//! longer lead to, except where a receiver that is still there was notified that they fire, or is just being notified.
-//! There they stay as orphans (`group`) until it is notified that they are resolved, so that no incident is left open.
+//! A group survives a reload if its route key, receiver, fallback name and group labels stay the
+//! same. Routes that share all of these are paired up by their order. A surviving group keeps its
+//! alerts, timers and requests in flight. Changed intervals apply from its next flush.
+//!
+//! All alerts are routed again, and leave the groups that their routes no longer lead to. If an
+//! integration that still exists was sent an alert as firing, or is being sent it, the alert stays
+//! as an orphan until its resolve is sent. That way no incident is left open.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
@@ -22,11 +24,11 @@ use crate::engine::routing::receiver::PlannedReceiver;
 use crate::engine::routing::route::RouteOptions;
 use crate::model::{Alert, AlertId, Balance, Expiry, Outcome, Timestamp};
 
-/// Route key, receiver, fallback label, and the number of the route among those that share them.
+/// Route key, receiver, fallback label, and the route's index among those that share them.
 type RouteIdentity = (Arc<str>, Arc<str>, Option<Arc<str>>, usize);
 
 impl LocalDelivery {
-    /// Works by `plan` from now on. `alerts` are those of the store, by id.
+    /// Switches to `plan`. `alerts` are all stored alerts, sorted by id.
     pub fn apply_plan(
         &mut self,
         now: Timestamp,
@@ -34,7 +36,7 @@ impl LocalDelivery {
         alerts: &[(AlertId, Arc<Alert>)],
     ) {
         if !plan.options().shadow {
-            // What a shadow would have sent is known to nobody.
+            // Leaving shadow mode: no receiver has seen what it recorded as sent.
             if self.plan.as_ref().is_some_and(|old| old.options().shadow) {
                 self.remove_plan();
             }
@@ -53,7 +55,7 @@ impl LocalDelivery {
             self.carry_over(&old, &plan);
         }
         for (id, counts) in &mut self.counts.integrations {
-            // Nobody tries them any longer.
+            // A removed integration is never retried, so its failures would stay forever.
             if !plan.has_integration(id) {
                 counts.trouble = None;
             }
@@ -74,7 +76,7 @@ impl LocalDelivery {
             if was_rerouted || has_unnotified_alerts {
                 self.on_flush(slot, FlushEvent::Outdated, now);
             }
-            // Who corrects a receiver, or leads an alert to it, does not wait for the next flush.
+            // A fixed receiver or a newly routed alert should not have to wait for the next tick.
             let is_due = |group: &AggregationGroup| {
                 group.has_failed()
                     || (has_unnotified_alerts && group.admitted && group.flush.is_none())
@@ -88,8 +90,9 @@ impl LocalDelivery {
         self.drain_send_queue(now);
     }
 
-    /// Flushes again the groups whose notifications are being retried: a reloaded receiver may work, and
-    /// must not be sent what was muted since the flush began. Returns true if there were any.
+    /// Flushes again the groups whose notifications are being retried: a reloaded receiver may
+    /// work, and must not be sent what was muted since the flush began. Returns true if there were
+    /// any.
     pub(super) fn restart_retries(&mut self, now: Timestamp) -> bool {
         let is_retrying = |slot: &GroupSlot| {
             self.dispatcher
@@ -103,12 +106,12 @@ impl LocalDelivery {
         !slots.is_empty()
     }
 
-    /// Whether a group waits for its next flush because a notification failed.
+    /// Returns true if any group is waiting for its next flush after a failed notification.
     pub fn has_failed(&self) -> bool {
         self.dispatcher.groups().any(AggregationGroup::has_failed)
     }
 
-    /// Notifies nobody from now on. Whether there was a plan.
+    /// Ends local delivery. Returns true if there was a plan.
     pub fn remove_plan(&mut self) -> bool {
         if self.plan.take().is_none() {
             return false;
@@ -132,7 +135,7 @@ impl LocalDelivery {
         true
     }
 
-    /// Gives the groups their new routes and receivers.
+    /// Attaches the groups to their new routes and receivers.
     fn carry_over(&mut self, old: &Plan, plan: &Plan) {
         let old_identities: BTreeMap<usize, RouteIdentity> = route_identities(old)
             .into_iter()
@@ -151,7 +154,7 @@ impl LocalDelivery {
                     .get(&route_index)
                     .and_then(|identity| new_indices.get(identity))
                     .copied(),
-                // It had lost its route; perhaps it is back.
+                // An earlier reload removed the group's route, but this one may have restored it.
                 None => new_indices.get(&identity(&group.route_key, &group.options, 0)).copied(),
             };
             group.route = None;
@@ -170,14 +173,15 @@ impl LocalDelivery {
                     self.dispatcher.set_route(slot, route_index);
                 }
             }
-            // With the timers of those that are left.
+            // This sets timers only for the runs that remain.
             if let Some(flush) = flush {
                 self.dispatcher.put_flush(slot, flush);
             }
         }
     }
 
-    /// Puts every firing alert into the groups that it belongs to now; where every alert belongs.
+    /// Adds each firing alert to its groups under the new plan. Returns the groups that every alert
+    /// belongs to.
     fn reroute(
         &mut self,
         plan: &Plan,
@@ -186,7 +190,8 @@ impl LocalDelivery {
     ) -> HashMap<AlertId, Vec<GroupSlot>> {
         let mut groups_by_alert: HashMap<AlertId, Vec<GroupSlot>> =
             HashMap::with_capacity(alerts.len());
-        // Whoever was notified of what is only remembered hears how it ends. It is no reason to notify anybody else.
+        // A restored alert stays with the integrations that were sent it. It is no reason to notify
+        // new ones.
         let members = self.dispatcher.groups().flat_map(|group| &group.members);
         let restored = members.filter(|member| self.grace.is_restored(&member.alert, now));
         let known: HashSet<AlertId> =
@@ -211,8 +216,8 @@ impl LocalDelivery {
         groups_by_alert
     }
 
-    /// Looks which alerts of a group do not belong there any more. They leave, unless somebody was notified that they
-    /// fire, or is just being notified: those are orphaned. Whether there were any.
+    /// Removes the alerts that no longer belong in a group, or orphans them if an integration may
+    /// know them as firing. Returns true if that makes a running flush outdated.
     fn remove_rerouted(
         &mut self,
         slot: GroupSlot,
@@ -231,7 +236,7 @@ impl LocalDelivery {
         group.remove_unnotified_orphans(&sent, &mut self.balance);
         let mut ids = Vec::new();
         for member in group.members.iter_mut().filter(|member| member.orphaned) {
-            // That it fires is said where it belongs now.
+            // A pending firing is sent by the alert's new group.
             let obsolete = if member.alert.is_resolved_at(now) {
                 member.pending - member.known_to()
             } else {
@@ -252,7 +257,7 @@ fn identity(route_key: &Arc<str>, options: &RouteOptions, number: usize) -> Rout
     (Arc::clone(route_key), Arc::clone(&options.receiver), options.fallback.clone(), number)
 }
 
-/// The routes of a plan with their names.
+/// Each route's identity and index.
 fn route_identities(plan: &Plan) -> Vec<(RouteIdentity, usize)> {
     let mut seen: HashMap<RouteIdentity, usize> = HashMap::new();
     plan.routes
@@ -267,8 +272,8 @@ fn route_identities(plan: &Plan) -> Vec<(RouteIdentity, usize)> {
 }
 
 impl AggregationGroup {
-    /// Moves the bits of the group to those of its receiver as it is now. Says what was pending for integrations that
-    /// are gone.
+    /// Renumbers the group's integration sets for a changed receiver. Changes that were pending for
+    /// removed integrations expire.
     pub(crate) fn change_receiver(
         &mut self,
         receiver: &Arc<PlannedReceiver>,
@@ -293,7 +298,7 @@ impl AggregationGroup {
             for run in &mut flush.runs {
                 match receiver.bit_of(&run.integration) {
                     Some(bit) => run.bit = bit,
-                    // Nobody waits for what becomes of its request.
+                    // Ignore the outcome of its request.
                     None => {
                         outbox.forget(run.delivery);
                         run.state = RunState::Done(true);

@@ -1,4 +1,4 @@
-//! A start, a gap, and a clock that was set back: when groups are due after it.
+//! Reschedules groups after a startup, a clock gap or a clock that was set back.
 
 use std::time::Duration;
 
@@ -12,7 +12,8 @@ use crate::engine::cluster::Cluster;
 use crate::model::Timestamp;
 
 impl LocalDelivery {
-    /// We start: what was in flight had no answer, and the rest of its flush is decided anew.
+    /// Handles a startup. Requests that were in flight become unconfirmed, and their flushes start
+    /// over.
     pub(in crate::engine) fn start(
         &mut self,
         now: Timestamp,
@@ -30,7 +31,8 @@ impl LocalDelivery {
         self.maintenance_at = self.maintenance_at.map(|at| at.max(now));
     }
 
-    /// Time passed of which we know nothing. Requests in flight go on: their answers may still come.
+    /// Handles a clock gap like a startup, except that requests in flight continue, because their
+    /// responses may still arrive.
     pub(super) fn gap(&mut self, now: Timestamp, length: Duration) {
         self.begin_grace(now - length, now);
         for slot in self.dispatcher.slots() {
@@ -48,7 +50,8 @@ impl LocalDelivery {
         }
     }
 
-    /// What a flush had to say may be over by now: another one looks.
+    /// Replaces a running flush with a new one, because its alerts may have resolved in the
+    /// meantime.
     fn restart_flush(&mut self, slot: GroupSlot, now: Timestamp) {
         let flush = self.dispatcher.take_flush(slot);
         if let (Some(flush), Some(group)) = (flush, self.dispatcher.group_mut(slot)) {
@@ -65,8 +68,10 @@ impl LocalDelivery {
         self.inhibitor.set_grace(self.grace);
     }
 
-    /// A group whose time came while we were away flushes just after now if it owes anything, or has to forget it: a plan
-    /// that is applied at the same moment decides about it. Else it waits until something is heard of it.
+    /// Reschedules a group whose tick passed during downtime.
+    ///
+    /// If it has anything pending, it flushes just after `now`, so that a plan applied at `now`
+    /// takes effect first. Otherwise it waits for a push or the end of the grace period.
     fn resume(&mut self, slot: GroupSlot, now: Timestamp) {
         let Some(group) = self.dispatcher.group_mut(slot) else { return };
         if group.next_flush.is_none_or(|at| at > now) {
@@ -79,7 +84,8 @@ impl LocalDelivery {
     }
 }
 
-/// Whether an integration has not answered its last notification, or is owed a first page. That may be too late.
+/// Returns true if a request is unconfirmed or a change has not been sent. The flush decides
+/// whether it is still worth sending.
 fn has_pending(group: &AggregationGroup, nflog: &Nflog, now: Timestamp) -> bool {
     let members = || group.members.iter().filter(|member| !member.orphaned);
     group.members.iter().any(|member| !member.unconfirmed.is_empty())

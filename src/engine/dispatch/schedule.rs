@@ -10,7 +10,7 @@ use super::timer::{Timer, TimerKind, flush_timers};
 use crate::model::Timestamp;
 
 impl Dispatcher {
-    /// Sets the time of a group's next tick, or none.
+    /// Sets or clears a group's next tick.
     pub(crate) fn schedule(&mut self, slot: GroupSlot, at: Option<Timestamp>) {
         let Some(group) = self.groups.get_mut(slot as usize).and_then(Option::as_deref_mut) else {
             return;
@@ -26,7 +26,7 @@ impl Dispatcher {
         }
     }
 
-    /// Puts a flush at work into its group and sets the timers that it needs.
+    /// Stores a running flush in its group, and registers its timers and queued runs.
     pub(crate) fn put_flush(&mut self, slot: GroupSlot, flush: Box<Flush>) {
         let Some(group) = self.groups.get_mut(slot as usize).and_then(Option::as_deref_mut) else {
             return;
@@ -36,7 +36,7 @@ impl Dispatcher {
         group.flush = Some(flush);
     }
 
-    /// Takes the flush at work out of its group, with its timers.
+    /// Takes the running flush out of its group, and unregisters its timers and queued runs.
     pub(crate) fn take_flush(&mut self, slot: GroupSlot) -> Option<Box<Flush>> {
         let group = self.groups.get_mut(slot as usize).and_then(Option::as_deref_mut)?;
         let flush = group.flush.take()?;
@@ -47,7 +47,7 @@ impl Dispatcher {
         Some(flush)
     }
 
-    /// Changes a flush at work, and its timers with it.
+    /// Changes a running flush and updates its timers.
     pub(crate) fn change_flush(&mut self, slot: GroupSlot, change: impl FnOnce(&mut Flush)) {
         if let Some(mut flush) = self.take_flush(slot) {
             change(&mut flush);
@@ -55,19 +55,18 @@ impl Dispatcher {
         }
     }
 
-    /// The cluster has settled: flushes that waited for that go on.
+    /// Lets the flushes continue that were waiting for the cluster to settle.
     pub(crate) fn settled(&mut self, now: Timestamp) {
         for slot in self.slots() {
             self.change_flush(slot, |flush| settle::release(flush, now));
         }
     }
 
-    /// What is due next.
     pub(crate) fn first_timer(&self) -> Option<Timer> {
         self.timers.first().copied()
     }
 
-    /// Moves everything that waits back with the clock.
+    /// Moves all times back with the clock.
     pub(crate) fn set_clock_back(&mut self, now: Timestamp, by: Duration) {
         for group in self.groups.iter_mut().flatten() {
             group

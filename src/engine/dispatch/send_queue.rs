@@ -1,7 +1,9 @@
-//! More notifications than may be under way: who finds no room is queued, and follows as soon as a request ends.
+//! The send queue: runs that exceed the limit on concurrent requests wait here until a request
+//! ends.
 //!
-//! Nobody is queued for longer than a flush has. Then the group flushes anew and keeps its place: its other integrations hear
-//! what has happened since, and what is sent in the end is no older than a retry would be.
+//! A run is queued for at most the flush timeout. The group then flushes again and keeps its
+//! position. Its other integrations are thus kept up to date, and what is finally sent is no older
+//! than a retry would be.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,7 +11,7 @@ use super::flush::{Flush, RunState};
 use super::group::GroupSlot;
 use crate::model::{IntegrationId, Timestamp};
 
-/// The runs that are queued, for each integration. Like the timers, it follows from the flushes.
+/// The queued runs of each integration. Like the timers, this is derived from the flushes.
 #[derive(Debug, Default)]
 pub(crate) struct SendQueue(BTreeMap<IntegrationId, BTreeSet<QueuedRun>>);
 
@@ -18,7 +20,7 @@ pub(crate) struct QueuedRun {
     since: Timestamp,
     serial: u64,
     pub(crate) slot: GroupSlot,
-    /// Of the run in its flush.
+    /// The run's index in its flush.
     pub(super) run_index: u8,
 }
 

@@ -12,7 +12,7 @@ use crate::engine::report::Report;
 use crate::model::{Silence, Timestamp};
 
 impl LocalDelivery {
-    /// Sets a silence ([`Silences::set`]).
+    /// Creates or updates a silence, and gossips the change.
     pub fn set_silence(
         &mut self,
         silence: Silence,
@@ -33,7 +33,7 @@ impl LocalDelivery {
         Ok(change)
     }
 
-    /// Ends a silence ([`Silences::expire`]).
+    /// Expires a silence, and gossips the change.
     pub fn expire_silence(
         &mut self,
         id: &str,
@@ -45,7 +45,7 @@ impl LocalDelivery {
         Ok(change)
     }
 
-    /// Until when a silence is kept.
+    /// The end of a silence's retention.
     pub(in crate::engine) fn retention_end(&self, silence: &Silence) -> Timestamp {
         silence.ends_at + self.options().retention
     }
@@ -86,8 +86,8 @@ impl LocalDelivery {
         changed
     }
 
-    /// Leaves no ended version: that would win over the silence itself, here and at every peer, if
-    /// it turns up again.
+    /// Removes a silence without leaving an expired version. That version would win against the
+    /// real silence, on every peer, if it reappeared.
     pub(super) fn forget_silence(&mut self, id: &str, now: Timestamp) -> bool {
         let Some(silence) = self.silences.forget(id) else { return false };
         self.outbox.reports.note(now, || {

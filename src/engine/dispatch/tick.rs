@@ -1,4 +1,4 @@
-//! The life of a group's flush: its tick, what happens to it, and what its end leaves behind.
+//! Starts a group's flush, passes events to it, and cleans up when it ends.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -20,8 +20,8 @@ use crate::engine::report::{Detail, Report};
 use crate::model::{DeliveryId, DeliveryOutcome, Timestamp};
 
 impl LocalDelivery {
-    /// A group's tick: here its flush begins, unless one is still at work. The next tick is set at once, as
-    /// Alertmanager does it.
+    /// Starts a flush unless one is still running. As in Alertmanager, the next tick is scheduled
+    /// at once.
     pub(in crate::engine) fn tick(&mut self, slot: GroupSlot, at: Timestamp) {
         let Some(plan) = self.plan.clone() else {
             self.dispatcher.schedule(slot, None);
@@ -69,8 +69,10 @@ impl LocalDelivery {
         self.advance_flush(slot, Box::new(flush), FlushEvent::Start, at);
     }
 
-    /// Whether it is time to say that the orphaned alerts of a group are resolved. Services know an incident by the group's
-    /// key, which does not name the receiver: an old group would close that of the group which has followed it.
+    /// Returns true if the orphans' resolve should be sent now.
+    ///
+    /// Services identify an incident by the group key, which does not include the receiver. The
+    /// resolve therefore waits while it would close the incident of the group's successor.
     fn are_orphans_due(&self, slot: GroupSlot, at: Timestamp) -> bool {
         let (Some(plan), Some(group)) = (&self.plan, self.dispatcher.group(slot)) else {
             return false;
@@ -85,7 +87,8 @@ impl LocalDelivery {
                 member.is_known()
                     || self.coverage.as_ref().is_none_or(|coverage| coverage.is_stranded(member.id))
             };
-            // The Alertmanagers share a key that has no fallback label, so any firing alert may be in it.
+            // The Alertmanagers share a key that has no fallback label, so any firing alert may be
+            // in it.
             let is_shared = group.options.fallback.is_none();
             groups
                 .filter(|other| is_shared || other.key == group.key)
@@ -98,9 +101,10 @@ impl LocalDelivery {
             && !(group.has_only_orphans() && is_incident_open())
     }
 
-    /// Something happens to a group's flush; if that was the last, it ends.
+    /// Passes an event to a group's flush, if it has one.
     pub(super) fn on_flush(&mut self, slot: GroupSlot, event: FlushEvent, now: Timestamp) {
-        // An old group has only its resolve to say, and no later flush that would take that back.
+        // Do not retry the resolve of orphans if it is no longer due. No later flush would correct
+        // it.
         let is_outdated = matches!(event, FlushEvent::Retry(_))
             && self.dispatcher.group(slot).is_some_and(AggregationGroup::has_only_orphans)
             && !self.are_orphans_due(slot, now);
@@ -146,7 +150,7 @@ impl LocalDelivery {
         }
     }
 
-    /// An attempt ended. Whether anybody waited for it.
+    /// Handles the end of an attempt. Returns false if the request was not being tracked.
     pub(in crate::engine) fn finished(
         &mut self,
         now: Timestamp,
@@ -184,7 +188,7 @@ impl LocalDelivery {
         group.remove_unnotified_orphans(&HashSet::new(), &mut self.balance);
         let missed = flush.is_stale || group.next_flush.is_none();
         if missed && group.admitted && !group.members.is_empty() {
-            // The tick that came while this flush was at work, or is due because of a reload.
+            // Make up for a tick that was missed during this flush, or replace an outdated batch.
             self.dispatcher.schedule(slot, Some(now));
         }
         self.dispatcher.drop_orphans(slot, flush.batch.alerts.iter().map(|alert| alert.id));

@@ -1,10 +1,10 @@
-//! When groups are due: their ticks, the ends of waits and back-offs, and deadlines.
+//! The timers of a group: its tick, and the waits and deadline of its flush.
 
 use super::flush::{Flush, Phase, RunState};
 use super::group::GroupSlot;
 use crate::model::Timestamp;
 
-/// Something that is due.
+/// Ordered by time, then by the group's age, then by kind.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Timer {
     pub(crate) at: Timestamp,
@@ -15,18 +15,18 @@ pub(crate) struct Timer {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum TimerKind {
-    /// The flush of a group is out of time.
+    /// The flush times out.
     Deadline,
-    /// The cluster has settled, for a flush that waited for that.
+    /// The cluster has settled, so a held flush continues.
     Settled,
-    /// The peers before us have had their time.
+    /// The wait for peers ends.
     Waited,
-    /// An integration, by its place in the flush, may try again.
+    /// The backoff of the run with this index ends.
     Retry(u8),
     Tick,
 }
 
-/// The timers of a flush at work.
+/// The timers that a running flush needs.
 pub(super) fn flush_timers(
     serial: u64,
     slot: GroupSlot,

@@ -1,9 +1,9 @@
 //! Which Alertmanagers are down, and which alerts are stranded.
 //!
-//! An Alertmanager is *down* when it has accepted no request for `--delivery.fallback-after`. A firing
-//! alert is *covered* while an Alertmanager that is not down has accepted its latest push, or while its
-//! oldest unaccepted push is younger than that limit and addressed to an Alertmanager that is not down.
-//! Otherwise it is *stranded*. Time counts only while tocsin runs.
+//! An Alertmanager is *down* when it has accepted no request for `--delivery.fallback-after`. A
+//! firing alert is *covered* while an Alertmanager that is not down has accepted its latest push,
+//! or while its oldest unaccepted push is younger than that limit and addressed to an Alertmanager
+//! that is not down. Otherwise it is *stranded*. Time counts only while tocsin runs.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -71,8 +71,8 @@ impl Coverage {
         self.unaccepted.get(&id).is_some_and(|deadline| self.deadlines.contains(&(*deadline, id)))
     }
 
-    /// When a stranded alert is due for its one reminder: by then a cut-off Alertmanager has reported it
-    /// as resolved.
+    /// When a stranded alert is due for its one reminder: by then a cut-off Alertmanager has
+    /// reported it as resolved.
     pub(crate) fn reminder_at(&self, id: AlertId, group_interval: Duration) -> Option<Timestamp> {
         self.stranded.get(&id).map(|timed_out_at| *timed_out_at + group_interval)
     }
@@ -87,8 +87,8 @@ impl Coverage {
         self.held_until
     }
 
-    /// Follows the ledger's destinations. A new Alertmanager continues the clock of its predecessor or of
-    /// its entry, so that pods that are replaced again and again do not keep an entry up.
+    /// Follows the ledger's destinations. A new Alertmanager continues the clock of its predecessor
+    /// or of its entry, so that pods that are replaced again and again do not keep an entry up.
     pub(crate) fn set_destinations<'a>(
         &mut self,
         destinations: impl Iterator<Item = &'a Destination>,
@@ -129,14 +129,15 @@ impl Coverage {
         }
     }
 
-    /// Ends the wait after a startup, if it is over. Returns its deadline if so.
+    /// Ends the hold after a startup, if every Alertmanager was tried or the hold has expired.
+    /// Returns its deadline if so.
     pub(crate) fn release(&mut self, now: Timestamp) -> Option<Timestamp> {
         let mut alertmanagers = self.alertmanagers.iter();
         let are_tried = alertmanagers.len() > 0 && alertmanagers.all(|health| health.is_tried);
         self.held_until.take_if(|until| are_tried || *until <= now)
     }
 
-    /// Notes an unaccepted push, unless the alert has an older one.
+    /// Records an unaccepted push, unless the alert has an older one.
     fn add_unaccepted(&mut self, id: AlertId, deadline: Timestamp) {
         self.unaccepted.entry(id).or_insert_with(|| {
             self.deadlines.insert((deadline, id));
@@ -150,8 +151,8 @@ impl Coverage {
         }
     }
 
-    /// Decides whether a firing alert is stranded. `accepted` says for each Alertmanager whether it has
-    /// accepted the latest push. Returns true if the alert was not stranded before.
+    /// Decides whether a firing alert is stranded. `accepted` says for each Alertmanager whether it
+    /// has accepted the latest push. Returns true if the alert was not stranded before.
     pub(super) fn decide(
         &mut self,
         policy: &FallbackPolicy,
@@ -213,8 +214,8 @@ impl Coverage {
         expired.map(|(_, id)| id).collect()
     }
 
-    /// Returns true if a timer has run for longer than a healthy Alertmanager takes. The journal must
-    /// then show that tocsin is running, or a crash loop would stop the timer.
+    /// Returns true if a timer has run for longer than a healthy Alertmanager takes. The journal
+    /// must then show that tocsin is running, or a crash loop would stop the timer.
     pub(super) fn is_counting(&self, now: Timestamp, policy: &FallbackPolicy) -> bool {
         let push = self.deadlines.first().map(|(deadline, _)| *deadline);
         let probes = self.alertmanagers.iter().filter_map(|health| health.down_at);
@@ -222,8 +223,8 @@ impl Coverage {
         deadlines.any(|deadline| deadline + PRECISION <= now + policy.after)
     }
 
-    /// Resumes the timers after a startup or a clock gap. A wait that was cut short continues, so that a
-    /// process that only ever runs for seconds still notifies.
+    /// Resumes the timers after a startup or a clock gap. A wait that was cut short continues, so
+    /// that a process that only ever runs for seconds still notifies.
     pub(crate) fn resume(&mut self, stopped_at: Timestamp, now: Timestamp) {
         let downtime = now.since(stopped_at);
         self.move_timers(|at| at + downtime);

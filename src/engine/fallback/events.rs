@@ -11,7 +11,7 @@ use crate::engine::store::ledger::state::DestinationState;
 use crate::model::{AlertId, Change, Destination, ForwardOutcome, Outcome, Timestamp};
 
 impl Engine {
-    /// Follows a new plan, or new destinations.
+    /// Applies a new plan or new destinations.
     pub(in crate::engine) fn configure_fallback(&mut self, now: Timestamp) {
         let Some(policy) = self.delivery.plan.as_ref().and_then(|plan| plan.fallback.as_ref())
         else {
@@ -40,7 +40,8 @@ impl Engine {
         if !is_firing && put.change.is_none() {
             return;
         }
-        // The pushes of an alert that timed out are not sent any more, so they can never be accepted.
+        // The pushes of an alert that timed out are not sent any more, so they can never be
+        // accepted.
         let had_timed_out = put.previous.as_ref().is_some_and(|previous| {
             !previous.is_resolved_at(previous.updated_at)
                 && !self.delivery.grace.is_firing(previous, now)
@@ -48,7 +49,8 @@ impl Engine {
         if had_timed_out {
             coverage.forget(id);
         }
-        // This starts the alert's clock when it is decided. A resolve does not: it may be held back on purpose.
+        // This starts the alert's clock when it is decided. A resolve does not: it may be held back
+        // on purpose.
         self.ledger.set_unaccepted(put.slot);
         if policy.is_trigger(&stored.alert.labels) {
             match &mut coverage.forced_until {
@@ -59,7 +61,8 @@ impl Engine {
         self.decide(now, [put.slot]);
     }
 
-    /// Returns the alerts of which an Alertmanager has accepted the latest push, if there is a fallback.
+    /// Returns the alerts of which an Alertmanager has accepted the latest push, if there is a
+    /// fallback.
     pub(in crate::engine) fn accepted_pushes(&self, outcomes: &[ForwardOutcome]) -> Vec<AlertId> {
         // A resend that arrived while the request was in flight says nothing new; a change does.
         let is_accepted = |reported: &&ForwardOutcome| {
@@ -118,7 +121,8 @@ impl Engine {
         true
     }
 
-    /// The index of an Alertmanager, and when it is down if it accepts a request now and none later.
+    /// The index of an Alertmanager, and when it is down if it accepts a request now and none
+    /// later.
     fn alertmanager(
         &self,
         now: Timestamp,
@@ -189,7 +193,8 @@ impl Engine {
         self.decide(now, slots);
     }
 
-    /// Decides for the alerts in `slots` whether they are stranded, and flushes those that newly are.
+    /// Decides for the alerts in `slots` whether they are stranded, and flushes those that newly
+    /// are.
     pub(in crate::engine) fn decide(
         &mut self,
         now: Timestamp,

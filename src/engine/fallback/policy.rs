@@ -1,4 +1,4 @@
-//! What the flags and `prometheus.yml` say about the fallback.
+//! The fallback's settings, compiled from the flags and `prometheus.yml`.
 
 use std::time::Duration;
 
@@ -54,8 +54,8 @@ impl FallbackPolicy {
     }
 }
 
-/// An Alertmanager that has accepted nothing for this long is sent an empty list of alerts. `after` is
-/// `--delivery.fallback-after`, within which a healthy Alertmanager must get several chances.
+/// An Alertmanager that has accepted nothing for this long is sent an empty list of alerts. `after`
+/// is `--delivery.fallback-after`, within which a healthy Alertmanager must get several chances.
 #[must_use]
 pub fn probe_interval(after: Duration) -> Duration {
     (after / 4).min(Duration::from_secs(10))

@@ -13,7 +13,8 @@ use crate::model::{Alert, Timestamp};
 const MIN_FLUSH_INTERVAL: Duration = Duration::from_secs(1);
 
 impl LocalDelivery {
-    /// Flushes the groups of alerts that have just become stranded. `are_first` if none was before.
+    /// Flushes the groups of alerts that have just become stranded. `are_first` is true if no alert
+    /// was stranded before.
     pub(super) fn flush_stranded(
         &mut self,
         alerts: &[Arc<Alert>],
@@ -28,15 +29,16 @@ impl LocalDelivery {
             if let Some(at) = self.early_flush(slot, now) {
                 self.dispatcher.schedule(slot, Some(at));
             } else if are_first {
-                // The peers before this one flush now too, so a wait for them that is running starts over.
+                // The peers before this one flush now too, so a wait for them that is running
+                // starts over.
                 let until = now + peer_wait(self.cluster, peer_timeout);
                 self.dispatcher.change_flush(slot, |flush| reschedule_wait(flush, until));
             }
         }
     }
 
-    /// The earliest time at which a group may flush, if that is before its next tick: after `group_wait`,
-    /// and no sooner than `group_interval` after its last notification.
+    /// The earliest time at which a group may flush, if that is before its next tick: after
+    /// `group_wait`, and no sooner than `group_interval` after its last notification.
     fn early_flush(&self, slot: GroupSlot, now: Timestamp) -> Option<Timestamp> {
         let group = self
             .dispatcher

@@ -3,20 +3,19 @@
 use crate::engine::dispatch::local_delivery::LocalDelivery;
 use crate::model::AlertId;
 
-/// Whether people are notified from here.
+/// Whether tocsin itself sends notifications.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Notifying {
-    /// No.
+    /// There is no plan, tocsin is a shadow, or the fallback is idle.
     #[default]
     Nobody,
-    /// In place of the Alertmanagers: alerts are stranded, or every Alertmanager is down.
+    /// In place of the Alertmanagers, because alerts are stranded or every Alertmanager is down.
     Fallback,
-    /// Whatever others do.
+    /// Regardless of any Alertmanager.
     Always,
 }
 
 impl LocalDelivery {
-    /// Whether people are notified from here.
     #[must_use]
     pub fn notifying(&self) -> Notifying {
         match self.plan.as_ref().map(|plan| plan.options()) {
@@ -27,7 +26,8 @@ impl LocalDelivery {
         }
     }
 
-    /// See [`Live::is_idle`].
+    /// Returns true if tocsin is a fallback with nothing to do: no alert is stranded, and an
+    /// Alertmanager is up.
     pub(in crate::engine) fn is_idle(&self) -> bool {
         self.coverage.as_ref().is_some_and(|coverage| !coverage.is_active())
     }

@@ -1,30 +1,31 @@
-//! How much the engine does at a time of what may take long: comparing silences with alerts.
+//! Limits how much silence matching the engine does at a time.
 //!
-//! No answer depends on it, only when a group is flushed, and of that the journal has a record. So whoever runs the engine
-//! may bring a clock. Without one the work is counted, in steps of an automaton.
+//! The budget affects only when a group flushes, and the journal records that. The caller may
+//! therefore supply a real clock without breaking determinism. Without one, work is counted in
+//! regex automaton steps.
 
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// What is done at a time.
+/// The length of a slice, with a clock.
 const SLICE_DURATION: Duration = Duration::from_millis(10);
-/// The same, counted: 20 nanoseconds a step, if no step can be left out.
+/// The length of a slice without a clock. A step takes up to 20ns.
 const SLICE_STEPS: u64 = 500_000;
-/// After so many steps the clock is looked at again.
 const STEPS_PER_CLOCK_CHECK: u64 = 20_000;
-/// What takes so few steps does not wait behind what takes many, as long as there is not more of it than this.
+/// Comparisons of up to this many steps may exceed the slice, up to `CHEAP_STEPS_PER_SLICE` in
+/// total, so that they do not wait behind expensive ones.
 const CHEAP_STEPS: u64 = 1000;
 const CHEAP_STEPS_PER_SLICE: u64 = 50_000;
 
 type Clock = dyn Fn() -> Duration + Send + Sync;
 
-/// Gives shares out.
+/// Hands out slices of work.
 #[derive(Clone)]
 pub struct Shares {
     clock: Option<Arc<Clock>>,
     steps: u64,
-    /// Until when the others have their turn.
+    /// Until this time, polls get only the allowance for cheap comparisons.
     paused_until: Duration,
 }
 
@@ -34,20 +35,20 @@ impl Default for Shares {
     }
 }
 
-/// What may be done now.
+/// The work that may be done now.
 pub(crate) struct WorkSlice {
     clock: Option<(Arc<Clock>, Duration)>,
-    /// How many steps there may be before it is asked whether there is time for more.
+    /// The steps left until the slice ends or the clock is checked.
     left: u64,
-    /// How much is left for what is small.
+    /// The steps left for cheap comparisons.
     cheap_left: u64,
-    /// How much was done, in comparisons and in steps.
+    /// The work done so far.
     pub(super) comparisons: u64,
     pub(crate) steps: u64,
 }
 
 impl Shares {
-    /// `clock` says how long it is since some moment.
+    /// `clock` returns the time since any fixed instant.
     pub fn timed(clock: impl Fn() -> Duration + Send + Sync + 'static) -> Self {
         Self {
             clock: Some(Arc::new(clock)),
@@ -56,13 +57,13 @@ impl Shares {
         }
     }
 
-    /// Shares of so many steps.
+    /// A budget with slices of this many steps.
     #[cfg(test)]
     pub(in crate::engine) fn counted(steps: u64) -> Self {
         Self { clock: None, steps, paused_until: Duration::ZERO }
     }
 
-    /// What may be done while nobody waits.
+    /// A slice for background work.
     pub(in crate::engine) fn next(&self) -> WorkSlice {
         let clock = self.clock.as_ref().map(|clock| (Arc::clone(clock), clock() + SLICE_DURATION));
         WorkSlice {
@@ -74,7 +75,8 @@ impl Shares {
         }
     }
 
-    /// What may be done while others wait: only what is small, before they have had as much time as the last turn took.
+    /// A slice for a poll, which blocks other events. It allows only cheap comparisons until those
+    /// events have had as much time as the previous slice took.
     pub(in crate::engine) fn next_poll_slice(&self) -> WorkSlice {
         let slice = self.next();
         match &slice.clock {
@@ -85,7 +87,7 @@ impl Shares {
         }
     }
 
-    /// A turn is over. What was small and done in a rest does not lengthen that.
+    /// Starts the pause after a poll's slice. Cheap work during a pause does not extend it.
     pub(in crate::engine) fn end_poll_slice(&mut self, slice: &WorkSlice) {
         if let Some((clock, until)) = &slice.clock
             && slice.steps > 0
@@ -101,7 +103,7 @@ impl WorkSlice {
         Self { clock: None, left: u64::MAX, cheap_left: 0, comparisons: 0, steps: 0 }
     }
 
-    /// Whether there is room for something that takes so many steps at most.
+    /// Returns true if a comparison of up to `steps` may start.
     pub(super) fn allows(&mut self, steps: u64) -> bool {
         if !self.is_exhausted() {
             return true;

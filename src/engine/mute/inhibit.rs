@@ -1,8 +1,8 @@
-//! Inhibition: while a source fires, targets that share the rule's `equal` labels are not notified.
+//! Inhibition: while a source alert fires, target alerts with the same `equal` labels are muted.
 //!
-//! All sources are kept, by the values of their `equal` labels, so that one ending early or being collected does
-//! not hide another that still fires. Both sides of the rules are indexed by their matchers: an alert costs what
-//! concerns it.
+//! Every source is kept, grouped by its `equal` labels, so that one that resolves or is removed
+//! does not hide another that still fires. Source and target matchers are indexed, so an alert is
+//! only checked against the rules that may match it.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -14,30 +14,31 @@ use crate::engine::routing::route::matches_all;
 use crate::engine::store::restart_grace::RestartGrace;
 use crate::model::{Alert, AlertId, Fingerprint, HashedMap, LabelSet, Timestamp};
 
-/// Alertmanager shows one. With all of them, a list of alerts could be as long as the square of their number.
+/// Alertmanager lists one inhibitor per alert. Listing all would make a response quadratic in the
+/// number of alerts.
 const MAX_INHIBITORS: usize = 20;
 
-/// The sources of all rules. A clone is cheap: it shares what neither of the two changes.
+/// The sources of all rules. Clones are cheap, because they are copy-on-write.
 #[derive(Debug, Clone, Default)]
 pub struct Inhibitor {
     rules: Vec<Arc<Sources>>,
     source_index: Arc<MatcherIndex>,
     target_index: Arc<MatcherIndex>,
-    /// Says for how long a source inhibits that has not been heard of since a start.
+    /// Determines how long a restored source keeps inhibiting.
     grace: RestartGrace,
 }
 
 /// The sources of one rule.
 #[derive(Debug, Clone, Default)]
 struct Sources {
-    /// Of those that may inhibit the same alerts, the ones that fire come first: in a storm no target looks at thousands that are
-    /// resolved.
+    /// Within a class, firing sources come first, so that a lookup never scans thousands of
+    /// resolved ones.
     by_end: BTreeMap<(Class, Reverse<Timestamp>, AlertId), Arc<Alert>>,
-    /// Under which end each is, by its id.
+    /// Each source's end in `by_end`, by alert id.
     ends: HashedMap<Timestamp>,
 }
 
-/// The hash of an alert's values of `equal`, and whether it is two-sided: a target of the rule as well.
+/// The hash of a source's `equal` labels, and whether it is *two-sided*: also a target of the rule.
 type Class = (u64, bool);
 
 impl Sources {
@@ -59,16 +60,15 @@ impl Sources {
     }
 }
 
-/// That an alert is a target of a rule.
+/// A rule whose target matchers match an alert.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Target {
     rule: u32,
-    /// The hash of its values of `equal`.
+    /// The hash of the alert's `equal` labels.
     equal: u64,
 }
 
 impl Inhibitor {
-    /// An inhibitor for the rules of `plan` that knows no alert yet.
     #[must_use]
     pub fn new(plan: &Plan, grace: RestartGrace) -> Self {
         let mut source_index = MatcherIndex::default();
@@ -85,7 +85,7 @@ impl Inhibitor {
         }
     }
 
-    /// Takes note of the newest state of an alert.
+    /// Stores the latest state of an alert for each rule of which it is a source.
     pub fn update(&mut self, plan: &Plan, id: AlertId, alert: &Arc<Alert>) {
         self.set(plan, id, &alert.labels, Some(alert));
     }
@@ -109,7 +109,7 @@ impl Inhibitor {
         }
     }
 
-    /// After a start: what fired when we stopped goes on for a while.
+    /// Extends the restored sources after a startup.
     pub fn set_grace(&mut self, grace: RestartGrace) {
         self.change(grace, Arc::clone);
     }
@@ -127,7 +127,8 @@ impl Inhibitor {
         }
     }
 
-    /// The rules that an alert with `labels` is a target of. They are the same for as long as the plan is.
+    /// The rules whose target matchers match `labels`. The result can be cached until the plan
+    /// changes.
     pub(in crate::engine) fn targets<'a>(
         &self,
         plan: &'a Plan,
@@ -142,7 +143,7 @@ impl Inhibitor {
         })
     }
 
-    /// The first rule that inhibits an alert with `labels`, by its place in the plan, and a source that fires.
+    /// The index of the first rule that inhibits `labels`, and a firing source.
     #[must_use]
     pub fn muted_by<'a>(
         &'a self,
@@ -155,7 +156,7 @@ impl Inhibitor {
             .find_map(|target| self.muted_as(plan, target, labels, now))
     }
 
-    /// The rule, if it inhibits an alert with `labels` that is its target, and a source that fires.
+    /// Like [`Self::muted_by`], for one rule of which `labels` is a target.
     pub(in crate::engine) fn muted_as<'a>(
         &'a self,
         plan: &'a Plan,
@@ -167,8 +168,8 @@ impl Inhibitor {
         Some((target.rule as usize, source))
     }
 
-    /// The fingerprints of firing alerts that inhibit one with `labels`: in the order of the rules, then of the alerts'
-    /// arrival, each once, at most [`MOST_SHOWN`].
+    /// The distinct fingerprints of up to `MAX_INHIBITORS` alerts that inhibit `labels`, ordered by
+    /// rule and then by arrival.
     #[must_use]
     pub fn inhibitors(&self, plan: &Plan, labels: &LabelSet, now: Timestamp) -> Vec<Fingerprint> {
         let mut scratch = Vec::new();
@@ -187,8 +188,8 @@ impl Inhibitor {
         found
     }
 
-    /// The firing sources of a rule for an alert with `labels` that is its target. A two-sided alert is not inhibited by
-    /// another two-sided one, so that alerts do not silence each other, or themselves.
+    /// The firing sources that inhibit `labels` under one rule. Two-sided alerts do not inhibit
+    /// each other or themselves.
     fn inhibiting<'a>(
         &'a self,
         plan: &'a Plan,

@@ -1,7 +1,8 @@
-//! The store of silences: what may be changed in place, expiry, retention, and whether one holds an alert.
+//! The silence store: creating, updating, expiring and merging silences.
 //!
-//! Every version of a silence carries its time; of two versions the later wins, wherever they come from, so that
-//! peers converge. To delete is to end now: a silence stays until its retention is over, or its room is needed.
+//! Every version of a silence has a timestamp, and the later version wins wherever it comes from,
+//! so peers converge. Deleting a silence expires it. It is kept until its retention ends or its
+//! memory is needed.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,10 +17,11 @@ use crate::engine::stopwatch::Stopwatch;
 use crate::engine::store::alerts::{AlertSlot, Alerts};
 use crate::model::{AlertId, LabelSet, Silence, SilenceState, Timestamp, statepb};
 
-/// What all silences may take together, with their expressions: some 13,000 that look for a word anywhere.
+/// The memory limit for all silences and their regexes. About 13,000 silences that search for a
+/// substring fit.
 const MAX_SILENCES_BYTES: usize = 128 << 20;
 
-/// Why a silence was not taken. The texts are Alertmanager's.
+/// Why a silence was rejected. Where Alertmanager has the same error, the message is the same.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum SilenceError {
     /// The fallback is idle, so the silence would have no effect.
@@ -28,40 +30,38 @@ pub enum SilenceError {
          there, and that holds here too"
     )]
     NotHere,
-    /// It says nothing, or something wrong ([`Silence::validate`]).
     #[error("{0}")]
     Invalid(String),
-    /// There is no silence with this id.
     #[error("silence not found")]
     NotFound,
-    /// There are as many as there may be.
     #[error("exceeded maximum number of silences: {count} (limit: {limit})")]
     TooMany {
-        /// How many there are, expired ones included.
+        /// Including expired silences.
         count: usize,
         /// `--silences.max-silences`.
         limit: usize,
     },
-    /// It is larger than one may be.
     #[error("silence exceeded maximum size: {size} bytes (limit: {limit} bytes)")]
     TooLarge {
-        /// Its size in the cluster's encoding, without the copy of its matchers for old versions.
+        /// Its size in the cluster's encoding, without the copy of its matchers for old
+        /// Alertmanagers.
         size: usize,
         /// `--silences.max-silence-size-bytes`.
         limit: usize,
     },
-    /// All together take as much memory as they may.
+    /// The memory limit for all silences is reached.
     #[error(
         "silences take too much memory with this one: {bytes} bytes (limit: {MAX_SILENCES_BYTES} bytes); \
          shorter texts and simpler regular expressions take less"
     )]
     MemoryLimit {
-        /// What they would take, without the expired ones.
+        /// The memory that the unexpired silences would need.
         bytes: usize,
     },
 }
 
-/// Whether it is as small as `--silences.max-silence-size-bytes` asks for, and as peers and files can read it.
+/// Enforces `--silences.max-silence-size-bytes`, and the maximum size that peers and snapshot files
+/// can read.
 fn check_size(silence: &Silence, options: &Options) -> Result<(), SilenceError> {
     let limit = match options.max_silence_size_bytes {
         0 => statepb::MAX_ENTRY,
@@ -71,41 +71,39 @@ fn check_size(silence: &Silence, options: &Options) -> Result<(), SilenceError> 
     if size > limit { Err(SilenceError::TooLarge { size, limit }) } else { Ok(()) }
 }
 
-/// What setting or expiring a silence did.
+/// The result of setting or expiring a silence.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct SilenceChange {
-    /// The id of the silence that now holds what was asked for.
+    /// The id of the resulting silence.
     pub id: SmolStr,
-    /// The versions that are new, for the peers, in the order in which they were made.
+    /// The new versions to gossip, oldest first.
     pub changed: Vec<Arc<Silence>>,
 }
 
-/// All silences that are known.
 #[derive(Debug, Default)]
 pub struct Silences {
-    /// Shared with the views of readers; copied at the next change while one of them is still there.
+    /// Shared with views, and copied on write.
     table: Arc<SilenceTable>,
     pub(in crate::engine) matches: SilenceMatches,
-    /// How often somebody asked whether a silence holds an alert.
+    /// Calls of [`Self::muted_by`].
     pub queries: u64,
-    /// How many sets of matchers from peers cannot be used. They silence nothing.
+    /// Matcher sets from peers that failed to compile. They match nothing.
     pub compile_errors: u64,
-    /// How many bytes have come since a snapshot was due for them.
+    /// The bytes merged since a snapshot was last requested for them.
     merged_bytes: usize,
     pub(in crate::engine) stopwatch: Stopwatch,
-    /// How much is compared at a time.
     pub(in crate::engine) budget: Shares,
 }
 
 impl Silences {
-    /// The silences as they are now. What happens later does not show there.
+    /// The current silences. A clone is not affected by later changes.
     #[must_use]
     pub fn table(&self) -> &Arc<SilenceTable> {
         &self.table
     }
 
-    /// Sets a silence: new, or if it has an id, changed in place where that rewrites no history, else expired
-    /// and made anew under `new_id`.
+    /// Creates a silence, or updates one if it has an id. An update that would rewrite history
+    /// expires the old silence and creates one with `new_id`.
     pub fn set(
         &mut self,
         mut silence: Silence,
@@ -126,7 +124,8 @@ impl Silences {
         if let Some(old) = old.as_ref().filter(|old| old.is_acknowledgement())
             && silence.annotations.is_empty()
         {
-            // Whoever changes it does not know annotations: it must not begin to silence.
+            // A client that does not know annotations must not turn an acknowledgement into a
+            // silence.
             silence.annotations = old.annotations.clone();
         }
         silence.updated_at = now;
@@ -155,7 +154,7 @@ impl Silences {
         Ok(SilenceChange { id: new_id, changed })
     }
 
-    /// Ends a silence now. One that has ended already stays as it is.
+    /// Expires a silence now, unless it has already expired.
     pub fn expire(
         &mut self,
         id: &str,
@@ -180,13 +179,14 @@ impl Silences {
         Ok(SilenceChange { id, changed: self.store_local(silence, now, retention) })
     }
 
-    /// Whether a version is one that [`Self::merge`] takes.
+    /// Returns true if [`Self::merge`] would accept this version.
     pub fn is_newer(&self, silence: &Silence, expires_at: Timestamp, now: Timestamp) -> bool {
         expires_at >= now
             && self.get(&silence.id).is_none_or(|old| silence.updated_at > old.updated_at)
     }
 
-    /// Whether there is room for a silence, or for a version of one that is there. What is over makes room for it.
+    /// Checks that a new silence or version fits in the memory limit. Expired silences do not
+    /// count, because they can be evicted.
     pub fn check_capacity(&self, silence: &Silence, now: Timestamp) -> Result<(), SilenceError> {
         let is_unexpired = |silence: &Silence| silence.state_at(now) != SilenceState::Expired;
         let old =
@@ -200,8 +200,10 @@ impl Silences {
         if bytes > MAX_SILENCES_BYTES { Err(SilenceError::MemoryLimit { bytes }) } else { Ok(()) }
     }
 
-    /// Takes a version from a peer or a file: the later of two wins, one past its retention is ignored. Whether
-    /// anything changed. Nothing else is checked, as with Alertmanager: all peers must end with the same.
+    /// Merges a version from a peer or a file. The later version wins, and one past its retention
+    /// is ignored. Returns true if anything changed.
+    ///
+    /// As in Alertmanager, nothing else is validated, because all peers must converge.
     pub fn merge(&mut self, silence: Silence, expires_at: Timestamp, now: Timestamp) -> bool {
         if !self.is_newer(&silence, expires_at, now) {
             return false;
@@ -217,14 +219,15 @@ impl Silences {
         true
     }
 
-    /// Takes a silence out, as if it had never been heard of.
+    /// Removes a silence without leaving an expired version.
     pub(in crate::engine) fn forget(&mut self, id: &str) -> Option<Arc<Silence>> {
         let silence = Arc::clone(self.get(id)?);
         Arc::make_mut(&mut self.table).forget(id);
         Some(silence)
     }
 
-    /// Says once that more has come than all may take together: a start would have to compile it.
+    /// Returns true, once, when more than `MAX_SILENCES_BYTES` have been merged. A startup would
+    /// have to compile them all.
     pub(in crate::engine) fn is_snapshot_due(&mut self) -> bool {
         let is_due = self.merged_bytes > MAX_SILENCES_BYTES;
         if is_due {
@@ -233,7 +236,7 @@ impl Silences {
         is_due
     }
 
-    /// Removes what is past its retention; how many there were.
+    /// Removes the silences past their retention and returns their number.
     pub fn gc(&mut self, now: Timestamp) -> usize {
         if self.table.iter().all(|(_, expires_at)| expires_at > now) {
             return 0;
@@ -241,13 +244,13 @@ impl Silences {
         Arc::make_mut(&mut self.table).gc(now)
     }
 
-    /// The silence with this id, expired ones included.
+    /// Includes expired silences.
     #[must_use]
     pub fn get(&self, id: &str) -> Option<&Arc<Silence>> {
         self.table.get(id)
     }
 
-    /// An active silence that matches the alert with this number.
+    /// An active silence that matches the alert.
     #[must_use]
     pub fn muted_by(
         &mut self,
@@ -260,7 +263,8 @@ impl Silences {
         stopwatch.run(|| matches.first_active(id, labels, table, now)).flatten()
     }
 
-    /// Whether somebody works on an alert ([`Silence::is_acknowledgement`]) that [`Self::muted_by`] was asked about.
+    /// Returns true if the alert is acknowledged. It uses cached matches only, so call
+    /// [`Self::muted_by`] first.
     #[must_use]
     pub fn is_acknowledged(&self, id: AlertId, starts_at: Timestamp, now: Timestamp) -> bool {
         self.matches
@@ -269,20 +273,20 @@ impl Silences {
             .any(|stored| stored.acknowledges(starts_at, now))
     }
 
-    /// The store has a new alert there.
+    /// Queues a new alert for comparison.
     pub(in crate::engine) fn alert_added(&mut self, slot: AlertSlot) {
         if self.table.next() > 0 {
             self.matches.compare_from(slot);
         }
     }
 
-    /// Compares silences and alerts of which one is new, a share of them ([`SilenceMatches::compare_ahead`]).
+    /// Does one slice of the outstanding comparisons.
     pub fn compare_ahead(&mut self, alerts: &Alerts, now: Timestamp) {
         self.matches.compare_ahead(alerts, &self.table, now, self.budget.next());
     }
 
-    /// Compares these alerts with the silences that are new to them ([`SilenceMatches::compare`]). Whether all has been
-    /// compared.
+    /// Compares these alerts with the silences that are new to them, within `slice`. Returns true
+    /// if no comparison is left.
     pub(in crate::engine) fn compare<'a>(
         &mut self,
         alerts: impl Iterator<Item = (AlertId, &'a LabelSet)>,
@@ -292,14 +296,13 @@ impl Silences {
         self.matches.compare(alerts, &self.table, now, slice)
     }
 
-    /// The ids of the active silences that match `labels` ([`SilenceTable::muting`]).
+    /// The ids of the active silences that match `labels`.
     #[cfg(test)]
     #[must_use]
     pub fn muting(&self, labels: &LabelSet, now: Timestamp) -> Vec<SmolStr> {
         self.table.muting(labels, &Default::default(), now)
     }
 
-    /// The silences that `query` asks for ([`SilenceTable::query`]).
     #[cfg(test)]
     #[must_use]
     pub fn query(
@@ -310,32 +313,29 @@ impl Silences {
         self.table.query(query, now)
     }
 
-    /// How many comparisons of a silence with an alert there were.
+    /// The total number of comparisons of a silence with an alert.
     #[must_use]
     pub fn compared(&self) -> u64 {
         self.matches.count
     }
 
-    /// All silences with the end of their retention, in the order of the table.
+    /// All silences in table order, each with the end of its retention.
     pub fn iter(&self) -> impl ExactSizeIterator<Item = (&Arc<Silence>, Timestamp)> {
         self.table.iter()
     }
 
-    /// How many silences are kept.
     #[cfg(test)]
     #[must_use]
     pub fn len(&self) -> usize {
         self.table.len()
     }
 
-    /// Whether there are none.
     #[cfg(test)]
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.table.is_empty()
     }
 
-    /// How many silences are in which state.
     #[must_use]
     pub fn counts(&self, now: Timestamp) -> SilenceCounts {
         self.table.counts(now)
@@ -349,7 +349,7 @@ impl Silences {
     ) -> Vec<Arc<Silence>> {
         let id = silence.id.clone();
         let expires_at = silence.ends_at + retention;
-        // A clock that was set back must not let an edit lose against the version it edits.
+        // An edit must win against the version that it edits, even if the clock was set back.
         let mut silence = silence;
         if let Some(old) = self.get(&id)
             && old.updated_at >= silence.updated_at
@@ -363,7 +363,7 @@ impl Silences {
     }
 }
 
-/// Whether `new` may take the place of `old` without rewriting what `old` has silenced.
+/// Returns true if `new` can replace `old` without changing what `old` has silenced so far.
 fn can_update(old: &Silence, new: &Silence, now: Timestamp) -> bool {
     if old.matcher_sets != new.matcher_sets {
         return false;

@@ -1,10 +1,9 @@
-//! Which silences match which alerts, remembered: an alert and a silence are compared once, when one of them is new, and
-//! not at every flush.
+//! A cache of which silences match which alerts. Each pair is compared once, not at every flush.
 //!
-//! What is remembered decides nothing. What is missing is made up for when somebody asks, so none of it is in a snapshot.
-//! Whoever runs the engine lets it compare ahead, a share at a time, with other events in between
-//! ([`SilenceMatches::compare_ahead`]); a new alert usually has a `group_wait` for that. A group that is due before waits
-//! for it ([`LocalDelivery::waits_for_silences`](super::LocalDelivery)).
+//! Missing results are computed on demand, so the cache affects no decision and is not in
+//! snapshots. The caller fills it in the background, one slice at a time between other events. A
+//! new alert usually leaves a `group_wait` for that. A group that comes due earlier is postponed;
+//! see `Engine::poll`.
 
 use std::sync::Arc;
 
@@ -13,27 +12,26 @@ use super::silence_table::{MAX_MATCH_STEPS, MatchedSilences, SilenceTable, Store
 use crate::engine::store::alerts::{AlertSlot, Alerts};
 use crate::model::{AlertId, HashedMap, LabelSet, Silence, SilenceState, Timestamp};
 
-/// What a comparison costs that needs no regular expression, in steps of an automaton.
+/// The cost of a comparison without a regex, in automaton steps.
 const BASE_MATCH_STEPS: u64 = 10;
-/// An alert that so many silences match is compared with no more while one of them holds it: ten thousand copies of a
-/// silence would be remembered for each alert.
+/// An alert with this many matches is not compared further while one of them is active. Otherwise
+/// 10,000 copies of a silence would be cached for every alert.
 const MAX_CACHED_MATCHES: usize = 16;
 
-/// What is known of the alerts.
 #[derive(Debug, Default)]
 pub(crate) struct SilenceMatches {
-    /// By id; nothing before there is a silence.
+    /// By alert id. Empty until the first silence exists.
     alerts: HashedMap<MatchedSilences>,
-    /// Alerts in lower slots of the store have been compared with all silences; `None` if all have.
+    /// Alerts in lower store slots have been compared with all silences. `None` if all have.
     next: Option<AlertSlot>,
-    /// How many comparisons there were, and what they cost at most, in steps of an automaton.
+    /// The number of comparisons so far, and their worst-case cost in automaton steps.
     pub(crate) count: u64,
     pub(crate) steps: u64,
     candidates: Vec<u32>,
 }
 
 impl SilenceMatches {
-    /// From this slot on there may be something to compare.
+    /// Marks the alerts from this slot on as needing comparison.
     pub(super) fn compare_from(&mut self, slot: AlertSlot) {
         self.next = Some(self.next.map_or(slot, |next| next.min(slot)));
     }
@@ -42,7 +40,7 @@ impl SilenceMatches {
         self.alerts.remove(&id.0);
     }
 
-    /// The clock was set back: silences that were over hold again.
+    /// Called when the clock is set back, which can make expired silences active again.
     pub(crate) fn start_over(&mut self) {
         self.alerts.clear();
         self.compare_from(0);
@@ -63,13 +61,12 @@ impl SilenceMatches {
         found.map(|stored| Arc::clone(stored.silence()))
     }
 
-    /// What is known of an alert.
     pub(crate) fn matching(&self, id: AlertId) -> MatchedSilences {
         self.alerts.get(&id.0).cloned().unwrap_or_default()
     }
 
-    /// Compares alerts with the silences that are new to them, until `share` is used up: the last comparison may exceed it
-    /// by what one may cost. Whether all has been compared.
+    /// Compares alerts with the silences that are new to them, until `slice` is exhausted. The last
+    /// comparison may overrun it. Returns true if no comparison is left.
     pub(crate) fn compare<'a>(
         &mut self,
         mut alerts: impl Iterator<Item = (AlertId, &'a LabelSet)>,
@@ -89,12 +86,12 @@ impl SilenceMatches {
             })
     }
 
-    /// Whether there may be alerts that have not been compared with all silences.
+    /// Returns true if comparisons may be outstanding.
     pub(crate) fn is_behind(&self) -> bool {
         self.next.is_some()
     }
 
-    /// Compares what has not been compared, as [`Self::compare`].
+    /// Does outstanding comparisons until `slice` is exhausted.
     pub(crate) fn compare_ahead(
         &mut self,
         alerts: &Alerts,
@@ -114,7 +111,7 @@ impl SilenceMatches {
         self.count_work(&slice);
     }
 
-    /// Counts what was done of a share.
+    /// Adds the work of a finished slice to the totals.
     pub(crate) fn count_work(&mut self, slice: &WorkSlice) {
         self.count += slice.comparisons;
         self.steps += slice.steps;
@@ -127,7 +124,8 @@ impl MatchedSilences {
             && self.known(table).any(|stored| stored.silences_at(now))
     }
 
-    /// Compares with the silences that are new to it. False if the share was used up before.
+    /// Compares the alert with the silences that are new to it. Returns false if `slice` ran out
+    /// first.
     fn catch_up(
         &mut self,
         labels: &LabelSet,
@@ -197,7 +195,7 @@ mod tests {
         }
     }
 
-    /// They get the numbers from 1 on.
+    /// The alerts get ids from 1 upwards.
     fn store(labels: &[LabelSet]) -> Alerts {
         let mut alerts = Alerts::default();
         for labels in labels {

@@ -1,4 +1,4 @@
-//! The silences as readers see them: by the order in which they were first heard of, by id, and by what they match.
+//! The table of silences, indexed by id and by their matchers. Views share it with the engine.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap, HashMap};
@@ -10,53 +10,50 @@ use crate::engine::routing::matcher_index::MatcherIndex;
 use crate::engine::routing::route::matches_all;
 use crate::model::{LabelSet, Silence, SilenceMatcher, SilenceState, Timestamp, statepb};
 
-/// What a query asks for; the default is everything.
+/// A filter for silences. The default matches all.
 #[derive(Debug, Clone, Default)]
 pub struct SilenceQuery {
-    /// Only these ids.
     pub ids: Option<Vec<SmolStr>>,
-    /// Only silences that have each of these, literally, in one of their sets.
+    /// One of the silence's matcher sets must contain exactly these matchers, and may contain
+    /// others.
     pub matchers: Vec<SilenceMatcher>,
-    /// Only these states; none means all.
+    /// Empty matches all states.
     pub states: Vec<SilenceState>,
 }
 
-/// Numbers for the metrics.
+/// The number of silences in each state.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct SilenceCounts {
-    /// Silences that hold now.
     pub active: usize,
-    /// Silences that will.
     pub pending: usize,
-    /// Silences that did.
     pub expired: usize,
 }
 
-/// A silence as the table has it.
 #[derive(Debug, Clone)]
 pub(crate) struct StoredSilence {
     silence: Arc<Silence>,
     pub(crate) expires_at: Timestamp,
-    /// About how much memory it takes.
+    /// The approximate memory use.
     bytes: usize,
 }
 
-/// What a step of a compiled expression takes, in bytes.
+/// The memory per step of a compiled regex.
 const BYTES_PER_REGEX_STEP: usize = 100;
-/// The same of a matcher or an annotation beside its texts. A silence itself takes twice that.
+/// The memory that a matcher or annotation needs besides its strings. The silence itself needs
+/// twice that.
 const PART_OVERHEAD_BYTES: usize = 300;
 
-/// A silence whose expressions may take longer than this for an alert ([`Matcher::work`](crate::model::Matcher::work))
-/// does not hold it: some 40 milliseconds.
+/// A silence does not match an alert if its regexes could take more steps than this, which is about
+/// 40ms.
 pub(super) const MAX_MATCH_STEPS: u64 = 2_000_000;
 
-/// Up to so many silences are gone through rather than looked up.
+/// Up to this many silences are scanned instead of looked up in the index.
 const MAX_SCANNED: u32 = 16;
 
-/// The silences as they were at some moment: what readers see.
 #[derive(Debug, Clone, Default)]
 pub struct SilenceTable {
-    /// Ascending: whatever may silence more alerts than before has a new number.
+    /// By number. A version that may match more than its predecessor gets a new, higher number, so
+    /// that it is compared again.
     stored: BTreeMap<u32, StoredSilence>,
     by_id: HashMap<SmolStr, u32>,
     index: MatcherIndex,
@@ -65,13 +62,13 @@ pub struct SilenceTable {
 }
 
 impl SilenceTable {
-    /// The silence with this id, expired ones included.
+    /// Includes expired silences.
     #[must_use]
     pub fn get(&self, id: &str) -> Option<&Arc<Silence>> {
         self.by_id.get(id).and_then(|number| self.stored.get(number)).map(|stored| &stored.silence)
     }
 
-    /// The ids of the active silences that match `labels`, in the order of the table.
+    /// The ids of the active silences that match `labels`, in table order.
     pub(in crate::engine) fn muting(
         &self,
         labels: &LabelSet,
@@ -82,7 +79,8 @@ impl SilenceTable {
         muting.map(|stored| stored.silence.id.clone()).collect()
     }
 
-    /// Those of the `wanted` that match `labels`, in the order of the table. What is `known` is not compared again.
+    /// The `wanted` silences that match `labels`, in table order. Those that `known` covers are not
+    /// compared again.
     pub(in crate::engine) fn matching(
         &self,
         labels: &LabelSet,
@@ -99,7 +97,8 @@ impl SilenceTable {
         found
     }
 
-    /// The acknowledgements of an alert that began between two times, ended or not.
+    /// The acknowledgements of an alert that started between `since` and `until`, including expired
+    /// ones.
     #[must_use]
     pub fn acknowledgements(
         &self,
@@ -116,8 +115,8 @@ impl SilenceTable {
         self.stored.values().filter(is_wanted).map(|stored| Arc::clone(&stored.silence)).collect()
     }
 
-    /// The silences that `query` asks for, as API v2 lists them: active ones by end, pending ones by start,
-    /// expired ones by end from the latest on.
+    /// The matching silences in the order of API v2: active ones by end, pending ones by start,
+    /// then expired ones with the latest end first.
     #[must_use]
     pub fn query(&self, query: &SilenceQuery, now: Timestamp) -> Vec<Arc<Silence>> {
         let mut found: Vec<(SilenceState, Arc<Silence>)> = self
@@ -141,25 +140,22 @@ impl SilenceTable {
         found.into_iter().map(|(_, silence)| silence).collect()
     }
 
-    /// All silences with the end of their retention, in the order of the table.
+    /// All silences in table order, each with the end of its retention.
     pub fn iter(&self) -> impl ExactSizeIterator<Item = (&Arc<Silence>, Timestamp)> {
         self.stored.values().map(|stored| (&stored.silence, stored.expires_at))
     }
 
-    /// How many silences are kept.
     #[must_use]
     pub(crate) fn len(&self) -> usize {
         self.stored.len()
     }
 
-    /// Whether there are none.
     #[cfg(test)]
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.stored.is_empty()
     }
 
-    /// How many silences are in which state.
     #[must_use]
     pub fn counts(&self, now: Timestamp) -> SilenceCounts {
         let mut counts = SilenceCounts::default();
@@ -173,7 +169,7 @@ impl SilenceTable {
         counts
     }
 
-    /// About how much memory all take.
+    /// The approximate memory use of all silences.
     pub(in crate::engine) fn bytes(&self) -> usize {
         self.bytes
     }
@@ -182,12 +178,13 @@ impl SilenceTable {
         self.stored.get(&number)
     }
 
-    /// The number that the next silence gets: all have lower ones.
+    /// The number that the next silence gets.
     pub(in crate::engine) fn next(&self) -> u32 {
         self.next
     }
 
-    /// The numbers from `first` on of those that may match `labels`, ascending, into `found`.
+    /// Fills `found` with the sorted numbers, from `first` on, of the silences that may match
+    /// `labels`.
     pub(in crate::engine) fn candidates(
         &self,
         labels: &LabelSet,
@@ -203,7 +200,7 @@ impl SilenceTable {
         }
     }
 
-    /// Takes a version that is newer than the one there is. How many of its sets cannot be used.
+    /// Stores a newer version. Returns how many of its matcher sets failed to compile.
     pub(in crate::engine) fn put(&mut self, mut silence: Silence, expires_at: Timestamp) -> u64 {
         if let Some(number) = self.by_id.get(&silence.id).copied() {
             if let Some(stored) = self.stored.get_mut(&number)
@@ -236,7 +233,7 @@ impl SilenceTable {
         errors
     }
 
-    /// Removes what is past its retention; how many there were.
+    /// Removes the silences past their retention and returns their number.
     pub(in crate::engine) fn gc(&mut self, now: Timestamp) -> usize {
         let gone = self.stored.iter().filter(|(_, stored)| stored.expires_at <= now);
         let gone: Vec<u32> = gone.map(|(number, _)| *number).collect();
@@ -244,7 +241,7 @@ impl SilenceTable {
         gone.len()
     }
 
-    /// The bytes and the numbers of those that are over.
+    /// The size and number of each expired silence.
     pub(super) fn expired(&self, now: Timestamp) -> impl Iterator<Item = (usize, u32)> {
         let expired = self
             .stored
@@ -253,7 +250,7 @@ impl SilenceTable {
         expired.map(|(number, stored)| (stored.bytes, *number))
     }
 
-    /// Forgets silences that are over while all take more than `most` bytes, the largest first.
+    /// Evicts expired silences, largest first, until the table fits in `limit` bytes.
     pub(super) fn shrink_to(&mut self, limit: usize, now: Timestamp) {
         if self.bytes <= limit {
             return;
@@ -295,34 +292,34 @@ impl StoredSilence {
         self.silence.state_at(now)
     }
 
-    /// Whether it silences what matches.
+    /// Returns true if it is active and not an acknowledgement.
     pub(crate) fn silences_at(&self, now: Timestamp) -> bool {
         self.state_at(now) == SilenceState::Active && !self.silence.is_acknowledgement()
     }
 
-    /// Whether it acknowledges what matches and fires since `starts_at`. A start that is still to come says nothing: an alert
-    /// that is pushed without one has its end for it.
+    /// Returns true if it acknowledges a matching alert that started at `starts_at`. A future start
+    /// is ignored, because an alert pushed without `startsAt` gets its `endsAt` as its start.
     pub(crate) fn acknowledges(&self, starts_at: Timestamp, now: Timestamp) -> bool {
         self.state_at(now) == SilenceState::Active
             && self.silence.is_acknowledgement()
             && (starts_at <= self.silence.starts_at || starts_at > now)
     }
 
-    /// Whether it matches, whatever the time.
+    /// Returns true if it matches, whether or not it is active.
     pub(crate) fn matches(&self, labels: &LabelSet) -> bool {
         let sets = self.silence.matcher_sets.compiled().sets.iter().flatten();
         self.work(labels) <= MAX_MATCH_STEPS
             && sets.filter(|set| !set.is_empty()).any(|set| matches_all(set, labels))
     }
 
-    /// What [`Self::matches`] may cost.
+    /// The worst-case cost of [`Self::matches`], in automaton steps.
     pub(super) fn work(&self, labels: &LabelSet) -> u64 {
         let matchers = self.silence.matcher_sets.compiled().sets.iter().flatten().flatten();
         matchers.map(|matcher| matcher.work(labels)).sum()
     }
 }
 
-/// About how much memory a silence takes, its expressions included.
+/// The approximate memory use of a silence, including its regexes.
 pub(crate) fn bytes_of(silence: &Silence) -> usize {
     let steps = usize::try_from(silence.matcher_sets.compiled().steps).unwrap_or(usize::MAX);
     let wire = silence.wire.as_ref().map_or(0, |wire| wire.len());
@@ -337,17 +334,16 @@ fn has_matchers(silence: &Silence, wanted: &[SilenceMatcher]) -> bool {
         || silence.matcher_sets.iter().any(|set| wanted.iter().all(|matcher| set.contains(matcher)))
 }
 
-/// The silences that match an alert, whatever the time, as far as that is known; by default of none.
+/// The silences that are known to match one alert, whether or not they are active.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct MatchedSilences {
-    /// It has been compared with all silences that have lower numbers, but for those that were over.
+    /// The alert has been compared with all unexpired silences that have lower numbers.
     pub(crate) next: u32,
-    /// Shared with readers. Most alerts have none.
+    /// Shared with views. Most alerts have none.
     pub(crate) numbers: Option<Arc<Vec<u32>>>,
 }
 
 impl MatchedSilences {
-    /// Those that are known to match.
     pub(super) fn known<'a>(
         &self,
         table: &'a SilenceTable,

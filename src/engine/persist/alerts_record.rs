@@ -27,8 +27,8 @@ use super::record_kind::{ALERTS, COMPRESSED, begin_record};
 use crate::lz4::Compressor;
 use crate::model::{Alert, AlertId, Expiry, Outcome, Timestamp};
 
-/// How long a record is that is compressed: more than a block of the disk, and done within
-/// milliseconds.
+/// The record sizes worth compressing: larger than a disk block, and small enough to compress
+/// within milliseconds.
 const COMPRESSED_SIZES: Range<usize> = 4 << 10..4 << 20;
 
 const NEW: u8 = 1;
@@ -40,10 +40,9 @@ const GENERATOR: u8 = 32;
 const TIMEOUT: u8 = 64;
 const REMOVED: u8 = 128;
 
-/// How what is owed ends of an alert that leaves to make room.
+/// The outcome of pending changes when their alert is evicted from a full store.
 pub(crate) const EVICTED: Outcome = Outcome::Expired(Expiry::StoreFull);
 
-/// One state of an alerts record.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum AlertEntry {
     New {
@@ -56,11 +55,11 @@ pub(crate) enum AlertEntry {
         timeout: bool,
         changes: AlertDiff,
     },
-    /// It left: what was still owed of it ended so.
+    /// The alert left the store, and its pending changes ended with this outcome.
     Removed(AlertId, Outcome),
 }
 
-/// What a repeat says beside its `endsAt`.
+/// What a resend changed besides `endsAt`.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub(crate) struct AlertDiff {
     pub(crate) starts_at: Option<Timestamp>,
@@ -70,7 +69,7 @@ pub(crate) struct AlertDiff {
 }
 
 impl AlertDiff {
-    /// The state that these changes make of the stored one.
+    /// Applies the differences to the stored state.
     pub(crate) fn apply(
         &self,
         stored: &Alert,
@@ -100,7 +99,7 @@ impl AlertDiff {
     }
 }
 
-/// Writes the record of one alerts event, entry by entry.
+/// Builds the record of one push, entry by entry.
 #[derive(Debug)]
 pub(crate) struct AlertsRecord {
     writer: Writer,
@@ -116,7 +115,7 @@ impl AlertsRecord {
         Self { writer, now, last_id: 0, entries: 0 }
     }
 
-    /// Adds a state; `stored` is the alert's state before it.
+    /// Adds a state. `stored` is the alert's previous state.
     pub(crate) fn push(&mut self, id: AlertId, received: &Alert, stored: Option<&Alert>) {
         let (ends_tag, ends) = ends_relative(received.ends_at, self.now);
         let mut tag = ends_tag | if received.timeout { TIMEOUT } else { 0 };
@@ -142,14 +141,14 @@ impl AlertsRecord {
         self.writer.bytes[index] = tag;
     }
 
-    /// Adds that an alert left, to make room or since it was over.
+    /// Adds an alert that was evicted or has expired.
     pub(crate) fn push_removed(&mut self, id: AlertId, outcome: Outcome) {
         self.writer.byte(if outcome == EVICTED { REMOVED } else { REMOVED | NEW });
         write_id(&mut self.writer, id, &mut self.last_id);
         self.entries += 1;
     }
 
-    /// The record, unless nothing was added.
+    /// Returns `None` if no entry was added.
     pub(crate) fn finish(self) -> Option<Vec<u8>> {
         let bytes = self.writer.bytes;
         if COMPRESSED_SIZES.contains(&bytes.len()) {

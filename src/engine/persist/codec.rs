@@ -1,15 +1,17 @@
-//! The numbers, texts and times that records and snapshots are made of.
+//! The primitive encodings of records and snapshots.
 //!
-//! | what | bytes |
+//! | type | encoding |
 //! |---|---|
-//! | number | LEB128: seven bits a byte, lowest first, the highest bit says that another follows |
+//! | number | LEB128 |
 //! | signed number | zigzag (0, -1, 1, -2, …), then as a number |
-//! | text, bytes | length as a number, then the bytes; texts are UTF-8 |
+//! | text, bytes | the length as a number, then the bytes; text is UTF-8 |
 //! | time | seconds since 1970 as a signed number, then nanoseconds as a number |
-//! | value | MessagePack, as bytes: the fields of the type in their order |
+//! | value | MessagePack with the fields in declaration order, stored as bytes |
+//! | destination | the 16-byte hash of its entry, then its URL as text |
+//! | balance | accepted, pending, the number of outcomes, then the count of each |
 //!
-//! Reading is total: any bytes give a value or a [`DecodeError`], and nothing is allocated on the word of a length
-//! that the input does not have.
+//! Decoding never panics: any input yields a value or a [`DecodeError`]. A length is checked
+//! against the input before anything is allocated for it.
 
 use std::sync::Arc;
 
@@ -18,36 +20,33 @@ use serde::de::DeserializeOwned;
 
 use crate::model::{AlertId, Balance, Destination, LabelSet, Timestamp};
 
-/// The version of records and snapshots that is written. See `docs/dev/storage.md` before changing the format.
+/// The version of the records and snapshots that are written. See `docs/dev/storage.md` before
+/// changing the format.
 pub(crate) const VERSION: u8 = 3;
 
-/// Counts beyond this are damage; the sum of any that pass stays far from overflow.
+/// A larger count means corruption. Sums of smaller ones cannot overflow.
 const MAX_COUNT: u64 = 1 << 48;
 
-/// Why bytes are not a record or a snapshot.
+/// Why a record or snapshot cannot be decoded.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum DecodeError {
-    /// The bytes cannot be read.
+    /// An I/O error.
     #[error("cannot be read: {0}")]
     Unreadable(String),
-    /// The bytes end within a value.
+    /// The input ends inside the named value.
     #[error("ends within {0}")]
     Truncated(&'static str),
-    /// Written by a version that this one does not know.
     #[error("has version {0}, this tocsin reads up to version {known}", known = VERSION)]
     Version(u8),
-    /// Of a kind that this version does not know.
     #[error("is of unknown kind {0}")]
     Kind(u8),
-    /// A value that cannot be.
+    /// The named value is out of range or malformed.
     #[error("holds an impossible {0}")]
     Invalid(&'static str),
 }
 
-/// Appends values to bytes.
 #[derive(Debug, Default)]
 pub(crate) struct Writer {
-    /// What has been written.
     pub(crate) bytes: Vec<u8>,
 }
 
@@ -78,7 +77,7 @@ impl Writer {
     }
 
     pub(crate) fn value(&mut self, value: &impl Serialize) {
-        // Plain values: nothing that MessagePack cannot write.
+        // These types contain nothing that MessagePack fails to encode.
         let bytes = rmp_serde::to_vec(value).unwrap_or_default();
         self.number(bytes.len() as u64);
         self.bytes.extend_from_slice(&bytes);
@@ -90,7 +89,6 @@ impl Writer {
     }
 }
 
-/// Takes values from the front of bytes.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Reader<'a> {
     rest: &'a [u8],
@@ -163,7 +161,7 @@ impl<'a> Reader<'a> {
         self.text(what).map(Arc::from)
     }
 
-    /// A text that is often the same as the `last` one, and is then shared with it.
+    /// Reads a string, and shares the allocation of `last` if they are equal.
     pub(super) fn repeated_text(
         &mut self,
         last: &mut Arc<str>,

@@ -5,19 +5,20 @@ use serde::{Deserialize, Serialize};
 use crate::engine::event::DeliveryEvent;
 use crate::model::{DeliveryId, LogEntry, LogKey, Silence, Timestamp};
 
-/// What the journal keeps of what happens to local delivery.
+/// Records store this as MessagePack, so the variant names are part of the journal format.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) enum DeliveryRecord {
-    /// A plan was applied: its definition. Empty: there is none any longer.
+    /// The definition of a plan that was applied. Empty if the plan was removed.
     Plan(Vec<u8>),
-    /// Versions of silences, with the end of their retention.
+    /// Versions of silences, each with the end of its retention.
     Silences(Vec<(Silence, Timestamp)>),
-    /// A request was acknowledged: which one, whether the integration changed its data, and what the log says since.
+    /// A request succeeded: its id, whether the receiver data changed, and the resulting log entry.
     Delivered(DeliveryId, bool, LogKey, LogEntry),
-    /// Any other event, as it was.
+    /// Any other event, unchanged.
     Event(DeliveryEvent),
-    /// Requests were asked for because their time had come.
+    /// Timers fired up to the record's time.
     Polled,
-    /// The group with this serial was due, and is due again then: not all silences had been compared with its alerts.
+    /// The group with this serial was postponed to this time, because its alerts had not been
+    /// compared with all silences.
     Waits(u64, Timestamp),
 }

@@ -1,12 +1,12 @@
-//! Local delivery in a snapshot: the sections after those of `snapshot`.
+//! The snapshot sections of local delivery.
 //!
 //! | section | content |
 //! |---|---|
-//! | 4 delivery | a value: cluster, next delivery, next serial of a group, memory, maintenance time; then the balance |
+//! | 4 delivery | a value (cluster, next delivery id, next serial, grace, maintenance); balance |
 //! | 5 plan | its definition as JSON |
-//! | 6 silences | a value for each, in the order of their table: silence, until when it is kept |
-//! | 7 log | a value for each, by key: key, entry |
-//! | 8 groups | one after the other, by serial: `push_group` |
+//! | 6 silences | a value for each, in table order: silence, end of its retention |
+//! | 7 log | a value for each, sorted by key: key, entry |
+//! | 8 groups | sorted by serial; see `group_snapshot` |
 //! | 9 | only in version 2, and ignored |
 //! | 10 coverage | a value; absent unless tocsin is a fallback |
 
@@ -31,8 +31,8 @@ pub(super) const LOG: u8 = 7;
 pub(super) const GROUPS: u8 = 8;
 pub(super) const COVERAGE: u8 = 10;
 
-/// The sections of local delivery, each with its number. They are written at once: a group in bytes is smaller than
-/// a copy of it.
+/// Returns each section's number and content. They are encoded at once, because an encoded group is
+/// smaller than a clone of it.
 pub(crate) fn sections(delivery: &LocalDelivery) -> Vec<(u8, Vec<u8>)> {
     let mut state = Writer::default();
     state.value(&(
@@ -70,7 +70,7 @@ pub(crate) fn sections(delivery: &LocalDelivery) -> Vec<(u8, Vec<u8>)> {
     sections
 }
 
-/// Puts local delivery together again from its sections and the store.
+/// Rebuilds local delivery from its sections and the store.
 pub(crate) fn restore(
     version: u8,
     sections: &[(u8, Vec<u8>)],
@@ -102,7 +102,7 @@ pub(crate) fn restore(
             _ => {}
         }
     }
-    // Groups are left out if their plan cannot be read.
+    // Recount, because groups are skipped if their plan cannot be read.
     let pending = delivery.count_pending();
     delivery.balance.accepted = delivery.balance.accepted - delivery.balance.pending + pending;
     delivery.balance.pending = pending;
@@ -130,8 +130,8 @@ fn read_state<C: DeserializeOwned + Into<Cluster>>(
     Ok(())
 }
 
-/// A plan that this version does not understand is left out: the groups are made anew by the plan of the next
-/// start, and the log keeps them from notifying twice.
+/// Skips a plan that this version cannot read. The plan applied at startup then rebuilds the
+/// groups, and the notification log prevents duplicates.
 fn read_plan(delivery: &mut LocalDelivery, definition: &[u8], alerts: &Alerts) {
     let Ok(definition) = Plan::decode(definition) else { return };
     let Ok(plan) = Plan::new(definition) else { return };

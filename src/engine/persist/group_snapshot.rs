@@ -74,11 +74,10 @@ pub(super) fn write_group(writer: &mut Writer, group: &AggregationGroup) {
     }
 }
 
-/// The key, the id and the options of a route that is gone.
+/// The key, id and options of a route that a reload has removed.
 type RemovedRoute = (Arc<str>, Arc<str>, Arc<RouteOptions>);
 
-/// What the last flush of a group has left: who is failing, when a request had no answer, and since
-/// when it is queued.
+/// A group's `failing`, `unconfirmed_at` and `queued_since`.
 #[derive(serde::Serialize, serde::Deserialize)]
 struct FlushResidue(IntegrationSet, Timestamp, #[serde(default)] Option<Timestamp>);
 
@@ -175,8 +174,7 @@ fn write_flush(writer: &mut Writer, flush: &Flush, options: &Arc<RouteOptions>) 
     }
 }
 
-/// An alert of a flush: id, hash, when its state was heard, flags, bits, what muted it, and its
-/// end.
+/// A `FlushAlert`: id, hash, `updated_at`, flags, integration sets, suppression and `ends_at`.
 #[derive(serde::Serialize, serde::Deserialize)]
 struct StoredFlushAlert(
     AlertId,
@@ -211,7 +209,7 @@ fn read_flush(
         let StoredFlushAlert(id, hash, updated_at, flags, sets, muted, ends_at) =
             reader.value("alert of a flush")?;
         let Some(stored) = alerts.get_by_id(id).filter(|_| known.insert(id)) else { continue };
-        // What was sent is decided anew; of the state only its times matter.
+        // Startup decides again what to send, so only the times of the flushed state matter.
         let ends_at = ends_at.unwrap_or(stored.alert.ends_at);
         let alert = if (stored.alert.updated_at, stored.alert.ends_at) == (updated_at, ends_at) {
             Arc::clone(&stored.alert)

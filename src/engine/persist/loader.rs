@@ -1,4 +1,4 @@
-//! Loading a journal of any version. The reader of each old version has a module of its own.
+//! Loads a journal of any version.
 
 use std::io::BufRead;
 
@@ -11,7 +11,8 @@ use crate::engine::store::limits::StoreLimits;
 
 /// Builds an engine from a snapshot and the records after it.
 ///
-/// Versions can be mixed: a crash right after an upgrade leaves current records behind an old snapshot.
+/// Versions can be mixed: a crash right after an upgrade leaves current records behind an old
+/// snapshot.
 #[derive(Debug)]
 pub struct Loader {
     engine: Engine,

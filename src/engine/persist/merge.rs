@@ -1,7 +1,8 @@
 //! Merges the state of a journal that was set aside into the current one.
 //!
-//! The current state always wins. It also forgets things (resolved alerts, expired silences), so an item that it
-//! lacks is restored only if the current state cannot have known and forgotten a newer version of it.
+//! The current state always wins. It also forgets things (resolved alerts, expired silences), so an
+//! item that it lacks is restored only if the current state cannot have known and forgotten a newer
+//! version of it.
 
 use std::time::Duration;
 
@@ -18,8 +19,8 @@ pub struct Merged {
 }
 
 impl Engine {
-    /// Adds what is safe to restore from `old`. `retention` is `--data.retention`. No record describes the change, so a
-    /// snapshot must follow.
+    /// Adds what is safe to restore from `old`. `retention` is `--data.retention`. No record
+    /// describes the change, so a snapshot must follow.
     pub fn merge(&mut self, old: &Self, now: Timestamp, retention: Duration) -> Merged {
         let mut merged = Merged::default();
         let ran_since = self.polled_at.since(old.polled_at);
@@ -46,7 +47,8 @@ impl Engine {
             if self.alerts.get(&stored.alert.labels).is_some() {
                 continue;
             }
-            // It keeps its `updated_at`, so that it counts as restored and not as just received.
+            // The alert keeps its `updated_at`, so that it counts as restored and not as just
+            // received.
             let alert = self.alerts.hashed(Alert::clone(&stored.alert));
             if let Some((accepted, _)) =
                 self.accept(alert, stored.path.clone(), None, Capacity::UNLIMITED)
@@ -60,7 +62,8 @@ impl Engine {
         merged
     }
 
-    /// Keeps track of which integrations tocsin notified, so that they get the resolve in fallback mode too.
+    /// Keeps track of which integrations tocsin notified, so that they get the resolve in fallback
+    /// mode too.
     fn copy_notified(&mut self, old: &Self, stored: &StoredAlert, id: AlertId) {
         let labels = &stored.alert.labels;
         for slot in old.delivery.slots_of(labels) {

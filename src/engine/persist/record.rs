@@ -1,36 +1,20 @@
-//! The journal's form of an event: facts that stand alone.
+//! The journal's records.
 //!
-//! A record is a version, a kind, the time of the event, and what the kind says. Numbers, texts and times are as
-//! in `codec`.
+//! A record is the version, the kind, the event's time and a body, in the encodings of `codec`:
 //!
-//! | kind | then |
-//! |---|---|
-//! | 1 alerts | the path (empty text: none), then entries up to the end |
-//! | 2 destinations | up to the end: sixteen bytes of the set's hash, URL (empty text: none is discovered) |
-//! | 3 outcomes | the destination; for the fallback, the number of alerts whose latest push it accepted, and their ids (each as its difference to the one before, signed); then up to the end: such an id, the number of the outcome × 2, plus 1 for a resolve |
-//! | 5 attempted | the destination; 1 if it accepted the request |
-//! | 11 rejected | the destination, id of the alert, reason |
-//! | 4 delivery | what happened to local delivery (`delivery_replay`), as a value |
+//! - 1 alerts: the path (empty if none), then entries; see `alerts_record`.
+//! - 2 destinations: a sequence of destinations. An empty URL means that none is discovered.
+//! - 3 outcomes: the destination; for the fallback, a count and the ids of the alerts whose latest
+//!   push it accepted; then pairs of an id and a byte. The byte is the outcome's index times 2,
+//!   plus 1 for a resolve. Each id is stored as the signed difference to the previous one.
+//! - 4 delivery: a `DeliveryRecord`, as a value.
+//! - 5 attempted: the destination, then 1 if it accepted the request.
+//! - 11 rejected: the destination, the alert's id and the reason.
 //!
-//! Facts that must not be parted are one record: a version, the kind 12, and up to the end the length of each and itself.
-//! A long record of alerts is a version, the kind 13, and itself compressed (`lz4`).
+//! Two kinds wrap other records, and have no time:
 //!
-//! An entry of kind 1 is a tag, the difference of its id to that of the entry before (signed), and what the tag
-//! says, in this order:
-//!
-//! | bit | when set | when not |
-//! |---|---|---|
-//! | 1 | an unknown alert: labels, annotations, generator URL, startsAt | a known one, by its id |
-//! | 2, 4 | endsAt: 2 = milliseconds after the record's time (signed), 4 = nanoseconds after it (signed) | a time |
-//! | 8 | startsAt changed: a time | as stored |
-//! | 16 | annotations changed: number of removed ones, their names; number of new or changed ones, their names and values | as stored |
-//! | 32 | generator URL changed: a text | as stored |
-//! | 64 | endsAt was not given by the sender | it was |
-//! | 128 | the alert left, and nothing follows: with 1 since it was over for long enough, else to make room | it did not |
-//!
-//! So a repeat that moves `endsAt` costs a tag, an id and three bytes. Nothing in a record is relative to an earlier
-//! record but the texts that a repeat leaves out: a damaged record costs itself and the alerts first named in it,
-//! until they are pushed again.
+//! - 12 joined: length-prefixed records that must be written atomically.
+//! - 13 compressed: a large alerts record, compressed with LZ4.
 
 use std::sync::Arc;
 
@@ -50,7 +34,7 @@ use crate::model::{AlertId, Change, Destination, Outcome, Timestamp};
 /// The versions that share this layout. Version 1 has a reader of its own.
 pub(super) const READABLE: [u8; 2] = [v2::VERSION, VERSION];
 
-/// What a record says.
+/// A decoded record.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum Record {
     Alerts { path: Option<Arc<str>>, entries: Vec<AlertEntry> },
@@ -111,7 +95,7 @@ pub(crate) fn delivery(now: Timestamp, content: &DeliveryRecord) -> Vec<u8> {
     writer.bytes
 }
 
-/// One record of several, in their order; `None` without any.
+/// Combines records into one, in order. Returns `None` if there are none.
 pub(crate) fn joined(mut records: Vec<Vec<u8>>) -> Option<Vec<u8>> {
     if records.len() < 2 {
         return records.pop();
@@ -126,7 +110,7 @@ pub(crate) fn joined(mut records: Vec<Vec<u8>>) -> Option<Vec<u8>> {
     Some(writer.bytes)
 }
 
-/// The records that [`joined`] made one.
+/// Splits a joined record. Any other record is its own only part.
 pub(crate) fn parts(record: &[u8]) -> Result<Vec<&[u8]>, DecodeError> {
     let Some(joined) = content_of(record, JOINED) else { return Ok(vec![record]) };
     let mut reader = Reader::new(joined);
@@ -137,12 +121,12 @@ pub(crate) fn parts(record: &[u8]) -> Result<Vec<&[u8]>, DecodeError> {
     Ok(parts)
 }
 
-/// What follows the version and the kind, if the record is of this kind.
+/// The bytes after the version and the kind, if the record is of this kind.
 fn content_of(record: &[u8], kind: u8) -> Option<&[u8]> {
     READABLE.into_iter().find_map(|version| record.strip_prefix(&[version, kind]))
 }
 
-/// Reads a record: when it happened and what it says.
+/// Returns the record's time and content.
 pub(crate) fn decode(record: &[u8]) -> Result<(Timestamp, Record), DecodeError> {
     let compressed = content_of(record, COMPRESSED);
     let expanded = compressed

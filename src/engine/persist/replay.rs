@@ -1,4 +1,4 @@
-//! After a start: what the journal says has happened happens again.
+//! Recovery: applies the journal's records to the engine.
 
 use std::sync::Arc;
 
@@ -14,18 +14,18 @@ use crate::engine::routing::plan::Plan;
 use crate::engine::store::alerts::Capacity;
 use crate::model::{AlertId, DeliveryOutcome, LabelSet, Outcome, Timestamp};
 
-/// What became of a record in [`Engine::replay`].
+/// The result of replaying a record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Replayed {
-    /// How many of its states or outcomes were applied.
+    /// The number of states or outcomes that were applied.
     pub applied: usize,
-    /// How many were about alerts or destinations that are not there: they were first named in a record that was
-    /// damaged and skipped.
+    /// The number that referred to unknown alerts or destinations, because a damaged record was
+    /// skipped.
     pub skipped: usize,
 }
 
 impl Engine {
-    /// Takes a record of the journal: what happened then happens again.
+    /// Applies a record, after firing the timers that were due before it.
     pub fn replay(&mut self, record: &[u8]) -> Result<Replayed, DecodeError> {
         let mut all = Replayed::default();
         for part in record::parts(record)? {
@@ -87,7 +87,7 @@ impl Engine {
                 count(self.remove_plan(now));
             }
             Record::Delivery(DeliveryRecord::Plan(definition)) => {
-                // A plan that this version cannot read is left out; the plan of the next start follows.
+                // A plan that this version cannot read is skipped. Startup applies the current one.
                 let plan = Plan::decode(&definition)
                     .ok()
                     .and_then(|definition| Plan::new(definition).ok());
@@ -102,7 +102,7 @@ impl Engine {
             }
             Record::Delivery(decoded) => count(self.delivery.replay(now, decoded)),
         }
-        // What was to be done then has been done, or is decided anew.
+        // These actions were performed before the restart, or are decided again at startup.
         self.delivery.drop_actions();
         Ok(replayed)
     }
@@ -128,7 +128,8 @@ impl Engine {
         }
     }
 
-    /// Removes what stands where an alert of the journal belongs: it is there only if a damaged record was skipped.
+    /// Removes any other alert with this id or these labels. One exists only if a damaged record
+    /// was skipped.
     fn remove_conflicts(&mut self, now: Timestamp, id: AlertId, labels: &LabelSet) {
         let by_labels =
             self.alerts.get(labels).map(|stored| stored.id).filter(|known| *known != id);
@@ -139,7 +140,7 @@ impl Engine {
         }
     }
 
-    /// The same from the journal, which says what had to wait.
+    /// Like `poll`, but postpones no group and removes no alert, because the journal records both.
     pub(super) fn replay_poll(&mut self, now: Timestamp) {
         while let Some(due) = self.first_due(now) {
             self.delivery.fire(due);
@@ -150,10 +151,10 @@ impl Engine {
 }
 
 impl LocalDelivery {
-    /// What the journal kept happens again. Whether it concerned anything that is there.
+    /// Applies a record. Returns false if it had no effect.
     pub(in crate::engine) fn replay(&mut self, now: Timestamp, record: DeliveryRecord) -> bool {
         match record {
-            // The engine applies plans: they need the store.
+            // The engine applies plans itself, because they need the store.
             DeliveryRecord::Plan(_) => false,
             DeliveryRecord::Silences(versions) => {
                 versions.into_iter().fold(false, |changed, (silence, expires_at)| {
@@ -166,7 +167,8 @@ impl LocalDelivery {
                     let data = entry.receiver_data.clone().filter(|_| changed);
                     self.finished(now, delivery, DeliveryOutcome::Delivered(data));
                 }
-                // The record stands alone: who was notified was notified, whatever else is lost.
+                // Log the notification even if the records of its flush were lost, so that it is
+                // not repeated.
                 self.nflog.merge(key, entry, now);
                 true
             }

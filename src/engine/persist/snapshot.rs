@@ -1,20 +1,17 @@
-//! The whole state as bytes.
+//! The snapshot format.
 //!
-//! A snapshot is the text `tocsin`, a version, and sections: each a number, the length of its content, the content.
-//! A section that this version does not know is skipped, so that going back one version keeps what that version
-//! knows.
+//! A snapshot is the string `tocsin`, the version, and sections. Each section is its number, its
+//! length and its content. Unknown sections are skipped, so that a downgrade keeps what the older
+//! version understands.
 //!
-//! | section | content |
-//! |---|---|
-//! | 1 clock | time of the last sweep, of the last poll, next alert id, last sequence |
-//! | 2 destinations | the balance of those gone; number of destinations; each: destination, balance |
-//! | 3 alerts | compressed (`lz4`): one after the other, by id: id, changed, newest, tag (1: ended, 2: no endsAt given), path, labels, annotations, generator URL, startsAt, endsAt, updatedAt, and one byte of durable flags for each destination of section 2 |
-//!
-//! | 20 rejected | one after the other, the oldest first: destination, labels, reason, time, how often |
-//!
-//! Local delivery has sections of its own (`delivery_snapshot`).
-//!
-//! A balance is accepted, pending, the number of outcomes, and the count of each.
+//! - 1 clock: the times of the last sweep and the last poll, the next alert id, the last sequence.
+//! - 2 destinations: the balance of removed destinations, a count, then each destination with its
+//!   balance.
+//! - 3 alerts: compressed with LZ4, sorted by id, and repeated as needed. Each alert is its id,
+//!   changed, newest, tag (1: resolved, 2: pushed without endsAt), path, labels, annotations,
+//!   generator URL, startsAt, endsAt, updatedAt, and one byte of durable flags per destination.
+//! - 4 to 10: see `delivery_snapshot`.
+//! - 20 rejected: oldest first, each with its destination, labels, reason, time and count.
 
 use std::collections::VecDeque;
 use std::io::{self, BufRead, Read as _};
@@ -40,28 +37,29 @@ use crate::model::{
     Alert, AlertId, Balance, Change, Destination, RejectedAlert, Sequence, Timestamp,
 };
 
-/// So many states of alerts are replayed in about two seconds.
+/// This many alert states replay in about two seconds.
 const MAX_REPLAYED_STATES: u64 = 1_000_000;
 
 pub(super) const MAGIC: &[u8] = b"tocsin";
 const CLOCK: u8 = 1;
 const DESTINATIONS: u8 = 2;
 const ALERTS: u8 = 3;
-/// A section of alerts ends when it has so many bytes.
+/// An alerts section ends once it reaches this size.
 const ALERTS_SECTION_BYTES: usize = 256 << 10;
 const REJECTED: u8 = 20;
-/// The longest head of a section: its number and its length.
+/// The maximum size of a section's number and length.
 const MAX_HEADER_BYTES: usize = 11;
-/// How many sections of alerts may have been read that are not in the store yet.
+/// How many decoded alerts sections may wait to be inserted into the store.
 const QUEUED_SECTIONS: usize = 8;
 
 const RESOLVED: u8 = 1;
 const TIMEOUT: u8 = 2;
 
-/// Some alerts, and the durable flags of each destination.
+/// Alerts, each with its durable flags for every destination.
 type FlaggedAlerts = Vec<(StoredAlert, Vec<u8>)>;
 
-/// The state at one moment, to be encoded elsewhere: making one clones no text.
+/// A copy of the engine's state, for encoding on another thread. The alerts' strings are shared,
+/// not cloned.
 #[derive(Debug)]
 pub struct Snapshot {
     /// The version in which `delivery` is encoded.
@@ -103,7 +101,6 @@ impl Snapshot {
         }
     }
 
-    /// Writes the snapshot.
     pub fn encode(mut self, out: &mut dyn io::Write) -> io::Result<()> {
         self.alerts.sort_unstable_by_key(|(stored, _)| stored.id);
         out.write_all(MAGIC)?;
@@ -131,7 +128,7 @@ impl Snapshot {
             rejected.number(alert.times);
         }
         write_section(out, REJECTED, &rejected.bytes)?;
-        // In sections, so that the state is never in memory twice.
+        // Write in sections, so that the state is never in memory twice.
         let mut alerts = self.alerts.iter().peekable();
         let mut section = Writer::default();
         let mut compressor = Compressor::default();
@@ -148,7 +145,6 @@ impl Snapshot {
         Ok(())
     }
 
-    /// The snapshot as bytes.
     #[cfg(feature = "internals")]
     #[must_use]
     pub fn into_bytes(self) -> Vec<u8> {
@@ -159,7 +155,7 @@ impl Snapshot {
         bytes
     }
 
-    /// Reads a snapshot, and gives away its alerts, some at a time.
+    /// Decodes a snapshot, and sends its alerts to `alerts` one section at a time.
     fn read(
         mut input: impl BufRead,
         alerts: &SyncSender<FlaggedAlerts>,
@@ -192,7 +188,8 @@ impl Snapshot {
             match section {
                 CLOCK => snapshot.read_clock(&mut content)?,
                 DESTINATIONS => snapshot.read_destinations(&mut content)?,
-                // Whoever takes them has found a fault, and says so.
+                // Sending fails only if the receiver has stopped, and then that side reports the
+                // error.
                 ALERTS => drop(alerts.send(read_alerts(&bytes, snapshot.destinations.len())?)),
                 REJECTED => snapshot.read_rejected(&mut content)?,
                 DELIVERY..=COVERAGE => snapshot.delivery.push((section, bytes)),
@@ -202,8 +199,8 @@ impl Snapshot {
         Ok(snapshot)
     }
 
-    /// Reads a snapshot, and puts its alerts into a store: a second thread reads meanwhile, and the bytes are never all in
-    /// memory.
+    /// Restores an engine. A second thread decodes while this one fills the store, so the whole
+    /// snapshot is never in memory.
     pub(in crate::engine) fn restore(
         limits: StoreLimits,
         input: impl BufRead + Send,
@@ -298,7 +295,7 @@ fn unreadable(error: io::Error) -> DecodeError {
     DecodeError::Unreadable(error.to_string())
 }
 
-/// The number of the next section and its content; `None` at the end.
+/// The next section's number and content. `None` at the end of the input.
 pub(super) fn next_section(input: &mut impl BufRead) -> Result<Option<(u8, Vec<u8>)>, DecodeError> {
     let mut header = Vec::new();
     for byte in input.by_ref().bytes() {
@@ -392,7 +389,7 @@ pub(super) fn read_alert(
 }
 
 impl Engine {
-    /// An engine with the state of a snapshot; the records since then follow by [`Self::replay`].
+    /// Restores a snapshot. Apply the later records with [`Self::replay`].
     pub fn restore(
         limits: StoreLimits,
         snapshot: impl BufRead + Send,
@@ -400,19 +397,20 @@ impl Engine {
         Snapshot::restore(limits, snapshot)
     }
 
-    /// The state as it is now: a clone of the table, to be encoded elsewhere.
+    /// Copies the state, so that another thread can encode it.
     #[must_use]
     pub fn snapshot(&self) -> Snapshot {
         Snapshot::of(self)
     }
 
-    /// The same, for the journal: what has been accepted so far is not replayed any more.
+    /// Like [`Self::snapshot`], and resets the count of states that a startup would replay.
     pub fn begin_snapshot(&mut self) -> Snapshot {
         self.snapshot_sequence = self.sequence;
         self.snapshot()
     }
 
-    /// Says once that a start would have too many states to replay. The journal cannot tell by its size: a repeat is five bytes.
+    /// Returns true, once, when a startup would have too much to replay. The journal cannot tell
+    /// from its size, because a resend takes only five bytes.
     pub fn is_snapshot_due(&mut self) -> bool {
         let is_due = self.sequence.0 - self.snapshot_sequence.0
             >= MAX_REPLAYED_STATES.max(self.alerts.len() as u64);

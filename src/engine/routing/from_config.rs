@@ -1,5 +1,4 @@
-//! From an `alertmanager.yml` to the plan's definition: names, numbers and matchers; no secret and no template of a
-//! message.
+//! Converts an `alertmanager.yml` to a plan definition, without its secrets and message templates.
 
 use std::sync::Arc;
 
@@ -14,7 +13,6 @@ use crate::config::alertmanager::{InhibitRuleConfig, Located, ReceiverConfig, Ro
 use crate::model::Matchers;
 
 impl PlanDefinition {
-    /// What `file` says to the engine, with what flags say.
     #[must_use]
     pub fn from_config(file: &AlertmanagerFile, options: Options) -> Self {
         let mut routes = Vec::new();

@@ -6,19 +6,15 @@ use xxhash_rust::xxh64::Xxh64;
 use super::definition::{InhibitRuleDefinition, PlanError, compile};
 use crate::model::{LabelSet, Matcher};
 
-/// A rule with its matchers compiled.
 #[derive(Debug)]
 pub struct InhibitRule {
-    /// What a source must match.
     pub source_matchers: Vec<Matcher>,
-    /// What a target must match.
     pub target_matchers: Vec<Matcher>,
-    /// The labels whose values must be the same.
+    /// The labels whose values must be the same in source and target.
     pub equal: Vec<SmolStr>,
 }
 
 impl InhibitRule {
-    /// Compiles a rule.
     pub fn new(definition: &InhibitRuleDefinition) -> Result<Self, PlanError> {
         Ok(Self {
             source_matchers: compile(&definition.source_matchers)?,
@@ -27,7 +23,7 @@ impl InhibitRule {
         })
     }
 
-    /// A number that is the same for label sets with the same values of `equal`.
+    /// Hashes the values of the `equal` labels.
     pub(in crate::engine) fn equal_hash(&self, labels: &LabelSet) -> u64 {
         let mut hash = Xxh64::new(0);
         for name in &self.equal {

@@ -1,11 +1,14 @@
-//! Which of many lists of matchers can match a label set at all.
+//! An inverted index that finds the matcher lists that may match a label set.
 //!
-//! Every list is filed under one of its matchers, the one that the fewest others are filed under: by label and value
-//! for `=` and for a regular expression that is a choice of texts, by label and beginning or end for a regular
-//! expression that has one, by label alone for a matcher that needs the label to be there. A look-up gives those filed
-//! under what the label set has, and those that could not be filed. It may give too many, never too few; whoever asks
-//! evaluates the matchers of what it gives. So routes, silences and inhibition rules cost what matches, not
-//! how many there are.
+//! Each list is indexed under one of its matchers, the one that the fewest other lists share:
+//!
+//! - by label and value, for `=` and for a regex that is a choice of literals;
+//! - by label and prefix or suffix, for a regex that has one;
+//! - by label alone, for any other matcher that requires the label.
+//!
+//! A lookup returns the lists indexed under the label set's labels, plus the unindexed ones. It has
+//! false positives but no false negatives, so the caller evaluates the candidates. The cost of
+//! routes, silences and inhibition rules thus depends on how many match, not on how many exist.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -14,14 +17,14 @@ use smol_str::SmolStr;
 
 use crate::model::{LabelSet, MatchType, Matcher};
 
-/// Lists of matchers, each known by a number.
+/// Matcher lists, each identified by a number that the caller chooses.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct MatcherIndex {
-    /// Few, and asked for with every label: comparing costs less than hashing.
+    /// There are few names and each label is looked up, so comparing is cheaper than hashing.
     names: BTreeMap<SmolStr, NameIndex>,
-    /// Lists that match label sets without any particular label.
+    /// Lists that are candidates for every label set.
     unindexed: Vec<u32>,
-    /// Where each list is filed, for taking it out.
+    /// Where each list is indexed, for removal.
     postings: HashMap<u32, Vec<Posting>>,
 }
 
@@ -33,7 +36,7 @@ struct NameIndex {
     present: Vec<u32>,
 }
 
-/// Beginnings or ends of values, and how many there are of each length.
+/// Prefixes or suffixes, and how many there are of each length.
 #[derive(Debug, Clone, Default)]
 struct Affixes {
     lists: HashMap<SmolStr, Vec<u32>>,
@@ -46,7 +49,7 @@ struct Posting {
     keys: Keys,
 }
 
-/// What a value must be like for a matcher to match.
+/// A necessary condition on a label's value.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Keys {
     Equal(Vec<SmolStr>),
@@ -55,16 +58,15 @@ enum Keys {
     Present,
 }
 
-/// A regular expression with more alternatives than this is not taken apart.
+/// A regex with more alternatives is not indexed by its literals.
 const MAX_ALTERNATIVES: usize = 64;
-/// What a look-up by beginning or end, or by presence, costs in lists filed under a value.
+/// The cost of each kind of key, in units of one more list under an exact value.
 const AFFIX_COST: usize = 4;
 const PRESENT_COST: usize = 16;
 const UNINDEXED_COST: usize = 32;
 
 impl MatcherIndex {
-    /// Adds the list `number`, of which every matcher must match. A number may be added several times, with
-    /// several lists.
+    /// Adds a list whose matchers must all match. Several lists may share a number.
     pub(crate) fn insert(&mut self, number: u32, matchers: &[Matcher]) {
         let best = matchers
             .iter()
@@ -81,7 +83,7 @@ impl MatcherIndex {
         }
     }
 
-    /// Takes out all lists of this number.
+    /// Removes all lists with this number.
     pub(crate) fn remove(&mut self, number: u32) {
         for posting in self.postings.remove(&number).unwrap_or_default() {
             if let Some(index) = self.names.get_mut(&posting.name) {
@@ -94,7 +96,7 @@ impl MatcherIndex {
         self.unindexed.retain(|other| *other != number);
     }
 
-    /// The numbers whose lists may match `labels`, ascending, each once, into `found`.
+    /// Fills `found` with the sorted, distinct numbers of the lists that may match `labels`.
     pub(crate) fn candidates(&self, labels: &LabelSet, found: &mut Vec<u32>) {
         found.clear();
         found.extend_from_slice(&self.unindexed);
@@ -205,7 +207,7 @@ impl Affixes {
     }
 }
 
-/// Takes `number` out of the list of `key`; whether that list is gone by it.
+/// Removes `number` from the list of `key`. Returns true if that removed the list.
 fn remove_number(lists: &mut HashMap<SmolStr, Vec<u32>>, key: &SmolStr, number: u32) -> bool {
     let Some(numbers) = lists.get_mut(key) else { return false };
     numbers.retain(|other| *other != number);
@@ -216,7 +218,7 @@ fn remove_number(lists: &mut HashMap<SmolStr, Vec<u32>>, key: &SmolStr, number: 
     gone
 }
 
-/// What a value must be like, or `None` when the matcher also matches label sets without the label.
+/// Returns `None` if the matcher also matches when the label is missing.
 fn keys(matcher: &Matcher) -> Option<Keys> {
     if matcher.matches_value("") {
         return None;
@@ -249,12 +251,12 @@ fn regex_keys(matcher: &Matcher) -> Option<Keys> {
     texts(&suffixes).map(Keys::Suffix)
 }
 
-/// The literals as texts, each once; `None` if there are none, too many, or one that says nothing.
+/// The distinct literals as strings. `None` if there are none, too many, or an empty one.
 fn texts(literals: &Seq) -> Option<Vec<SmolStr>> {
     let literals = literals.literals()?;
     let mut texts = Vec::with_capacity(literals.len());
     for literal in literals {
-        // A literal may be cut within a character.
+        // A literal may end inside a character.
         let text = std::str::from_utf8(literal.as_bytes()).ok().filter(|text| !text.is_empty())?;
         texts.push(SmolStr::new(text));
     }

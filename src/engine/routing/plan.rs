@@ -1,9 +1,4 @@
-//! The plan: the configuration as the engine sees it. Routes, receiver names with their integrations' kinds,
-//! inhibition rules, time intervals and limits; no secret and no template.
-//!
-//! A [`PlanDefinition`] is what the configuration says, in values that can be written down: it goes into the
-//! journal as JSON, so that recovery replays what was decided by it. A [`Plan`] is the definition with its matchers
-//! compiled and indexed.
+//! The plan: a [`PlanDefinition`] that has been validated, with its matchers compiled and indexed.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -17,22 +12,18 @@ use super::time_interval::TimeIntervals;
 use crate::engine::fallback::policy::FallbackPolicy;
 use crate::model::{IntegrationId, LabelSet};
 
-/// A plan that the engine works by.
 #[derive(Debug)]
 pub struct Plan {
     definition: PlanDefinition,
-    /// The routing tree.
     pub routes: RouteTree,
     receivers: HashMap<Arc<str>, Arc<PlannedReceiver>>,
-    /// The inhibition rules, compiled.
     pub inhibit_rules: Vec<InhibitRule>,
-    /// The time intervals, with their zones.
     pub time_intervals: TimeIntervals,
     /// `None` unless tocsin is a fallback.
     pub(in crate::engine) fallback: Option<FallbackPolicy>,
 }
 
-/// All else follows from the definition.
+/// Every other field is derived from the definition.
 impl PartialEq for Plan {
     fn eq(&self, other: &Self) -> bool {
         self.definition == other.definition
@@ -40,8 +31,8 @@ impl PartialEq for Plan {
 }
 
 impl Plan {
-    /// Checks and compiles `definition`. What a configuration file can get wrong is reported there with its
-    /// position; the errors here are the last line of defence.
+    /// Validates and compiles a definition. The config loader has already reported mistakes in the
+    /// file with their position, so the errors here are a second check.
     pub fn new(definition: PlanDefinition) -> Result<Self, PlanError> {
         let mut receivers = HashMap::with_capacity(definition.receivers.len());
         for receiver in &definition.receivers {
@@ -83,31 +74,27 @@ impl Plan {
         Ok(Self { definition, routes, receivers, inhibit_rules, time_intervals, fallback })
     }
 
-    /// What the plan was made from.
     #[must_use]
     pub fn definition(&self) -> &PlanDefinition {
         &self.definition
     }
 
-    /// What flags set.
     #[must_use]
     pub fn options(&self) -> &Options {
         &self.definition.options
     }
 
-    /// The receiver of this name.
     #[must_use]
     pub fn receiver(&self, name: &str) -> Option<&Arc<PlannedReceiver>> {
         self.receivers.get(name)
     }
 
-    /// Whether there is such an integration.
     pub(in crate::engine) fn has_integration(&self, integration: &IntegrationId) -> bool {
         self.receiver(&integration.receiver)
             .is_some_and(|receiver| receiver.bit_of(integration).is_some())
     }
 
-    /// The names of the receivers that an alert with `labels` goes to, in the order of the routes.
+    /// The receivers that `labels` are routed to, in route order.
     #[must_use]
     pub fn receivers_of(&self, labels: &LabelSet) -> Vec<Arc<str>> {
         self.routes
@@ -118,10 +105,10 @@ impl Plan {
             .collect()
     }
 
-    /// The definition as the journal keeps it.
+    /// The definition as JSON, for the journal.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
-        // Text keys and plain values: nothing that JSON cannot write.
+        // All map keys are strings, so encoding cannot fail.
         serde_json::to_vec(&self.definition).unwrap_or_default()
     }
 

@@ -1,8 +1,8 @@
-//! The routing tree: which nodes an alert reaches, and what they say about its groups.
+//! The route tree: which routes an alert matches, and their options.
 //!
-//! A node that does not match yields nothing. Children are tried in order; the first that matches and does not
-//! continue ends the search among its siblings. If no child matched, the node itself is the match. The root
-//! matches everything. Matching costs what matches: the children of a node with many are indexed by their
+//! The search is depth-first from the root, which matches everything. Children are tried in order,
+//! and the first match without `continue` ends the search among its siblings. A route is a result
+//! itself only if none of its children matches. A route with many children indexes them by their
 //! matchers.
 
 use std::collections::BTreeMap;
@@ -16,24 +16,17 @@ use super::definition::{PlanError, RouteDefinition, compile};
 use super::matcher_index::MatcherIndex;
 use crate::model::{GroupBy, LabelSet, LabelSetBuilder, Matcher, Matchers, format_label_set};
 
-/// What a route says about its groups, its parents' options included.
+/// A route's options, including the inherited ones.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct RouteOptions {
-    /// Who is notified.
     pub receiver: Arc<str>,
-    /// By what alerts are grouped.
     pub group_by: GroupBy,
-    /// How long a new group waits before its first flush.
     pub group_wait: Duration,
-    /// How long a group waits from flush to flush.
     pub group_interval: Duration,
-    /// After how long a group notifies again although nothing has changed.
     pub repeat_interval: Duration,
-    /// The time intervals in which the route is silent.
     pub mute_time_intervals: Vec<Arc<str>>,
-    /// The time intervals outside of which it is silent.
     pub active_time_intervals: Vec<Arc<str>>,
-    /// The route's labels: templates.
+    /// The values are templates.
     pub labels: Arc<BTreeMap<SmolStr, String>>,
     /// The value of the group label `tocsin` that marks fallback notifications: `fallback:NAME`.
     #[serde(default)]
@@ -41,8 +34,9 @@ pub struct RouteOptions {
 }
 
 impl RouteOptions {
-    /// The group labels that receivers see, and from which the group key is made. An alert's own `tocsin`
-    /// label is renamed as Prometheus renames a conflicting label, so that two groups never share a key.
+    /// The group labels that receivers see, and from which the group key is made. An alert's own
+    /// `tocsin` label is renamed as Prometheus renames a conflicting label, so that two groups
+    /// never share a key.
     #[must_use]
     pub fn notified_labels(&self, group_labels: &LabelSet) -> LabelSet {
         let Some(mark) = &self.fallback else { return group_labels.clone() };
@@ -68,24 +62,23 @@ impl RouteOptions {
 /// A node of the tree.
 #[derive(Debug)]
 pub struct Route {
-    /// What must match, sorted as Alertmanager prints it.
+    /// Sorted as Alertmanager prints them.
     pub matchers: Matchers,
-    /// Whether later siblings are tried after this one matched.
+    /// Whether later siblings are tried after this route has matched.
     pub continues: bool,
-    /// The keys of the parents and the matchers: `{}/{service="a"}`. Not unique.
+    /// The matchers along the path from the root, such as `{}/{service="a"}`. Not unique.
     pub key: Arc<str>,
-    /// Like the key, with each node's place among its siblings: `{}/{service="a"}/0`.
+    /// Like the key, with each route's index among its siblings: `{}/{service="a"}/0`.
     pub id: Arc<str>,
-    /// What it says about its groups.
     pub options: Arc<RouteOptions>,
-    /// The children's places in the tree, in the order of the file.
+    /// The children's indices in the tree, in file order.
     pub children: Vec<usize>,
-    /// By place in `children`; only for many.
+    /// Yields indices into `children`. Only built for many children.
     index: Option<MatcherIndex>,
 }
 
 impl Route {
-    /// About what it takes that each of its children has once more.
+    /// The approximate size of the data that each child copies.
     fn inherited_bytes(&self) -> usize {
         let group_by = match &self.options.group_by {
             GroupBy::All => 0,
@@ -97,17 +90,15 @@ impl Route {
     }
 }
 
-/// What all routes may take: a hundred thousand of the usual size.
+/// The memory limit for the tree, enough for 100,000 typical routes.
 const MAX_TREE_BYTES: usize = 64 << 20;
-/// From how many children on an index is worth it.
 const MIN_INDEXED_CHILDREN: usize = 9;
 
-/// The routes of a plan; a route is known by its place, which is that of its definition.
+/// The routes of a plan. A route has the same index as its definition.
 #[derive(Debug)]
 pub struct RouteTree(Vec<Route>);
 
 impl RouteTree {
-    /// Builds the tree: inheritance, keys and ids, index.
     pub fn new(definitions: &[RouteDefinition]) -> Result<Self, PlanError> {
         let mut routes: Vec<Route> = Vec::with_capacity(definitions.len());
         let mut bytes = 0;
@@ -155,7 +146,6 @@ impl RouteTree {
         }
     }
 
-    /// The route at `place`.
     #[must_use]
     pub fn get(&self, route_index: usize) -> Option<&Route> {
         self.0.get(route_index)
@@ -166,7 +156,7 @@ impl RouteTree {
         self.0.iter()
     }
 
-    /// The places of the nodes that an alert with `labels` reaches, in the order of the search.
+    /// The indices of the routes that `labels` match, in search order.
     #[must_use]
     pub fn matching(&self, labels: &LabelSet) -> Vec<usize> {
         let mut found = Vec::new();
@@ -205,14 +195,13 @@ impl RouteTree {
     }
 }
 
-/// Whether all matchers match; a missing label is an empty value.
+/// Returns true if all matchers match. A missing label counts as empty.
 #[must_use]
 pub(crate) fn matches_all(matchers: &[Matcher], labels: &LabelSet) -> bool {
     matchers.iter().all(|matcher| matcher.matches(labels))
 }
 
-/// The key of the group with `labels` under the route with `route_key`: the text by which the notification log,
-/// the cluster and receivers know it.
+/// The key that identifies a group in the notification log, to peers and to receivers.
 #[must_use]
 pub fn group_key(route_key: &str, labels: &LabelSet) -> String {
     [route_key, &format_label_set(labels)].join(":")

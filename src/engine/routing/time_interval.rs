@@ -1,4 +1,4 @@
-//! The time intervals of a plan: which of them contain a moment (Alertmanager's `Intervener`).
+//! Evaluates named time intervals, like Alertmanager's `Intervener`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -7,24 +7,22 @@ use jiff::tz::TimeZone;
 
 use crate::model::{TimeInterval, Timestamp};
 
-/// A time zone that nobody knows.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("unknown time zone {name:?}: {reason}")]
 pub struct ZoneError {
-    /// What was asked for.
     pub name: String,
-    /// What the time zone database says.
+    /// The error from the time zone database.
     pub reason: String,
 }
 
-/// The named intervals of a plan, with their zones looked up.
+/// A plan's time intervals, with their time zones resolved.
 #[derive(Debug, Default)]
 pub struct TimeIntervals {
     by_name: BTreeMap<Arc<str>, Vec<(TimeInterval, TimeZone)>>,
 }
 
 impl TimeIntervals {
-    /// Looks up the zones of `intervals`. A name that stands twice has the specifications of both.
+    /// A name that appears twice gets the specifications of both.
     pub fn new<'a>(
         intervals: impl IntoIterator<Item = (&'a Arc<str>, &'a [TimeInterval])>,
     ) -> Result<Self, ZoneError> {
@@ -38,14 +36,13 @@ impl TimeIntervals {
         Ok(Self { by_name })
     }
 
-    /// Whether an interval of this name is defined.
     #[must_use]
     pub fn defines(&self, name: &str) -> bool {
         self.by_name.contains_key(name)
     }
 
-    /// Those of `names` in which `now` lies, a name once for each of its specifications that matches
-    /// (Alertmanager's `Intervener.Mutes`). Unknown names match nothing: a plan has none.
+    /// Those of `names` that contain `now`. As in Alertmanager, a name is repeated for each of its
+    /// specifications that matches. Unknown names match nothing.
     #[must_use]
     pub fn containing(&self, names: &[Arc<str>], now: Timestamp) -> Vec<Arc<str>> {
         let instant = instant(now);
@@ -70,7 +67,7 @@ fn zone(name: Option<&str>) -> Result<TimeZone, ZoneError> {
     }
 }
 
-/// `time` for the calendar, which ends in the years −9999 and 9999.
+/// Clamps `time` to the calendar's range, the years -9999 to 9999.
 fn instant(time: Timestamp) -> jiff::Timestamp {
     let end = if time.unix_seconds() < 0 { jiff::Timestamp::MIN } else { jiff::Timestamp::MAX };
     jiff::Timestamp::new(time.unix_seconds(), time.subsec_nanos().cast_signed()).unwrap_or(end)

@@ -1,26 +1,26 @@
-//! `--alerts.per-alertname-limit`: how many alerts of one name may be in the store.
+//! `--alerts.per-alertname-limit`: the maximum number of firing alerts with one name.
 //!
-//! As in Alertmanager a known alert always passes, and an unknown one passes while there is room. What has ended makes
-//! room: Alertmanager throws the oldest of it away, here it stays as long as any ended alert and does not count.
+//! As in Alertmanager, a known alert is always accepted, and a new one only below the limit.
+//! Resolved alerts do not count. Alertmanager evicts the oldest of them, whereas tocsin keeps them
+//! for the usual retention.
 
 use std::collections::{BTreeSet, HashMap};
 
 use super::alerts::Alerts;
 use crate::model::{AlertId, Timestamp};
 
-/// The alerts of each name that may still count.
+/// The alerts that may still count against the limit, by name.
 #[derive(Debug, Default)]
 pub(crate) struct AlertnameLimit(HashMap<Box<str>, NameCount>);
 
 #[derive(Debug, Default)]
 struct NameCount {
     ids: BTreeSet<AlertId>,
-    /// When it was last looked at which of them are over.
+    /// When resolved alerts were last removed from `ids`.
     pruned_at: Timestamp,
 }
 
 impl AlertnameLimit {
-    /// Counts what is in the store.
     pub(crate) fn of(alerts: &Alerts) -> Self {
         let mut limit = Self::default();
         for stored in alerts.iter() {
@@ -29,7 +29,7 @@ impl AlertnameLimit {
         limit
     }
 
-    /// Counts an alert that came, or that fires again.
+    /// Counts an alert that is new or fires again.
     pub(crate) fn insert(&mut self, name: &str, id: AlertId) {
         if let Some(count) = self.0.get_mut(name) {
             count.ids.insert(id);
@@ -41,7 +41,7 @@ impl AlertnameLimit {
         }
     }
 
-    /// Whether there is room for one more alert of this name, if `most` may be there.
+    /// Returns true if fewer than `limit` alerts with this name are firing.
     pub(crate) fn has_capacity(
         &mut self,
         name: &str,
@@ -52,7 +52,7 @@ impl AlertnameLimit {
         let Some(count) = self.0.get_mut(name).filter(|count| count.ids.len() >= limit) else {
             return true;
         };
-        // Once for all alerts of a push.
+        // Scan at most once per push.
         if std::mem::replace(&mut count.pruned_at, now) != now {
             let is_firing = |id: &AlertId| {
                 alerts.get_by_id(*id).is_some_and(|stored| !stored.alert.is_resolved_at(now))

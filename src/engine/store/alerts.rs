@@ -1,9 +1,8 @@
-//! The store: every alert once, in its newest state.
+//! The latest state of every alert.
 //!
-//! Alerts live in a slab of dense slots; two maps lead to a slot, one from the labels' hash and one from the
-//! [`AlertId`]. A state that arrives for a known alert is merged by Alertmanager's rule
-//! ([`Alert::followed_by`]) and takes over the texts that did not change, so that a repeat leaves nothing behind
-//! but the state it replaced. The order of slots never shows: whatever lists alerts sorts them by what they are.
+//! Alerts live in a slab, indexed by the hash of their labels and by id. A new state of a known
+//! alert is merged by Alertmanager's rule and reuses the unchanged strings, so a resend does not
+//! grow the store. Slot order must not affect results: callers sort what they list.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,40 +12,38 @@ use crate::model::{
     Alert, AlertId, Change, HashedMap, LabelSet, Sequence, Timestamp, hash_labels, read_ahead,
 };
 
-/// The place of an alert in the slab; given to another alert once this one is gone.
+/// An alert's index in the slab. It is reused after the alert is removed.
 pub(crate) type AlertSlot = u32;
 
-/// An alert as the store has it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StoredAlert {
-    /// Its number.
     pub id: AlertId,
-    /// Its newest state, merged.
+    /// The latest state, after merging.
     pub alert: Arc<Alert>,
-    /// Its last change: whether it fires or is resolved, unless it has timed out.
+    /// The last change. An alert that times out stays `Firing` here.
     pub phase: Change,
-    /// The state that brought that change.
+    /// The sequence number of the state that caused that change.
     pub changed: Sequence,
-    /// The newest state.
+    /// The sequence number of the latest state.
     pub newest: Sequence,
-    /// The tocsins that the newest state came through.
+    /// The tocsin instances that the latest state passed through.
     pub path: Option<Arc<str>>,
 }
 
 impl StoredAlert {
-    /// Whether the alert fires at `now`: it began, and its `endsAt` has not passed.
+    /// Returns true if the last change was a firing and `endsAt` has not passed.
     #[must_use]
     pub fn is_firing_at(&self, now: Timestamp) -> bool {
         self.phase == Change::Firing && !self.alert.is_resolved_at(now)
     }
 }
 
-/// The store is full: an unknown alert was refused.
+/// A new alert was rejected because the store is full.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("the store holds as much as --alerts.max and --alerts.max-bytes allow")]
 pub struct StoreFull;
 
-/// How much there may be.
+/// The store's size limits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Capacity {
     pub(crate) alerts: usize,
@@ -54,49 +51,48 @@ pub(crate) struct Capacity {
 }
 
 impl Capacity {
-    /// For what was accepted once: it is accepted again, whatever the limits are now.
+    /// For alerts that were accepted before, which the current limits must not reject.
     pub(crate) const UNLIMITED: Self = Self { alerts: usize::MAX, bytes: usize::MAX };
 }
 
-/// What an alert takes beside its texts: its places here, in the ledger and in its groups.
+/// The memory that an alert needs besides its strings, in the store, the ledger and its groups.
 const OVERHEAD_BYTES: usize = 600;
 
 fn bytes_of(alert: &Alert) -> usize {
     OVERHEAD_BYTES + alert.text_bytes()
 }
 
-/// A state that is about to be put, with the hash of its labels.
+/// An incoming state with the hash of its labels.
 #[derive(Debug)]
 pub(crate) struct HashedAlert {
     pub(crate) alert: Alert,
     pub(crate) hash: u64,
 }
 
-/// What [`Alerts::put`] did.
 #[derive(Debug)]
 pub(crate) struct PutResult {
     pub(crate) slot: AlertSlot,
-    /// The state as received, with shared texts.
+    /// The state as received, before merging.
     pub(crate) received: Arc<Alert>,
     pub(crate) change: Option<Change>,
-    /// The state before; `None` when the alert was unknown.
+    /// `None` if the alert is new.
     pub(crate) previous: Option<Arc<Alert>>,
 }
 
-/// Alertmanager's `provider.Alerts`: Put and Get; instead of Subscribe the engine handles the change in the same
-/// step.
+/// The equivalent of Alertmanager's `provider.Alerts`. There are no subscribers: the engine handles
+/// each change in the step that stores it.
 #[derive(Debug)]
 pub struct Alerts {
     slots: Vec<Option<StoredAlert>>,
     free: Vec<AlertSlot>,
     by_hash: HashedMap<AlertSlot>,
-    /// Alerts whose hash belongs to another label set already.
+    /// Alerts whose hash is already taken by another label set.
     collided: BTreeMap<Box<str>, AlertSlot>,
     by_id: HashedMap<AlertSlot>,
     hash: fn(&LabelSet) -> u64,
     next_id: u64,
     bytes: usize,
-    /// The generator URL of the alert that came last: alerts of one rule come together and have the same.
+    /// The previous alert's generator URL. Alerts of one rule arrive together and can share it.
     last_url: Arc<str>,
 }
 
@@ -121,19 +117,18 @@ impl Alerts {
         }
     }
 
-    /// How many alerts there are.
     #[must_use]
     pub fn len(&self) -> usize {
         self.by_id.len()
     }
 
-    /// About how much memory they take.
+    /// The approximate memory use of all alerts.
     #[must_use]
     pub fn bytes(&self) -> usize {
         self.bytes
     }
 
-    /// Whether the alert is known, or fits in.
+    /// Returns true if the alert is known or fits within `capacity`.
     pub(in crate::engine) fn has_capacity(
         &self,
         HashedAlert { alert, hash }: &HashedAlert,
@@ -150,19 +145,16 @@ impl Alerts {
         self.bytes.saturating_add(extra_bytes) <= capacity.bytes
     }
 
-    /// Whether there is no alert.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.by_id.is_empty()
     }
 
-    /// The alert with these labels.
     #[must_use]
     pub fn get(&self, labels: &LabelSet) -> Option<&StoredAlert> {
         self.at(self.slot_of(labels)?)
     }
 
-    /// The alert with this number.
     #[must_use]
     pub fn get_by_id(&self, id: AlertId) -> Option<&StoredAlert> {
         self.at(self.slot_of_id(id)?)
@@ -201,7 +193,7 @@ impl Alerts {
         self.next_id = self.next_id.max(next_id);
     }
 
-    /// The clock was set back.
+    /// Adjusts the alerts' times after the clock was set back.
     pub(in crate::engine) fn set_back(&mut self, now: Timestamp, by: Duration) {
         self.slots
             .iter_mut()
@@ -213,7 +205,8 @@ impl Alerts {
         HashedAlert { hash: (self.hash)(&alert.labels), alert }
     }
 
-    /// These are about to be put. Among a million, to look for all at once saves a twentieth of what a repeat costs.
+    /// Prefetches the stored states of alerts that are about to be put. With a million alerts, this
+    /// makes a resend 5% cheaper.
     pub(in crate::engine) fn read_ahead(&self, alerts: &[HashedAlert]) {
         let slots: Vec<AlertSlot> =
             alerts.iter().filter_map(|alert| self.by_hash.get(&alert.hash).copied()).collect();
@@ -233,8 +226,9 @@ impl Alerts {
         if self.collided.is_empty() { None } else { self.collided.get(labels.as_packed()).copied() }
     }
 
-    /// Accepts a state. An unknown alert gets `id`, or the next number; without room it is refused. A known one is always
-    /// accepted, but keeps its old texts if there is no room for longer ones.
+    /// Stores a state. A new alert gets `id`, or else the next free id, and is rejected if it does
+    /// not fit. A known alert is always accepted, but keeps its old annotations and URL if the new
+    /// ones do not fit.
     pub(in crate::engine) fn put(
         &mut self,
         HashedAlert { alert: mut received, hash }: HashedAlert,
@@ -286,7 +280,7 @@ impl Alerts {
         Ok(PutResult { slot, received, change, previous: Some(old) })
     }
 
-    /// Gives the alert the URL text of the one before it, if that is the same.
+    /// Reuses the previous alert's allocation if the URLs are equal.
     fn share_url(&mut self, alert: &mut Alert) {
         if alert.generator_url == self.last_url {
             alert.generator_url = Arc::clone(&self.last_url);
@@ -295,7 +289,7 @@ impl Alerts {
         }
     }
 
-    /// Stores an alert as it is; an alert with the same labels or number is replaced.
+    /// Stores an alert without merging. It replaces any alert with the same labels or id.
     pub(in crate::engine) fn insert(&mut self, stored: StoredAlert) -> AlertSlot {
         let hash = (self.hash)(&stored.alert.labels);
         if let Some(known) = self.slot_with(&stored.alert.labels, hash) {
@@ -304,7 +298,7 @@ impl Alerts {
         self.insert_unknown(stored, hash)
     }
 
-    /// [`Self::insert`] for an alert whose labels are new.
+    /// Like [`Self::insert`], for labels that are not in the store.
     fn insert_unknown(&mut self, stored: StoredAlert, hash: u64) -> AlertSlot {
         if let Some(known) = self.slot_of_id(stored.id) {
             self.remove(known);
@@ -355,7 +349,7 @@ fn share_strings(old: &Alert, received: &mut Alert) {
     }
 }
 
-/// [`Alert::followed_by`], without a second copy where the newer state wins whole.
+/// Merges two states. Returns `received` without copying it if merging changes nothing.
 fn merge_states(old: &Arc<Alert>, received: &Arc<Alert>) -> Arc<Alert> {
     if !received.overlaps(old) {
         return Arc::clone(received);
@@ -395,7 +389,7 @@ mod tests {
             (state("a", 0, 120, 120), Some(Change::Resolved)),
             (state("a", 0, 120, 180), None),
             (state("a", 200, 440, 200), Some(Change::Firing)),
-            // It timed out at 440, so that it fires at 500 is a change.
+            // The alert timed out at 440, so firing at 500 is a change.
             (state("a", 200, 740, 500), Some(Change::Firing)),
             (state("b", 0, 120, 600), Some(Change::Resolved)),
         ];

@@ -6,7 +6,7 @@ use crate::engine::persist::alerts_record::{AlertsRecord, EVICTED};
 use crate::engine::report::Report;
 use crate::model::{Alert, AlertId, Change, Outcome, Timestamp};
 
-/// How often the store is swept: what timed out expires, and what is over leaves.
+/// Sweeps expire pending changes and remove old resolved alerts.
 pub(crate) const SWEEP_INTERVAL_SECONDS: i64 = 60;
 
 /// Which kinds of resolved alerts a push has found none of, so that it does not scan the store for
@@ -18,7 +18,6 @@ pub(crate) struct Exhausted {
 }
 
 impl Engine {
-    /// Whether `--alerts.per-alertname-limit` lets the alert in.
     pub(in crate::engine) fn is_within_alertname_limit(
         &mut self,
         alert: &Alert,
@@ -67,7 +66,7 @@ impl Engine {
             })
             .map(|(_, stored)| (stored.alert.ends_at, stored.id))
             .collect();
-        // Some at a time, or the next alert would look through the store again.
+        // Evict 1% at a time, or every new alert would scan the store again.
         let count = resolved.len().min(self.alerts.len() / 100 + 1);
         if resolved.len() > count {
             resolved.select_nth_unstable(count);
@@ -79,7 +78,8 @@ impl Engine {
         count > 0
     }
 
-    /// Removes an alert whatever is owed of it, which ends as `outcome`. Whether it was there.
+    /// Removes an alert and ends its pending changes with `outcome`. Returns false if it is
+    /// unknown.
     pub(in crate::engine) fn evict(
         &mut self,
         now: Timestamp,
@@ -96,8 +96,8 @@ impl Engine {
     }
 
     pub(in crate::engine) fn sweep(&mut self, now: Timestamp) {
-        // Sweeps stand at whole minutes. Only the last one due is made: what an earlier one would
-        // have done, it does too.
+        // Sweeps are due on whole minutes. After a pause only the latest one runs, because it
+        // covers the earlier ones.
         let due = Timestamp::from_unix(
             now.unix_seconds()
                 .div_euclid(SWEEP_INTERVAL_SECONDS)
@@ -114,7 +114,7 @@ impl Engine {
         self.alertname_limit.sweep(&self.alerts);
     }
 
-    /// Alerts that have timed out since the last sweep.
+    /// Reports the alerts that have timed out since the last sweep.
     pub(super) fn report_timed_out(&mut self, due: Timestamp) {
         let reports = &mut self.delivery.outbox.reports;
         let grace = self.delivery.grace;
@@ -128,9 +128,10 @@ impl Engine {
         }
     }
 
-    /// What is over leaves the store after a while; at once, if it was still to be said when we
-    /// stopped that it fires, and nobody knows of it. The journal has who left: another run may
-    /// keep them for another time.
+    /// Removes resolved alerts after their retention, once per sweep. A restored alert that timed
+    /// out before it was delivered anywhere is removed at once.
+    ///
+    /// The removals are journaled, because the next process may have another retention.
     pub(in crate::engine) fn remove_expired(&mut self, now: Timestamp) {
         if std::mem::replace(&mut self.cleaned_at, self.swept_at) == self.swept_at {
             return;
@@ -152,7 +153,7 @@ impl Engine {
         let resolved: Vec<AlertId> = resolved.map(|(_, stored)| stored.id).collect();
         let mut record = AlertsRecord::new(now, None);
         for id in resolved {
-            // Only a group that never had its turn may still have it.
+            // Only a group that was never admitted can still have it pending.
             self.evict(now, id, Outcome::Unnoticed);
             record.push_removed(id, Outcome::Unnoticed);
         }

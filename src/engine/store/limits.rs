@@ -1,24 +1,23 @@
-//! What the store holds, and for how long: who is let in, who makes room, and who leaves when it is over.
+//! The store's size and retention limits.
 
 use std::time::Duration;
 
 use super::alertname_limit::AlertnameLimit;
 use super::alerts::{Alerts, Capacity};
 
-/// What the store holds, and for how long.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StoreLimits {
-    /// `--alerts.max`: an unknown alert beyond this many is refused.
+    /// `--alerts.max`. New alerts beyond it are rejected.
     pub alerts_max: usize,
-    /// `--alerts.max-bytes`: as that, for the memory that they take.
+    /// `--alerts.max-bytes`. New alerts beyond it are rejected.
     pub bytes_max: usize,
-    /// `--alerts.per-alertname-limit`: an unknown alert beyond this many that fire under its name is dropped; 0 for any
-    /// number.
+    /// `--alerts.per-alertname-limit`. New alerts beyond it are dropped. 0 means no limit.
     pub per_alertname: usize,
-    /// How long after its `endsAt` a resolve is still sent to whom it is owed; a day by default.
+    /// How long after its `endsAt` a pending resolve is still sent.
     pub end_expiry: Duration,
-    /// How long after its `endsAt` a resolved alert stays that is owed to nobody. Rule engines repeat a resolve for 15
-    /// minutes; a repeat of an alert that has left would count as another end.
+    /// How long after its `endsAt` a resolved alert is kept once nothing is pending. Rule engines
+    /// resend a resolve for 15 minutes, and the resend of a removed alert would count as a new
+    /// change.
     pub resolved_retention: Duration,
 }
 
@@ -40,7 +39,7 @@ impl StoreLimits {
     }
 }
 
-/// What counts under `--alerts.per-alertname-limit`; nothing without it.
+/// Counts the stored alerts by name, if `--alerts.per-alertname-limit` is set.
 pub(crate) fn count_alertnames(limits: &StoreLimits, alerts: &Alerts) -> AlertnameLimit {
     if limits.per_alertname == 0 { AlertnameLimit::default() } else { AlertnameLimit::of(alerts) }
 }

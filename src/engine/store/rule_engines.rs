@@ -1,13 +1,18 @@
-//! Rule engines that have fallen silent.
+//! Detects rule engines that have stopped pushing.
 //!
-//! A rule engine repeats what fires until it is resolved. If all alerts that fired when it was last heard time out, it
-//! is down or cannot reach us: nothing says that they are over. It has some minutes more, since one that has just started
-//! holds back what has a `for`. It is silent until it is heard again, or for a day; then it is taken for gone.
+//! A rule engine resends firing alerts until they resolve. If all of its alerts time out instead,
+//! it is down or cannot reach tocsin, and the alerts may well still be real. It gets a few more
+//! minutes, because a restarted rule engine holds back alerts that have a `for`. It then counts as
+//! *silent* until it pushes again, or for a day.
 //!
-//! A rule engine is known by where the `generatorURL` of its alerts leads, such as `http://prometheus-0:9090`. Who gives
-//! none, or leaves `endsAt` out, need not repeat anything and is not watched; nor is who was heard only once, or whose
-//! alerts another has taken over since: a new pod has a new name. Only what was heard since our own start
-//! counts, so nothing of this is in the journal.
+//! A rule engine is identified by the origin of its alerts' `generatorURL`, such as
+//! `http://prometheus-0:9090`. These senders are not watched:
+//!
+//! - those that omit `generatorURL` or `endsAt`, and so need not resend;
+//! - those that have pushed only once;
+//! - those whose alerts another sender has taken over, as a replaced pod does.
+//!
+//! Only pushes since startup count, so none of this state is journaled.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,55 +21,56 @@ use std::time::Duration;
 use super::alerts::{Alerts, StoredAlert};
 use crate::model::{Alert, Change, LabelSet, Timestamp};
 
-/// The name of the alert that we notify of it.
 pub(super) const ALERT_NAME: &str = "RuleEngineSilent";
-/// How many rule engines are watched. A push can name any.
+/// A push can name any number of rule engines, so the number watched is limited.
 const MAX_RULE_ENGINES: usize = 100;
-/// The longest name, in bytes.
 const MAX_NAME_BYTES: usize = 256;
-/// How long a rule engine is called silent.
+/// After this long, a silent rule engine is assumed to have been removed.
 const MAX_SILENT_DURATION: Duration = Duration::from_hours(24);
 
-/// How many times as long as its alerts fire without a repeat a rule engine may say nothing. With Prometheus that is twelve
-/// minutes: after its own start alerts with a `for` of less than ten minutes begin anew, the others go on.
+/// A rule engine is silent after this many validity periods without a push. For Prometheus that is
+/// 12m. After a restart, it resends alerts with a `for` of 10m or more at once, and lets the others
+/// start over.
 const SILENT_AFTER_PERIODS: u32 = 3;
 
-/// A rule engine that has fallen silent.
+/// A rule engine that has stopped pushing.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SilentRuleEngine {
-    /// Where its alerts come from.
+    /// The origin of its `generatorURL`.
     pub name: Box<str>,
-    /// When it was last heard.
+    /// The time of its last push.
     pub heard_at: Timestamp,
-    /// How many of its alerts timed out while they fired.
+    /// How many of its firing alerts timed out.
     pub alerts: usize,
 }
 
-/// The rule engines whose alerts fire, and those that are silent.
+/// The rule engines that have firing alerts or are silent.
 #[derive(Debug, Default)]
 pub(crate) struct RuleEngines(BTreeMap<Box<str>, RuleEngine>);
 
 #[derive(Debug)]
 struct RuleEngine {
     heard_at: Timestamp,
-    /// For how long its alerts fire without a repeat.
+    /// How long its alerts stay firing without a resend.
     validity: Duration,
     check_at: Timestamp,
-    /// How many of its alerts have timed out since it was heard.
+    /// How many of its alerts have timed out since its last push.
     timed_out: usize,
-    /// How many alerts it left firing; 0 while it is not silent.
+    /// How many alerts had timed out when it went silent. 0 while it is not silent.
     left_firing: usize,
-    /// Whether it was heard more than once.
+    /// Whether it has pushed more than once.
     has_resent: bool,
-    /// Whether another repeats its alerts since it was last heard.
+    /// Whether another sender has pushed its alerts since its last push.
     is_replaced: bool,
 }
 
 impl RuleEngines {
-    /// Takes note of who sent these alerts. Gives the rule engines that were silent, or that nothing was known of.
+    /// Records a push. Returns the senders that were silent or unknown, whose `RuleEngineSilent`
+    /// alerts must be resolved.
     pub(crate) fn record_push(&mut self, now: Timestamp, alerts: &[Alert]) -> Vec<Box<str>> {
         let mut returned = Vec::new();
-        // Alerts of one rule share the text. Without looking at that first, this would be a tenth of what a repeat costs.
+        // Alerts of one rule share the URL's allocation. Comparing pointers first saves a tenth of
+        // the cost of a resend.
         let is_same = |left: &Alert, right: &Alert| {
             Arc::ptr_eq(&left.generator_url, &right.generator_url) || name(left) == name(right)
         };
@@ -104,7 +110,8 @@ impl RuleEngines {
         returned
     }
 
-    /// An alert was pushed that another rule engine may have pushed before. Gives that one if it was silent.
+    /// Detects that another sender has taken over an alert. Returns the former sender if it was
+    /// silent.
     pub(crate) fn record_takeover(&mut self, before: &Alert, alert: &Alert) -> Option<Box<str>> {
         if Arc::ptr_eq(&before.generator_url, &alert.generator_url) || name(before) == name(alert) {
             return None;
@@ -119,18 +126,18 @@ impl RuleEngines {
         None
     }
 
-    /// Time passed of which we know nothing: who was not silent before has to be heard first.
+    /// After downtime or a clock step, forgets the rule engines that are not already silent.
     pub(crate) fn forget(&mut self) {
         self.0.retain(|_, known| known.left_firing > 0);
     }
 
-    /// When [`Self::check`] has something to do next.
+    /// When [`Self::check`] next has work.
     pub(crate) fn next_check(&self) -> Option<Timestamp> {
         self.0.values().map(|known| known.check_at).min()
     }
 
-    /// Looks at those that have not been heard for as long as their alerts fire without a repeat. Gives the ones that are
-    /// silent from now on.
+    /// Checks the rule engines that have not pushed for a validity period. Returns those that have
+    /// just gone silent.
     pub(crate) fn check(
         &mut self,
         now: Timestamp,
@@ -182,7 +189,7 @@ impl RuleEngines {
         silent
     }
 
-    /// Those that are silent, by name.
+    /// The silent rule engines, sorted by name.
     pub(crate) fn silent(&self) -> impl Iterator<Item = SilentRuleEngine> {
         self.0.iter().filter(|(_, known)| known.left_firing > 0).map(|(name, known)| {
             SilentRuleEngine {
@@ -194,7 +201,7 @@ impl RuleEngines {
     }
 }
 
-/// The alert by which people are notified; it fires until the rule engine is heard again.
+/// The `RuleEngineSilent` alert. It fires until the rule engine pushes again.
 pub(crate) fn silent_alert(silent: &SilentRuleEngine, now: Timestamp) -> Alert {
     let SilentRuleEngine { name, heard_at, alerts } = silent;
     let summary = format!("The rule engine {name} has fallen silent");
@@ -218,7 +225,7 @@ pub(crate) fn silent_alert(silent: &SilentRuleEngine, now: Timestamp) -> Alert {
     }
 }
 
-/// That alert, once the rule engine is heard again.
+/// The resolve of a rule engine's `RuleEngineSilent` alert.
 pub(crate) fn resolved_silent_alert(rule_engine: &str, now: Timestamp) -> Alert {
     Alert {
         labels: labels_of(rule_engine),
@@ -239,12 +246,12 @@ fn labels_of(rule_engine: &str) -> LabelSet {
     ])
 }
 
-/// Whether its sender has to repeat the alert while it fires.
+/// Returns true if the sender set `endsAt`, and so must resend the alert while it fires.
 fn is_resent(alert: &Alert) -> bool {
     !alert.timeout && !alert.ends_at.is_zero()
 }
 
-/// Scheme and host of the generator URL, unless there is a password in it.
+/// The scheme and host of the generator URL. `None` if it contains credentials.
 fn name(alert: &Alert) -> Option<&str> {
     let url = &*alert.generator_url;
     let host = url.find("://")? + 3;
@@ -253,7 +260,7 @@ fn name(alert: &Alert) -> Option<&str> {
     (end > host && end <= MAX_NAME_BYTES && !name.contains('@')).then_some(name)
 }
 
-/// The whole second that is not before `time`. A check looks through the store, so there is one in a second at most.
+/// Rounds up to a whole second. A check scans the store, so at most one runs per second.
 fn round_up_to_second(time: Timestamp) -> Timestamp {
     let second = Timestamp::from_unix(time.unix_seconds(), 0);
     if second < time { second + Duration::from_secs(1) } else { second }

@@ -1,5 +1,5 @@
-//! What readers outside see of local delivery: cheap copies that share their contents with the engine, so that a slow
-//! reader holds up nothing.
+//! Views of alerts, groups and what mutes them, for API v2. They share their contents with the
+//! engine.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,45 +15,42 @@ use crate::engine::routing::plan::Plan;
 use crate::engine::routing::route::RouteOptions;
 use crate::model::{Alert, AlertId, Fingerprint, LabelSet, Timestamp};
 
-/// How far ahead the end of a muted time is looked for.
+/// How far ahead to search for the end of a muted period.
 const LOOKAHEAD_DAYS: u32 = 8;
 
-/// Plan, silences and inhibition at one moment: says of any alert where it goes and what holds it.
+/// The plan, silences and inhibitor at one time. It can route any alert and tell what mutes it.
 #[derive(Debug, Clone)]
 pub struct DeliveryView {
     plan: Arc<Plan>,
     silences: Arc<SilenceTable>,
     inhibitor: Inhibitor,
-    /// If not, a peer may know that one of the silences has been ended.
+    /// Until the cluster has settled, a peer may know that one of the silences has expired.
     pub has_settled: bool,
 }
 
-/// An alert at one moment, with what is known of its silences.
+/// An alert with its cached silence matches.
 #[derive(Debug, Clone)]
 pub struct AlertView {
     pub alert: Arc<Alert>,
     matching: MatchedSilences,
 }
 
-/// An aggregation group at one moment.
+/// An aggregation group at one time.
 #[derive(Debug, Clone)]
 pub struct GroupView {
-    /// The labels that its alerts share.
     pub labels: LabelSet,
-    /// Who is notified.
     pub receiver: Arc<str>,
-    /// The id of its route.
     pub route_id: Arc<str>,
-    /// The labels of its route as configured: templates.
+    /// Unexpanded templates.
     pub route_labels: Arc<BTreeMap<SmolStr, String>>,
-    /// Its alerts in the order of their arrival, resolved ones included.
+    /// In order of arrival, including resolved alerts.
     pub alerts: Vec<AlertView>,
     /// The names of the time intervals that muted it at its last flush.
     pub muted_by: Vec<Arc<str>>,
 }
 
 impl AlertView {
-    /// Which silences hold it at `now`, and which alerts inhibit it. `delivery` must not be older than this.
+    /// What mutes the alert at `now`. `delivery` must not be older than this view.
     #[must_use]
     pub fn status(&self, delivery: Option<&DeliveryView>, now: Timestamp) -> AlertStatus {
         let Some(delivery) = delivery else { return AlertStatus::default() };
@@ -65,7 +62,6 @@ impl AlertView {
 }
 
 impl DeliveryView {
-    /// The silences.
     #[must_use]
     pub fn silences(&self) -> &SilenceTable {
         &self.silences
@@ -77,8 +73,8 @@ impl DeliveryView {
         self.inhibitor.inhibitors(&self.plan, labels, now)
     }
 
-    /// The inhibition rules that an alert with `labels` is a target of: those in `before`, if that was said of the same
-    /// alert by the view `of`, and the rules are the same.
+    /// The inhibition rules of which `labels` is a target. `before` is an earlier view with its
+    /// result for the same labels, which is reused if the plan has not changed.
     #[must_use]
     pub fn targets(
         &self,
@@ -91,8 +87,7 @@ impl DeliveryView {
         }
     }
 
-    /// Of these rules the first that inhibits an alert with `labels`, which is their target: its place in the plan, and an
-    /// alert that fires and does it.
+    /// The index of the first of `targets` that inhibits `labels`, and a firing source.
     #[must_use]
     pub fn inhibitor(
         &self,
@@ -106,8 +101,8 @@ impl DeliveryView {
         found.next().map(|(rule, source)| (rule, Arc::clone(source)))
     }
 
-    /// The time intervals by which a route with these options is silent at `now`, and until when, if that is within the
-    /// next [`DAYS_AHEAD`] days.
+    /// The time intervals that mute a route at `now`, and when that ends, if it does within
+    /// `LOOKAHEAD_DAYS`.
     #[must_use]
     pub fn muted(
         &self,
@@ -131,13 +126,12 @@ impl DeliveryView {
         (!active.is_empty() && intervals.containing(active, at).is_empty()).then(|| active.clone())
     }
 
-    /// The routes and receivers.
     #[must_use]
     pub fn plan(&self) -> &Plan {
         &self.plan
     }
 
-    /// The names of the receivers that an alert with `labels` goes to, in the order of the routes.
+    /// The receivers that `labels` are routed to, in route order.
     #[must_use]
     pub fn receivers(&self, labels: &LabelSet) -> Vec<Arc<str>> {
         self.plan.receivers_of(labels)
@@ -145,7 +139,7 @@ impl DeliveryView {
 }
 
 impl Engine {
-    /// The alerts that fire, in no particular order.
+    /// The firing alerts, in no particular order.
     #[must_use]
     pub fn firing(&self, now: Timestamp) -> Vec<AlertView> {
         let firing =
@@ -159,7 +153,7 @@ impl LocalDelivery {
         AlertView { alert: self.grace.shown(alert), matching: self.silences.matches.matching(id) }
     }
 
-    /// Plan, silences and inhibition as they are now; `None` without a plan.
+    /// `None` without a plan.
     #[must_use]
     pub fn view(&self) -> Option<DeliveryView> {
         Some(DeliveryView {
@@ -170,7 +164,7 @@ impl LocalDelivery {
         })
     }
 
-    /// The groups as they are now, oldest first, without those that wait for room.
+    /// The admitted, non-empty groups, oldest first.
     #[must_use]
     pub fn groups(&self) -> Vec<GroupView> {
         let groups =

@@ -1,7 +1,7 @@
-//! Live state: of every alert that fires, who was notified of it and when, who will be, and what holds it back.
+//! The status of every firing alert: who was notified and when, who will be, and what mutes it.
 //!
-//! The engine's task gives a copy ([`Engine::live`]) that costs it little: numbers and counters, no text. What is asked
-//! of the copy holds up nobody.
+//! The engine's task makes the copy, which is cheap because it clones no strings. Readers query it
+//! on their own threads.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -14,50 +14,52 @@ use crate::engine::mute::inhibit::Target;
 use crate::engine::mute::silence_table::StoredSilence;
 use crate::model::{Alert, AlertId, Change, Silence, Timestamp};
 
-/// What fires at one moment, and who knows.
+/// The firing alerts and their notification status at one time.
 #[derive(Debug, Clone)]
 pub struct Live {
-    /// The moment.
     pub at: Timestamp,
-    /// Where alerts go, and what holds them; `None` without an `alertmanager.yml`.
+    /// `None` without an `alertmanager.yml`.
     pub delivery: Option<DeliveryView>,
-    /// The alerts that fire, ascending by id.
+    /// The firing alerts, sorted by id.
     pub alerts: Vec<LiveAlert>,
-    /// Those that nobody has repeated in time, as long as no [`Report`](super::Report) says so.
+    /// The alerts that have timed out since the last sweep, so that no report covers them yet.
     pub timed_out: Vec<Arc<Alert>>,
-    /// The aggregation groups in which alerts fire, oldest first.
+    /// The aggregation groups with firing alerts, oldest first.
     pub groups: Vec<LiveGroup>,
-    /// The push URLs of the Alertmanagers, 64 at most: the first of them has the lowest bit in [`LiveAlert`].
+    /// The push URLs of up to 64 Alertmanagers. An Alertmanager's index is its bit in each alert's
+    /// masks.
     pub alertmanagers: Vec<Arc<str>>,
-    /// What those said that refuse an alert for good, by its number and theirs.
+    /// The reasons for permanent rejections, by alert id and Alertmanager index.
     rejections: HashMap<(AlertId, usize), Arc<str>>,
-    /// Whether tocsin is a fallback with nothing to do: no alert is stranded, and an Alertmanager is up.
+    /// Whether tocsin is a fallback with nothing to do: no alert is stranded, and an Alertmanager
+    /// is up.
     pub is_idle: bool,
 }
 
-/// What an Alertmanager has of an alert that fires.
+/// The status of a firing alert at one Alertmanager.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum AtAlertmanager<'a> {
-    /// It has it, and decides who is notified.
+    /// The Alertmanager has accepted the alert.
     Acknowledged,
-    /// It has not answered yet.
     Pending,
-    /// It refuses the alert for good, and said why.
+    /// The Alertmanager rejected the alert permanently, with this reason.
     Refused(&'a str),
-    /// It does not have it, and will not: the `alert_relabel_configs` of its entry drop it, or it has timed out.
+    /// The alert will not be sent: the entry's `alert_relabel_configs` drop it, or it has timed
+    /// out.
     Nothing,
 }
 
-/// What holds an alert back from everybody.
+/// What mutes an alert for all receivers.
 #[derive(Debug, Clone)]
 pub enum Held {
-    /// Of several silences the one that lasts longest.
+    /// The matching silence that ends last.
     Silenced(Arc<Silence>),
-    /// By this alert.
+    /// The source alert.
     Inhibited(Arc<Alert>),
 }
 
-/// Time intervals mute an alert if they mute all of its groups; gives what mutes the first.
+/// Time intervals mute an alert only if they mute all of its groups. Returns the first group's
+/// cause if so.
 pub fn muted_in_all<T>(groups: impl IntoIterator<Item = Option<T>>) -> Option<T> {
     let mut groups = groups.into_iter();
     let first = groups.next()??;
@@ -65,7 +67,6 @@ pub fn muted_in_all<T>(groups: impl IntoIterator<Item = Option<T>>) -> Option<T>
 }
 
 impl Engine {
-    /// What fires at `now`, and who knows.
     #[must_use]
     pub fn live(&self, now: Timestamp) -> Live {
         let grace = self.delivery.grace;
@@ -123,7 +124,7 @@ impl Engine {
 }
 
 impl Live {
-    /// The place in [`Self::alerts`] of the alert with this number.
+    /// The alert's index in [`Self::alerts`].
     #[must_use]
     pub fn index(&self, id: AlertId) -> Option<usize> {
         id.place_in(&self.alerts, |alert| alert.id).ok()
@@ -138,7 +139,7 @@ impl Live {
         Some(self.alerts.iter().filter(|alert| !alert.is_covered).count())
     }
 
-    /// The alerts of which somebody was notified, or that an Alertmanager has.
+    /// The alerts that an integration was notified of, or that an Alertmanager has accepted.
     #[must_use]
     pub fn known(&self) -> HashSet<AlertId> {
         let has = |alert: &&LiveAlert| alert.accepted != 0;
@@ -154,7 +155,7 @@ impl Live {
         known
     }
 
-    /// The alerts of a group that fire.
+    /// The firing alerts of a group.
     pub fn members<'a>(
         &'a self,
         group: &'a LiveGroup,
@@ -165,7 +166,7 @@ impl Live {
             .filter_map(|member| Some((self.alerts.get(self.index(member.id)?)?, *member)))
     }
 
-    /// The groups that an alert is in, each with its place there.
+    /// The groups that contain an alert.
     pub fn groups_of(&self, id: AlertId) -> impl Iterator<Item = (&LiveGroup, LiveMember)> {
         self.groups.iter().filter_map(move |group| {
             let index = group.members.binary_search_by_key(&id, |member| member.id).ok()?;
@@ -173,7 +174,7 @@ impl Live {
         })
     }
 
-    /// What each Alertmanager has of an alert, by its push URL.
+    /// The alert's status at each Alertmanager, by push URL.
     pub fn at_alertmanagers(
         &self,
         alert: &LiveAlert,
@@ -193,7 +194,6 @@ impl Live {
         })
     }
 
-    /// The acknowledgement of an alert: somebody works on it.
     #[must_use]
     pub fn acknowledgement(&self, alert: &LiveAlert) -> Option<&Arc<Silence>> {
         self.matching(alert, |stored| stored.acknowledges(alert.starts_at, self.at))
@@ -201,13 +201,14 @@ impl Live {
             .next()
     }
 
-    /// The silences that hold an alert back.
+    /// The active silences that match an alert.
     #[must_use]
     pub fn silences(&self, alert: &LiveAlert) -> Vec<&Arc<Silence>> {
         self.matching(alert, |stored| stored.silences_at(self.at))
     }
 
-    /// The inhibition rules that an alert is a target of; `before` has those that it was one of at another moment.
+    /// The inhibition rules of which an alert is a target. `before` is an earlier result for the
+    /// same alert, which is reused if the plan has not changed.
     #[must_use]
     pub fn targets(
         &self,
@@ -219,13 +220,13 @@ impl Live {
         delivery.targets(&alert.alert.labels, before)
     }
 
-    /// What holds an alert back from everybody.
+    /// The silence or inhibition that mutes an alert.
     #[must_use]
     pub fn held(&self, alert: &LiveAlert) -> Option<Held> {
         self.held_as(alert, &self.targets(alert, None))
     }
 
-    /// What holds an alert back from everybody that is a target of these inhibition rules.
+    /// The same, with the alert's `targets` already known.
     #[must_use]
     pub fn held_as(&self, alert: &LiveAlert, targets: &[Target]) -> Option<Held> {
         if let Some(silence) =
@@ -233,7 +234,7 @@ impl Live {
         {
             return Some(Held::Silenced(Arc::clone(silence)));
         }
-        // The Alertmanagers have rules of their own; only their silences are known here.
+        // The Alertmanagers have their own inhibition rules. tocsin knows only their silences.
         if alert.is_covered {
             return None;
         }
@@ -242,7 +243,7 @@ impl Live {
         Some(Held::Inhibited(inhibitor))
     }
 
-    /// Those of the `wanted` silences that match an alert.
+    /// The `wanted` silences that match an alert.
     fn matching(
         &self,
         alert: &LiveAlert,

@@ -5,21 +5,20 @@ use std::sync::Arc;
 use crate::engine::mute::silence_table::MatchedSilences;
 use crate::model::{Alert, AlertId, Timestamp};
 
-/// An alert that fires, and what the first 64 Alertmanagers have of it.
+/// A firing alert and its forwarding status at the first 64 Alertmanagers.
 #[derive(Debug, Clone)]
 pub struct LiveAlert {
     pub id: AlertId,
     pub alert: Arc<Alert>,
-    /// As [`Alert::starts_at`], which lies elsewhere in memory.
+    /// A copy of `alert.starts_at`, which saves a pointer dereference.
     pub starts_at: Timestamp,
-    /// When it counts as resolved if nothing is heard of it: it has timed out, maybe only because
-    /// we were away.
+    /// For a restored alert whose `endsAt` has passed: when it resolves unless it is pushed again.
     pub remembered_until: Option<Timestamp>,
-    /// Whether tocsin is a fallback, and leaves this alert to the Alertmanagers.
+    /// Whether tocsin is a fallback and leaves this alert to the Alertmanagers.
     pub is_covered: bool,
-    /// Those that have acknowledged that it fires.
+    /// One bit for each Alertmanager that has accepted the firing.
     pub(in crate::engine) accepted: u64,
-    /// Those that are still to be sent that.
+    /// One bit for each Alertmanager for which the firing is pending.
     pub(in crate::engine) pending: u64,
     pub(in crate::engine) matching: MatchedSilences,
 }

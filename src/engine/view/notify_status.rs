@@ -1,4 +1,4 @@
-//! How the integrations of a group stand towards its alerts that fire.
+//! The notification status of each firing alert at each integration.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -15,17 +15,17 @@ use crate::engine::routing::route::RouteOptions;
 use crate::engine::store::restart_grace::RestartGrace;
 use crate::model::{AlertId, IntegrationId, LabelSet, LogEntry, NotifiedBy, Timestamp};
 
-/// An aggregation group, and what the integrations of its receiver know.
+/// An aggregation group and the state of its integrations.
 #[derive(Debug, Clone)]
 pub struct LiveGroup {
     pub labels: LabelSet,
     pub options: Arc<RouteOptions>,
-    /// Its alerts, ascending by id. Some may be over: [`Live::members`](super::Live::members) has those that fire.
+    /// Sorted by id. This includes resolved alerts, which the view's `members` method skips.
     pub members: Vec<LiveMember>,
     receiver: Arc<PlannedReceiver>,
     /// In the order of the receiver's integrations.
     integrations: Vec<LiveIntegration>,
-    /// `None` while it waits for room among the groups, or for the end of its flush.
+    /// `None` while the group is not admitted, or has missed a tick during its flush.
     next_flush: Option<Timestamp>,
     /// Whether every firing alert is acknowledged or covered, so that no notification is repeated.
     is_quiet: bool,
@@ -33,7 +33,7 @@ pub struct LiveGroup {
     reminders: Vec<Timestamp>,
 }
 
-/// An alert in a group; a bit for each integration.
+/// An alert in a group.
 #[derive(Debug, Clone, Copy)]
 pub struct LiveMember {
     pub id: AlertId,
@@ -47,35 +47,35 @@ struct LiveIntegration {
     is_failing: bool,
     attempts: u32,
     error: Option<Arc<str>>,
-    /// When the next attempt is due: now, if one is under way.
+    /// When the next attempt is due. The current time if one is in flight or queued.
     attempt_at: Option<Timestamp>,
-    /// Whether the members of the cluster before us have their turn.
+    /// Whether the flush is waiting for the peers that come first.
     is_waiting_for_peers: bool,
     is_queued: bool,
-    /// Whether the log says of all that the group has not notified yet that it fires: nobody was notified that it was
-    /// resolved before it fired again.
+    /// Whether the log already lists as firing all alerts that the group has not sent. They fired
+    /// again before their resolve was sent.
     is_known: bool,
 }
 
-/// How an integration stands towards an alert that fires and is not held.
+/// The status of a firing, unmuted alert at one integration.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Standing {
-    /// It knows, since `at`; if nothing changes it is notified again at `next`.
+    /// Notified at `at`. If nothing changes, the notification is repeated at `next`.
     Notified { at: Option<Timestamp>, next: Option<Timestamp> },
-    /// It was notified at `at`, before this alert fired again, and not that it was resolved meanwhile: it counts as
-    /// notified, and is notified of this at `next`.
+    /// Notified at `at`, before the alert resolved and fired again. No resolve was sent in between,
+    /// so the next notification is the repeat at `next`.
     NotifiedBefore { at: Timestamp, next: Option<Timestamp> },
-    /// A shadow would have notified it at `at`, and would again at `next`.
+    /// Shadow mode withheld a notification at `at`, and would repeat it at `next`.
     Withheld { at: Option<Timestamp>, next: Option<Timestamp> },
-    /// It will be notified at `next`; `None`: as soon as there is room among the groups.
+    /// To be notified at `next`. `None` if the group limit delays it.
     Pending { next: Option<Timestamp> },
-    /// Other members of the cluster have until `next` to notify it; then it is our turn.
+    /// Peers have until `next` to notify before this instance does.
     PeersFirst { next: Option<Timestamp> },
-    /// It will be notified as soon as there is room among the requests.
+    /// Waiting in the send queue.
     Queued,
-    /// It cannot be notified now, and is tried again at `next`.
+    /// The notification failed, and is retried at `next`.
     Failed { next: Option<Timestamp>, attempts: u32, error: Option<Arc<str>> },
-    /// The Alertmanagers notify.
+    /// Left to the Alertmanagers.
     Forwarded,
 }
 
@@ -93,7 +93,7 @@ impl LocalDelivery {
                 .filter_map(|member| coverage.reminder_at(member.id, group.options.group_interval))
                 .collect()
         });
-        // What a flush before this one could not say counts until somebody was notified.
+        // An earlier flush's error stays visible until a notification succeeds.
         let failed_before = |bit: u8, id| {
             let counts = self.counts.integrations.get(id).filter(|_| group.failing.contains(bit));
             counts
@@ -156,7 +156,8 @@ fn firing(
         .filter(move |member| !member.orphaned && grace.is_firing(&member.alert, now))
 }
 
-/// Whether the log has as firing all that an integration was not notified of by the group.
+/// Returns true if the log lists as firing all alerts that the group has not sent to this
+/// integration.
 fn is_known(entry: &LogEntry, group: &AggregationGroup, bit: u8) -> bool {
     let mut new = group.members.iter().filter(|member| !member.notified.contains(bit)).peekable();
     if !new.peek().is_some_and(|first| entry.firing.contains(&first.hash)) {
@@ -199,13 +200,12 @@ impl LiveIntegration {
 }
 
 impl LiveGroup {
-    /// Whether it notifies anybody: its receiver has integrations.
     #[must_use]
     pub fn has_integrations(&self) -> bool {
         !self.integrations.is_empty()
     }
 
-    /// How each integration of the receiver stands towards one of the group's alerts.
+    /// The alert's status at each integration of the receiver.
     pub fn standings(
         &self,
         alert: &LiveAlert,
@@ -249,7 +249,7 @@ impl LiveGroup {
             _ if integration.notified_by == Some(NotifiedBy::Nobody) => {
                 Standing::Withheld { at, next }
             }
-            // A peer may have heard of it earlier, from another rule engine.
+            // A peer may have received the alert earlier, from another rule engine.
             Some(at) if at < starts_at && integration.notified_by != Some(NotifiedBy::Peer) => {
                 Standing::NotifiedBefore { at, next }
             }
@@ -257,8 +257,8 @@ impl LiveGroup {
         }
     }
 
-    /// The tick at which a notification of `at` is repeated: the first one that is more than the repeat interval later,
-    /// or at which a reminder is due.
+    /// The tick that repeats a notification sent at `at`: the first one after `repeat_interval` has
+    /// elapsed or a reminder has come due.
     fn repeat_after(&self, at: Timestamp) -> Option<Timestamp> {
         if self.is_quiet {
             return None;

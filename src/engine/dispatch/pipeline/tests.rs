@@ -142,7 +142,8 @@ fn a_log_entry_lasts_two_repeat_intervals_up_to_the_retention() {
             assert_eq!(entry.firing[..], [alert_hash(&labels("a"))]);
             assert_eq!(entry.resolved[..], [alert_hash(&labels("b"))]);
             assert_eq!(entry.receiver_data.as_ref().map(|data| data.len()), Some(1));
-            // The second was written at the same time as the first, and is newer all the same.
+            // The second entry was written at the same time as the first, but still counts as
+            // newer.
             assert_eq!(context.nflog.len(), 1);
             assert!(entry.timestamp > NOW);
         });
@@ -232,7 +233,7 @@ fn labels(name: &str) -> LabelSet {
     LabelSet::from_iter([("alertname", name)])
 }
 
-/// A plan that inhibits and knows time intervals, and silences.
+/// A plan with an inhibition rule and time intervals, and one silence.
 fn fixture() -> (Plan, Silences) {
     let matcher = |op: &str, value: &str| MatcherDefinition {
         name: "alertname".to_owned(),
@@ -283,7 +284,7 @@ fn fixture() -> (Plan, Silences) {
     (Plan::new(definition).unwrap(), silences)
 }
 
-/// What a flush takes along of alerts with these names; a minus says that one is resolved.
+/// A batch of alerts with these names. A leading minus marks a resolved alert.
 fn batch(plan: &Plan, names: &[&str]) -> FlushBatch {
     let alerts = (1..).zip(names).map(|(id, name)| {
         let (resolved, name) = name.strip_prefix('-').map_or((false, *name), |name| (true, name));

@@ -1,9 +1,10 @@
 //! The reader of journal version 2, as far as it differs from the current version.
 //!
 //! Version 2 had a *gate* in place of the current fallback. It estimated what the Alertmanagers had
-//! notified, and used their group keys. Its decisions cannot be repeated, so no group flushes under a
-//! plan of the gate. The next plan finds the gate's open incidents in the groups and the notification
-//! log, and resolves them under their old keys like any others that a reload leaves behind.
+//! notified, and used their group keys. Its decisions cannot be repeated, so no group flushes under
+//! a plan of the gate. The next plan finds the gate's open incidents in the groups and the
+//! notification log, and resolves them under their old keys like any others that a reload leaves
+//! behind.
 
 use std::time::Duration;
 
@@ -58,7 +59,8 @@ pub(in crate::engine) fn end_gate_flushes(delivery: &mut LocalDelivery) {
     }
 }
 
-/// A group member's integration masks: pending, notified, notified by tocsin itself, and unconfirmed.
+/// A group member's integration masks: pending, notified, notified by tocsin itself, and
+/// unconfirmed.
 #[derive(Deserialize)]
 pub(in crate::engine) struct Masks(IntegrationSet, IntegrationSet, IntegrationSet, IntegrationSet);
 

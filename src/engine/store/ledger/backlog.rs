@@ -9,27 +9,26 @@ use crate::engine::store::alerts::{AlertSlot, Alerts, StoredAlert};
 use crate::engine::store::restart_grace::RestartGrace;
 use crate::model::{Accepted, AlertId, Change, Destination, Owed, Sequence, Timestamp};
 
-/// For how long rule engines repeat that an alert is resolved.
+/// How long rule engines keep resending a resolved alert.
 const RESOLVE_RESEND_WINDOW: Duration = Duration::from_mins(15);
 /// The longest that resolves are held back from a restarted Alertmanager.
 const MAX_HOLD: Duration = Duration::from_mins(15);
-/// How often a hold is checked.
 const HOLD_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// The time between the last firing alert and the resolves. Alertmanager groups alerts concurrently
 /// and flushes an old alert's group at once, so a resolve can overtake a firing alert that arrived
 /// just before it.
 const GROUPING_DELAY: Duration = Duration::from_millis(300);
 
-/// Whom something is to be sent.
+/// A destination that is about to be sent alerts.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Recipient<'a> {
     pub(crate) destination: &'a Destination,
-    /// Since when no request to it has failed.
+    /// No request to it has failed since this time.
     pub(crate) works_since: Timestamp,
 }
 
 impl Ledger {
-    /// Whether the newest state of an alert is to be sent to a destination.
+    /// Returns true if the alert's latest state must be sent to a destination.
     fn is_due(
         &self,
         index: usize,
@@ -46,26 +45,28 @@ impl Ledger {
         if stored.phase == Change::Resolved {
             return state.resolves_held_until.is_none();
         }
-        // The Alertmanager has the same `endsAt`, or it knows nothing.
+        // A timeout is never sent. The Alertmanager either has the same `endsAt` or does not know
+        // the alert.
         if alert.is_resolved_at(now) {
             return false;
         }
-        // Every Alertmanager gives it its whole `resolve_timeout` from receipt: who comes late need
-        // not have it, if somebody has.
+        // An Alertmanager gives an alert without `endsAt` a full `resolve_timeout` from receipt. A
+        // late retry would extend it, so it is skipped if another Alertmanager of the entry has the
+        // alert.
         !alert.timeout
             || alert.updated_at >= works_since
             || !self.has_newest(state.destination.set, slot)
     }
 
-    /// Whether an Alertmanager of an entry has acknowledged the newest state of an alert.
+    /// Returns true if any Alertmanager of the entry has accepted the alert's latest state.
     fn has_newest(&self, set: [u8; 16], slot: AlertSlot) -> bool {
         self.of_entry(set)
             .any(|state| state.flags(slot) & (CHANGE_ACCEPTED | STATE_UNSENT) == CHANGE_ACCEPTED)
     }
 
-    /// Marks what a restarted Alertmanager has lost: the firing alerts and recent resolves received
-    /// since our own startup are due again, and the restored firing alerts are awaited from the
-    /// rule engines.
+    /// Marks what a restarted Alertmanager has lost. The firing alerts and recent resolves received
+    /// since tocsin's startup are due again. Restored firing alerts are awaited from the rule
+    /// engines.
     ///
     /// The Alertmanager has forgotten its alerts but not its notification log. A resolve that
     /// reaches it before the other alerts of its group would close their incident, so resolves are
@@ -119,8 +120,8 @@ impl Ledger {
         until.map(|until| until.since(now))
     }
 
-    /// What is due for a destination, at most `limit` alerts: firing alerts first, each kind in the
-    /// order of its changes.
+    /// Up to `limit` alerts that are due for a destination. Firing alerts come before resolved
+    /// ones, and each kind is ordered by its last change.
     pub(in crate::engine) fn backlog(
         &mut self,
         now: Timestamp,
@@ -151,8 +152,7 @@ impl Ledger {
         Owed { ids: due.into_iter().map(|(_, _, id)| id).collect(), more, ask_again }
     }
 
-    /// The newest states of these alerts, as far as they are still to be sent to a destination, in
-    /// the order in which they were heard.
+    /// The latest states of those of `ids` that are still due, in the order received.
     pub(in crate::engine) fn batch(
         &self,
         now: Timestamp,

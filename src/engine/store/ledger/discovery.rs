@@ -5,20 +5,19 @@ use super::state::{DestinationState, FIRING_PENDING, PENDING};
 use crate::engine::store::alerts::Alerts;
 use crate::model::{Balance, Destination, Expiry, Outcome, Timestamp};
 
-/// Whether a new destination, the last, takes over the state of one that is gone.
+/// Decides whether a new destination (the last argument) inherits the state of a removed one.
 type Inherits<'a> = &'a dyn Fn(&Ledger, &Destination, &Destination) -> bool;
 
 impl Ledger {
-    /// Takes the Alertmanagers that there are now; an entry of which none is discovered is there
-    /// without a URL. `false` when nothing changed.
+    /// Replaces the list of Alertmanagers. An entry that has discovered none is passed with an
+    /// empty URL. Returns false if nothing changed.
     ///
-    /// A new one takes over the state of one that is gone: first of one with its URL, whose entry
-    /// has changed; then of one of its entry, that has moved; then, if its entry is new, of any.
-    /// Beside others of its entry it is owed what none of them has acknowledged, and as the first
-    /// of a new entry all that fires.
+    /// A new destination inherits the state of a removed one. It prefers one with the same URL (the
+    /// entry changed), then one of the same entry (the Alertmanager moved), and then, if its own
+    /// entry is new, any other.
     ///
-    /// After a start nobody is discovered yet. Whoever was there under an entry that is gone may be
-    /// found under another one: it stays until every entry has found somebody.
+    /// Right after startup, discovery has found nothing yet. An Alertmanager of a removed entry may
+    /// reappear under another entry, so it is kept until every entry has discovered one.
     pub(in crate::engine) fn set_destinations(
         &mut self,
         now: Timestamp,
@@ -58,7 +57,7 @@ impl Ledger {
         }
         let (waiting, gone): (Vec<_>, Vec<_>) =
             gone.into_iter().partition(|state| may_return(&state.destination));
-        // They keep what is owed for an entry that has found nobody yet.
+        // The waiting destinations already hold the pending changes, so no placeholder is needed.
         missing.retain(|new| waiting.is_empty() || !new.url.is_empty());
         self.destinations.extend(waiting);
         for new in missing {

@@ -1,26 +1,28 @@
-//! What each Alertmanager is owed, and what it has acknowledged: the one memory of forwarding.
+//! The forwarding ledger: what is pending for each Alertmanager, and what it has accepted.
 //!
-//! For every destination there is one byte of flags for each alert in the store, and a [`Balance`] in plain
-//! integers. A change (an alert fires, or is resolved) is pending from the moment it is accepted until it has its one
-//! outcome, so that accepted = outcomes + pending holds after every step.
+//! Each destination has one byte of flags per stored alert, and a [`Balance`]. A *change* is an
+//! alert firing or resolving. It is pending from the push until it gets exactly one outcome, so
+//! `accepted = outcomes + pending` holds after every step.
 //!
-//! What is sent is always the newest state of an alert, so a newer change supersedes the one before it. Only a firing
-//! stays pending beside its resolve for a while: the request that carries it may be under way.
+//! Only an alert's latest state is sent, so a newer change supersedes an older one. A firing stays
+//! pending next to its resolve for a short time, because its request may still be in flight.
 //!
-//! | what happens | what becomes of the pending changes |
+//! | event | outcome of the pending changes |
 //! |---|---|
-//! | the newest state was acknowledged, or decided about | that outcome; a firing before it was superseded or unnoticed |
+//! | the latest state gets an outcome | the same; an earlier firing is superseded or unnoticed |
 //! | the alert fires again | superseded or unnoticed |
-//! | it was resolved a minute ago | a firing is superseded or unnoticed |
-//! | the `endsAt` of a firing passes | expired (too late), or unnoticed |
-//! | a resolve is [`StoreLimits::end_expiry`](super::StoreLimits::end_expiry) old | expired (too late) |
-//! | the Alertmanager is gone, and its entry of the configuration has others | superseded |
-//! | the entry is gone | expired (destination gone) |
+//! | the alert resolved a minute ago | a firing is superseded or unnoticed |
+//! | a firing alert's `endsAt` passes | expired (too late) or unnoticed |
+//! | a resolve is older than `StoreLimits::end_expiry` | expired (too late) |
+//! | the Alertmanager is removed, and its entry has others | superseded |
+//! | the entry is removed | expired (destination gone) |
 //!
-//! A firing is *unnoticed* when no Alertmanager of the entry has acknowledged it, else it is superseded.
+//! An *entry* is one item of `alertmanagers` in `prometheus.yml`. A firing is *unnoticed* if no
+//! Alertmanager of the entry has accepted it.
 //!
-//! An entry is never without a memory: when its last Alertmanager disappears, its state waits for the next one, and
-//! where there has never been one, a destination without a URL keeps what is owed.
+//! An entry always has a state. When its last Alertmanager disappears, that state is kept for the
+//! next one. Until it discovers its first, a destination with an empty URL holds the pending
+//! changes.
 
 pub(crate) mod backlog;
 mod discovery;
@@ -40,10 +42,10 @@ use crate::model::{
     Timestamp,
 };
 
-/// How long after the resolve the request that carried the firing may still be answered.
+/// How long after a resolve the request that carried the firing may still succeed.
 const LATE_RESPONSE_WINDOW: Duration = Duration::from_secs(60);
 
-/// A change that got its outcome: what the journal keeps of a report.
+/// A change and its outcome, as the journal records them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct RecordedOutcome {
     pub(crate) id: AlertId,
@@ -51,17 +53,16 @@ pub(crate) struct RecordedOutcome {
     pub(crate) outcome: Outcome,
 }
 
-/// What all destinations are owed.
 #[derive(Debug, Clone, Default)]
 pub struct Ledger {
     destinations: Vec<DestinationState>,
-    /// The balance of those that went away.
+    /// The combined balance of removed destinations.
     gone: Balance,
     rejected: VecDeque<RejectedAlert>,
 }
 
 impl Ledger {
-    /// Everybody's balance together; never goes back when a destination goes away.
+    /// The total balance. It includes removed destinations, so its counters never decrease.
     #[must_use]
     pub fn balance(&self) -> Balance {
         let mut sum = self.gone;
@@ -71,12 +72,12 @@ impl Ledger {
         sum
     }
 
-    /// The balance of each destination, in the order of destinations.
+    /// Each destination's balance, sorted by destination.
     pub fn balances(&self) -> impl Iterator<Item = (&Destination, &Balance)> {
         self.destinations.iter().map(|state| (&state.destination, &state.balance))
     }
 
-    /// The alerts that were refused for good, the oldest first.
+    /// The permanently rejected alerts, oldest first.
     pub fn rejected(&self) -> impl Iterator<Item = &RejectedAlert> {
         self.rejected.iter()
     }
@@ -107,13 +108,15 @@ impl Ledger {
         self.destinations.iter().filter(move |state| state.destination.set == set)
     }
 
-    /// Whether somebody could be notified that the alert fires, as far as one entry's Alertmanagers go.
+    /// The outcome of a firing that one Alertmanager missed: `noticed` if any Alertmanager of the
+    /// entry accepted it, and otherwise unnoticed.
     fn outcome_of_firing(&self, set: [u8; 16], slot: AlertSlot, noticed: Outcome) -> Outcome {
         let is_noticed = self.of_entry(set).any(|state| state.flags(slot) & FIRING_ACCEPTED != 0);
         if is_noticed { noticed } else { Outcome::Unnoticed }
     }
 
-    /// Closes what is pending as `changes`: a firing with what became of it, a resolve with `resolved`.
+    /// Ends the pending `changes` of an alert at every destination. A firing gets `noticed` or
+    /// counts as unnoticed, and a resolve gets `resolved`.
     fn close(&mut self, slot: AlertSlot, changes: u8, noticed: Outcome, resolved: Outcome) {
         for index in 0..self.destinations.len() {
             let set = self.destinations[index].destination.set;
@@ -128,7 +131,7 @@ impl Ledger {
         }
     }
 
-    /// A state was accepted that everybody is to be sent.
+    /// Marks a new state as due for every destination.
     pub(in crate::engine) fn accept(&mut self, slot: AlertSlot, change: Option<Change>) {
         if change == Some(Change::Firing) {
             self.close(slot, PENDING, Outcome::Superseded, Outcome::Superseded);
@@ -136,7 +139,7 @@ impl Ledger {
         self.destinations.iter_mut().for_each(|state| state.accept(slot, change));
     }
 
-    /// Notes for the fallback that no destination has accepted an alert's latest push.
+    /// Records for the fallback that no destination has accepted an alert's latest push.
     pub(in crate::engine) fn set_unaccepted(&mut self, slot: AlertSlot) {
         self.destinations
             .iter_mut()
@@ -157,12 +160,13 @@ impl Ledger {
 
     pub(in crate::engine) fn index_of(&self, destination: &Destination) -> Option<usize> {
         let states = || self.destinations.iter().map(|state| &state.destination);
-        // A request that was under way when its entry changed is the same Alertmanager's.
+        // A request that was in flight when its entry changed still belongs to the same
+        // Alertmanager.
         let moved = || states().position(|known| known.url == destination.url);
         states().position(|known| known == destination).or_else(moved)
     }
 
-    /// Takes a report; says which changes got their outcome.
+    /// Applies the forwarder's outcomes, and returns the changes that they ended.
     pub(in crate::engine) fn record_outcomes(
         &mut self,
         destination: &Destination,
@@ -195,7 +199,7 @@ impl Ledger {
         all
     }
 
-    /// Which changes a report about one state concludes, and how.
+    /// The changes that the outcome of one state ends, each with its own outcome.
     fn ended_changes(
         &self,
         index: usize,
@@ -223,7 +227,7 @@ impl Ledger {
         [Some((Change::Firing, firing)), Some((Change::Resolved, outcome))]
     }
 
-    /// Takes what a report once concluded, from the journal.
+    /// Applies an outcome from the journal.
     pub(in crate::engine) fn record_outcome(
         &mut self,
         destination: &Destination,
@@ -237,7 +241,7 @@ impl Ledger {
         })
     }
 
-    /// Ends what can no longer be sent in time.
+    /// Ends the pending changes that are too old to send.
     pub(in crate::engine) fn expire(
         &mut self,
         alerts: &Alerts,
@@ -264,23 +268,23 @@ impl Ledger {
         }
     }
 
-    /// We start: what was not acknowledged of repeats is not owed any more.
+    /// Called at startup, after which resends are no longer due.
     pub(in crate::engine) fn forget_resends(&mut self) {
         let flags = self.destinations.iter_mut().flat_map(|state| &mut state.flags);
         flags.for_each(|flags| *flags &= !STATE_UNSENT);
     }
 
-    /// Whether a change of this alert is owed to any destination.
+    /// Returns true if a change of this alert is pending for any destination.
     pub(in crate::engine) fn is_pending(&self, slot: AlertSlot) -> bool {
         self.destinations.iter().any(|state| state.is_pending(slot))
     }
 
-    /// Whether an Alertmanager has acknowledged the newest change of this alert.
+    /// Returns true if any Alertmanager has accepted the alert's latest change.
     pub(in crate::engine) fn is_accepted(&self, slot: AlertSlot) -> bool {
         self.destinations.iter().any(|state| state.has_accepted(slot))
     }
 
-    /// Forgets an alert that leaves the store; what is still owed of it ends as `outcome`.
+    /// Forgets an alert that leaves the store. Its pending changes end with `outcome`.
     pub(in crate::engine) fn release(&mut self, slot: AlertSlot, outcome: Outcome) {
         self.close(slot, PENDING, outcome, outcome);
         self.destinations.iter_mut().for_each(|state| state.set_flags(slot, 0));

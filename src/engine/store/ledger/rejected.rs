@@ -7,11 +7,11 @@ use super::{Ledger, RecordedOutcome};
 use crate::engine::store::alerts::{AlertSlot, Alerts};
 use crate::model::{AlertId, Change, Destination, LabelSet, Outcome, RejectedAlert, Timestamp};
 
-/// How many rejected alerts are kept; the oldest leaves first, and is counted all the same.
+/// Beyond this, the oldest rejected alert leaves the list. It stays counted in the balance.
 const MAX_REJECTED_ALERTS: usize = 500;
 
 impl Ledger {
-    /// Keeps an alert that was refused for good where an operator finds it.
+    /// Adds an alert to the list that `tocsin rejected` shows.
     pub(in crate::engine) fn reject(&mut self, mut rejected: RejectedAlert, slot: AlertSlot) {
         if let Some(index) = self.index_of(&rejected.destination) {
             let state = &mut self.destinations[index];
@@ -28,8 +28,8 @@ impl Ledger {
         self.rejected.push_back(rejected);
     }
 
-    /// Forgets that an Alertmanager refused what it has taken now. One that only knows that the
-    /// alert is resolved has notified nobody.
+    /// Removes alerts from the rejected list once the Alertmanager has accepted them as firing.
+    /// Accepting only the resolve does not count, because that causes no notification.
     pub(in crate::engine) fn remove_from_rejected(
         &mut self,
         destination: &Destination,
@@ -54,9 +54,8 @@ impl Ledger {
         });
     }
 
-    /// The newest states of these rejected alerts are to be sent once more, as if they had just
-    /// been heard. Gives those of which there is something to say: not what is over, and was never
-    /// known to fire.
+    /// Makes the `wanted` rejected alerts due again, and returns their ids. Skips timed-out alerts,
+    /// and resolved ones that the Alertmanager never had as firing.
     pub(in crate::engine) fn retry(
         &mut self,
         now: Timestamp,

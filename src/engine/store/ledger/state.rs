@@ -3,16 +3,16 @@
 use crate::engine::store::alerts::AlertSlot;
 use crate::model::{Balance, Change, Destination, Outcome, Timestamp};
 
-/// That the alert fires is pending.
+/// The alert's firing is pending.
 pub(crate) const FIRING_PENDING: u8 = 1;
-/// That it is resolved is pending.
+/// The alert's resolve is pending.
 pub(crate) const RESOLVED_PENDING: u8 = 2;
-/// The newest change was acknowledged.
+/// The Alertmanager accepted the latest change.
 pub(crate) const CHANGE_ACCEPTED: u8 = 4;
-/// That the alert fires, or fired before it was resolved, was acknowledged.
+/// The Alertmanager accepted the alert as firing. This stays set when the alert resolves.
 pub(crate) const FIRING_ACCEPTED: u8 = 8;
-/// The newest state, which may be a repeat, was not acknowledged. Not durable: no repeat is owed
-/// over a restart.
+/// The latest state, which may be a resend, has no outcome yet. Not durable, because resends are
+/// not retried after a restart.
 pub(super) const STATE_UNSENT: u8 = 16;
 /// The Alertmanager restarted and must get this firing alert before any resolve. Not durable.
 pub(super) const LOST_IN_RESTART: u8 = 32;
@@ -29,7 +29,7 @@ pub(crate) struct DestinationState {
     pub(crate) destination: Destination,
     pub(crate) balance: Balance,
     pub(crate) flags: Vec<u8>,
-    /// Set while resolves wait for the alerts that are [`LOST_IN_RESTART`]. Not durable.
+    /// Set while resolves wait for the alerts that are `LOST_IN_RESTART`. Not durable.
     pub(super) resolves_held_until: Option<Timestamp>,
 }
 
@@ -46,17 +46,16 @@ impl DestinationState {
         self.flags(slot) & DURABLE
     }
 
-    /// Whether it has the alert's newest change.
+    /// Returns true if it has accepted the alert's latest change.
     pub(crate) fn has_accepted(&self, slot: AlertSlot) -> bool {
         self.flags(slot) & CHANGE_ACCEPTED != 0
     }
 
-    /// Returns true if it has accepted a firing alert's latest push, be it a resend.
+    /// Returns true if it has accepted a firing alert's latest push, even if that was a resend.
     pub(crate) fn has_latest_push(&self, slot: AlertSlot) -> bool {
         self.flags(slot) & (FIRING_ACCEPTED | PUSH_UNACCEPTED) == FIRING_ACCEPTED
     }
 
-    /// Whether it is owed a change of the alert.
     pub(crate) fn is_pending(&self, slot: AlertSlot) -> bool {
         self.flags(slot) & PENDING != 0
     }
@@ -76,7 +75,7 @@ impl DestinationState {
         self.flags.iter().map(|flags| u64::from((flags & PENDING).count_ones())).sum()
     }
 
-    /// Counts what is pending from the flags: a snapshot with damage in it must not break the
+    /// Recomputes the pending count from the flags, so that a damaged snapshot cannot break the
     /// balance.
     pub(crate) fn recount(&mut self) {
         let pending = self.count_pending();
@@ -84,7 +83,6 @@ impl DestinationState {
         self.balance.accepted = pending + self.balance.outcomes.iter().sum::<u64>();
     }
 
-    /// Adds what is owed from now on.
     pub(super) fn add_pending(&mut self, slot: AlertSlot, changes: u8) {
         let count = u64::from((changes & PENDING).count_ones());
         self.balance.accepted += count;
@@ -107,7 +105,7 @@ impl DestinationState {
         }
     }
 
-    /// Gives a pending change its outcome; `false` if that says nothing new.
+    /// Gives a change its outcome. Returns false if that has no effect.
     pub(crate) fn record_outcome(
         &mut self,
         slot: AlertSlot,
@@ -126,7 +124,8 @@ impl DestinationState {
         } else if outcome != Outcome::Delivered || flags & (PENDING | CHANGE_ACCEPTED) != 0 {
             return false;
         }
-        // Or its outcome is counted already: it was rejected, and is taken now.
+        // This also applies to a change that was counted as rejected and has been accepted on a
+        // retry.
         match outcome {
             Outcome::Delivered if change == Change::Firing => {
                 flags |= FIRING_ACCEPTED
@@ -139,7 +138,7 @@ impl DestinationState {
         true
     }
 
-    /// The final balance of one that is gone.
+    /// Ends all pending changes with `outcome` and returns the final balance.
     pub(super) fn into_balance(mut self, outcome: Outcome) -> Balance {
         let pending = std::mem::take(&mut self.balance.pending);
         self.balance.outcomes[usize::from(outcome.index())] += pending;

@@ -1,4 +1,4 @@
-//! What each Alertmanager is sent, and that every change has its outcome.
+//! Tests of what each Alertmanager is sent, and that every change gets one outcome.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -82,7 +82,6 @@ impl Fixture {
         assert!(self.balance().holds());
     }
 
-    /// Whether an Alertmanager has acknowledged the newest change of the alert.
     fn is_accepted(&self, id: AlertId) -> bool {
         self.0.alerts().slot_of_id(id).is_some_and(|slot| self.0.ledger().is_accepted(slot))
     }
@@ -103,7 +102,8 @@ fn an_outcome_applies_to_the_state_that_was_sent() {
     fixture.push(0, alert("a", 0, 240));
     let firing = fixture.due(0, &am);
     fixture.push(1, alert("a", 0, 1));
-    // The answer to the firing comes after the resolve: it was noticed, and the resolve is still owed.
+    // The firing is accepted after the alert has resolved. It counts as delivered, and the resolve
+    // stays pending.
     fixture.report(2, &am, &firing, Outcome::Delivered);
     assert_eq!((fixture.balance().pending, fixture.count(Outcome::Delivered)), (1, 1));
     assert!(!fixture.is_accepted(firing[0].id));
@@ -155,7 +155,7 @@ fn a_firing_that_a_whole_entry_missed_is_unnoticed() {
     fixture.report(0, &one, &firing, Outcome::Delivered);
     fixture.push(10, alert("a", 0, 10));
     fixture.0.poll(at(130));
-    // `two` did not hear that it fires, but `one` did; of the other entry nobody has.
+    // `two` missed the firing but `one` accepted it. No Alertmanager of the other entry did.
     assert_eq!((fixture.count(Outcome::Superseded), fixture.count(Outcome::Unnoticed)), (1, 1));
     fixture.push(140, alert("b", 140, 200));
     fixture.0.poll(at(260));
@@ -195,7 +195,7 @@ fn a_restarted_alertmanager_gets_the_alerts_received_since_startup() {
     assert!(fixture.0.owed(at(5), &am, at(0), false, 10).ids.is_empty());
     assert_eq!(fixture.0.owed(at(5), &am, at(0), true, 10).ids.len(), 2);
     fixture.report(5, &am, &all, Outcome::Delivered);
-    // What it may not have notified as resolved comes after what fires.
+    // A resolve that the Alertmanager may not have notified is resent after the firing alerts.
     fixture.push(6, alert("a", 0, 6));
     let resolved = fixture.due(6, &am);
     fixture.report(6, &am, &resolved, Outcome::Delivered);
@@ -228,7 +228,7 @@ fn resends_of_alerts_that_a_restarted_alertmanager_has_accepted_do_not_hold_reso
     assert_eq!(fixture.names(3, &am), ["firing", "resolved"]);
 }
 
-/// As after a kill: what was acknowledged is in the records, and a repeat is owed to nobody.
+/// After a crash, the records show what was accepted, and resends are not retried.
 #[test]
 fn accepted_changes_are_not_pending_after_a_restart() {
     let am = to(1, "am");
@@ -289,7 +289,8 @@ fn a_new_alertmanager_gets_what_its_entry_has_not_accepted() {
     fixture.destinations(2, &[one.clone(), two.clone(), new.clone()]);
     assert_eq!(fixture.names(3, &two), ["pending"]);
     assert_eq!(fixture.names(3, &new), ["had", "pending"], "the first of its entry");
-    // With the last of an entry goes what it was owed; beside others it is theirs.
+    // Pending changes expire with the last Alertmanager of an entry. If others remain, they are
+    // superseded.
     fixture.destinations(4, &[one]);
     let gone = Outcome::Expired(Expiry::DestinationGone);
     assert_eq!((fixture.count(gone), fixture.count(Outcome::Superseded)), (2, 1));
@@ -305,7 +306,7 @@ fn pending_changes_survive_a_changed_entry() {
     assert_eq!(fixture.names(20, &changed), ["x"]);
 }
 
-/// After a start nobody is discovered yet, and the entries may have changed meanwhile.
+/// Right after startup nothing is discovered yet, and the entries may have changed.
 #[test]
 fn an_alertmanager_is_found_again_under_whatever_entry_it_is_discovered() {
     let undiscovered = |set: u8| to(set, "");
@@ -371,12 +372,12 @@ fn a_full_store_evicts_resolved_alerts_even_if_pending() {
         assert_eq!(recovered.replay(&record).expect("it is intact").skipped, 0);
     }
     assert_eq!(recovered.snapshot().into_bytes(), engine.snapshot().into_bytes());
-    // What fires is refused only when everything fires.
+    // A firing alert is rejected only when every stored alert is firing.
     let firing = (0..2000).map(|number| alert(&format!("firing{number}"), 0, 9000)).collect();
     assert_eq!(engine.handle(at(5001), Event::Alerts { alerts: firing, path: None }).refused, 1000);
 }
 
-/// What can happen between rule engines, us and the Alertmanager of an entry.
+/// A step in a simulation of rule engines, tocsin and one Alertmanager.
 #[derive(Debug, Clone)]
 enum Step {
     Fire {
@@ -385,7 +386,7 @@ enum Step {
     Resolve {
         alert: u8,
     },
-    /// A batch is read and arrives, or not; its answer comes with the next deed, or never.
+    /// A batch is sent and may arrive. Its response comes with the next `Send`, or never.
     Send {
         limit: usize,
         arrives: bool,
@@ -393,7 +394,7 @@ enum Step {
     },
     /// The Alertmanager forgets its alerts.
     Restart,
-    /// We do: what was not answered never is.
+    /// tocsin crashes, and responses in flight are lost.
     Kill,
     Vanish,
     Move,
@@ -423,7 +424,7 @@ struct Simulation {
     destination: Destination,
     is_discovered: bool,
     has_restarted: bool,
-    /// What the Alertmanager was sent last of each alert.
+    /// The last state of each alert that the Alertmanager received.
     received: BTreeMap<String, Alert>,
     in_flight: Vec<Accepted>,
 }
@@ -457,7 +458,7 @@ impl Simulation {
         });
     }
 
-    /// Sends what is owed, at most so many alerts; says how many there were.
+    /// Sends up to `limit` due alerts, and returns how many.
     fn send(&mut self, limit: usize, arrives: bool) -> usize {
         if !self.is_discovered {
             return 0;
@@ -526,7 +527,7 @@ impl Simulation {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 600, ..ProptestConfig::default() })]
 
-    /// At rest, what an Alertmanager was sent last of each alert is what the rule engines say.
+    /// At rest, the last state that the Alertmanager received matches the rule engines.
     #[test]
     fn the_last_state_sent_is_current(steps in steps()) {
         let mut simulation = Simulation {
@@ -544,7 +545,7 @@ proptest! {
         if !simulation.is_discovered {
             simulation.act(&Step::Vanish);
         }
-        // Rule engines repeat what fires, and nothing else is said again.
+        // Rule engines resend only the firing alerts.
         let stored: Vec<(String, Change)> =
             simulation.engine.alerts().iter().map(|stored| (stored.alert.name().to_owned(), stored.phase)).collect();
         for (name, phase) in &stored {

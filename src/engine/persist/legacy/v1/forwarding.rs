@@ -1,7 +1,8 @@
 //! Converts what version 1 had pending for each Alertmanager.
 //!
-//! Version 1 forgot an Alertmanager that discovery lost, and sent every stored alert to the next one that appeared.
-//! The ledger instead keeps the pending changes of an entry that has no Alertmanager.
+//! Version 1 forgot an Alertmanager that discovery lost, and sent every stored alert to the next
+//! one that appeared. The ledger instead keeps the pending changes of an entry that has no
+//! Alertmanager.
 
 use std::collections::VecDeque;
 

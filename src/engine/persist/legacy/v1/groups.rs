@@ -1,4 +1,5 @@
-//! Converts version 1 aggregation groups. This is the only file of the reader that uses the engine's group types.
+//! Converts version 1 aggregation groups. This is the only file of the reader that uses the
+//! engine's group types.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -18,7 +19,8 @@ use crate::model::{
 
 /// What each integration was last sent about each alert hash.
 ///
-/// The notification log is not enough: it forgets an alert that is muted when its group is next notified.
+/// The notification log is not enough: it forgets an alert that is muted when its group is next
+/// notified.
 #[derive(Debug, Default)]
 pub(super) struct Notified(HashMap<LogKey, HashMap<u64, (Change, NotifiedBy)>>);
 
@@ -29,7 +31,8 @@ impl Notified {
         alerts.extend(entry.resolved.iter().map(|hash| (*hash, (Change::Resolved, entry.by))));
     }
 
-    /// Updates the groups as the recorded notifications did, and removes resolved alerts that need no notification.
+    /// Updates the groups as the recorded notifications did, and removes resolved alerts that need
+    /// no notification.
     pub(super) fn apply(&self, engine: &mut Engine) {
         let now = engine.polled_at;
         let delivery = &mut engine.delivery;
@@ -64,8 +67,8 @@ impl Notified {
     }
 }
 
-/// A resolved alert stays while an integration waits for its resolve. Without `send_resolved` that is only the last
-/// one of a group, whose flush clears the log entry.
+/// A resolved alert stays while an integration waits for its resolve. Without `send_resolved` that
+/// is only the last one of a group, whose flush clears the log entry.
 fn remove_resolved(
     group: &mut AggregationGroup,
     balance: &mut Balance,
@@ -92,7 +95,8 @@ pub(super) fn restore(
     plan: &Arc<Plan>,
     mut groups: Vec<Group>,
 ) -> Result<(), DecodeError> {
-    // Groups of removed routes come first: each is created under the root route, where it would displace another.
+    // Groups of removed routes come first: each is created under the root route, where it would
+    // displace another.
     groups.sort_by_key(|group| matches!(group.route, Route::Planned(_)));
     engine.delivery.plan = Some(Arc::clone(plan));
     let mut grouped = HashSet::new();

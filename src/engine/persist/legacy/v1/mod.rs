@@ -1,8 +1,8 @@
 //! The reader of journal version 1.
 //!
-//! Version 1 records depend on the timers of the engine that wrote them, so this engine cannot repeat their
-//! decisions. The migration applies only the facts (alerts, outcomes, silences, notifications) and fires no timer.
-//! What is still pending at the end is decided at startup.
+//! Version 1 records depend on the timers of the engine that wrote them, so this engine cannot
+//! repeat their decisions. The migration applies only the facts (alerts, outcomes, silences,
+//! notifications) and fires no timer. What is still pending at the end is decided at startup.
 
 mod forwarding;
 mod groups;
@@ -116,7 +116,8 @@ impl Migration {
     }
 }
 
-/// Without a readable plan, the plan applied at startup rebuilds the groups and the log prevents duplicates.
+/// Without a readable plan, the plan applied at startup rebuilds the groups and the log prevents
+/// duplicates.
 fn plan(json: &[u8]) -> Option<Arc<Plan>> {
     Plan::new(Plan::decode(json).ok()?).ok().map(Arc::new)
 }

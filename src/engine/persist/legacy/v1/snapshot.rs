@@ -142,7 +142,8 @@ fn member(reader: &mut Reader<'_>) -> Result<(AlertId, Member), DecodeError> {
     Ok((id, member))
 }
 
-/// Returns the pending changes of a running flush to the members, and marks the requests that had no response.
+/// Returns the pending changes of a running flush to the members, and marks the requests that had
+/// no response.
 fn undo_flush(
     reader: &mut Reader<'_>,
     members: &mut BTreeMap<AlertId, Member>,

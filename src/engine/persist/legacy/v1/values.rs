@@ -84,7 +84,8 @@ pub(super) fn integration(reader: &mut Reader<'_>) -> Result<IntegrationId, Deco
     })
 }
 
-/// Version 1 logged only real notifications, its own and its peers'. It never estimated an Alertmanager's.
+/// Version 1 logged only real notifications, its own and its peers'. It never estimated an
+/// Alertmanager's.
 pub(super) fn log_entry(reader: &mut Reader<'_>) -> Result<(LogKey, LogEntry), DecodeError> {
     let key =
         LogKey { group_key: reader.shared_text("group key")?, integration: integration(reader)? };
