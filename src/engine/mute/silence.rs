@@ -26,8 +26,8 @@ const MAX_SILENCES_BYTES: usize = 128 << 20;
 pub enum SilenceError {
     /// The fallback is idle, so the silence would have no effect.
     #[error(
-        "the Alertmanagers notify people, and do not ask what is silenced here: make the silence at one of them, or end it \
-         there, and that holds here too"
+        "the Alertmanagers are sending notifications and ignore silences made in tocsin; \
+         create or expire the silence on an Alertmanager, and tocsin will apply it too"
     )]
     NotHere,
     #[error("{0}")]
@@ -51,8 +51,8 @@ pub enum SilenceError {
     },
     /// The memory limit for all silences is reached.
     #[error(
-        "silences take too much memory with this one: {bytes} bytes (limit: {MAX_SILENCES_BYTES} bytes); \
-         shorter texts and simpler regular expressions take less"
+        "silences take too much memory with this one: {bytes} bytes \
+         (limit: {MAX_SILENCES_BYTES} bytes); use shorter comments or simpler regular expressions"
     )]
     MemoryLimit {
         /// The memory that the unexpired silences would need.

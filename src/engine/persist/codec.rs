@@ -34,14 +34,14 @@ pub enum DecodeError {
     #[error("cannot be read: {0}")]
     Unreadable(String),
     /// The input ends inside the named value.
-    #[error("ends within {0}")]
+    #[error("is truncated in its {0}")]
     Truncated(&'static str),
-    #[error("has version {0}, this tocsin reads up to version {known}", known = VERSION)]
+    #[error("has format version {0}, but this tocsin reads only up to {known}", known = VERSION)]
     Version(u8),
-    #[error("is of unknown kind {0}")]
+    #[error("has the unknown kind {0}")]
     Kind(u8),
     /// The named value is out of range or malformed.
-    #[error("holds an impossible {0}")]
+    #[error("has an invalid {0}")]
     Invalid(&'static str),
 }
 

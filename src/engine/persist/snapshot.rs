@@ -166,7 +166,7 @@ impl Snapshot {
             .and_then(|()| input.read_exact(&mut version))
             .map_err(unreadable)?;
         if magic != MAGIC {
-            return Err(DecodeError::Invalid("beginning"));
+            return Err(DecodeError::Invalid("header"));
         }
         if !READABLE.contains(&version[0]) {
             return Err(DecodeError::Version(version[0]));
@@ -217,7 +217,7 @@ impl Snapshot {
                 flags.push((alerts.insert(stored), own));
             }
             if alerts.len() != flags.len() {
-                return Err(DecodeError::Invalid("alert: it is there twice"));
+                return Err(DecodeError::Invalid("alert list with a duplicate"));
             }
             let snapshot = reading.join().map_err(|_panic| DecodeError::Invalid("snapshot"))??;
             snapshot.into_engine(limits, alerts, flags)
@@ -251,7 +251,7 @@ impl Snapshot {
                 labels: reader.labels("label set")?,
                 reason: reader.shared_text("reason")?,
                 at: reader.time("time")?,
-                times: reader.number("how often")?,
+                times: reader.number("rejection count")?,
             });
         }
         Ok(())

@@ -174,7 +174,7 @@ impl Default for Options {
 pub enum PlanError {
     #[error("no routes provided")]
     NoRoutes,
-    #[error("route {0} stands before its parent")]
+    #[error("route {0} is defined before its parent")]
     Order(usize),
     #[error("root route must specify a default receiver")]
     NoDefaultReceiver,
@@ -195,7 +195,8 @@ pub enum PlanError {
     #[error("repeat_interval cannot be zero")]
     ZeroRepeatInterval,
     #[error(
-        "the routes take too much memory: each has the matchers, group_by and labels of all above it"
+        "the routes take too much memory: each route copies the matchers, group_by and labels of \
+         its ancestors; reduce their nesting or size"
     )]
     TooLarge,
     #[error("matcher on label {name:?}: {error}")]

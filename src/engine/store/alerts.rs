@@ -40,7 +40,7 @@ impl StoredAlert {
 
 /// A new alert was rejected because the store is full.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("the store holds as much as --alerts.max and --alerts.max-bytes allow")]
+#[error("the alert store is full; raise --alerts.max or --alerts.max-bytes")]
 pub struct StoreFull;
 
 /// The store's size limits.
@@ -377,7 +377,7 @@ mod tests {
     fn put(alerts: &mut Alerts, alert: Alert, sequence: u64) -> PutResult {
         alerts
             .put(alerts.hashed(alert), Sequence(sequence), None, None, Capacity::UNLIMITED)
-            .expect("there is room")
+            .expect("the store is unlimited")
     }
 
     #[test]
@@ -404,9 +404,9 @@ mod tests {
         let mut alerts = Alerts::default();
         put(&mut alerts, state("a", 0, 240, 0), 1);
         let resend = put(&mut alerts, state("a", 0, 300, 60), 2);
-        let old = resend.previous.expect("it is known");
+        let old = resend.previous.expect("the alert is known");
         assert!(Arc::ptr_eq(&old.generator_url, &resend.received.generator_url));
-        let stored = alerts.at(resend.slot).expect("it is stored");
+        let stored = alerts.at(resend.slot).expect("the alert is stored");
         assert!(Arc::ptr_eq(&stored.alert, &resend.received));
         assert_eq!(old.labels.as_packed().as_ptr(), stored.alert.labels.as_packed().as_ptr());
         assert_eq!(
@@ -473,8 +473,9 @@ mod tests {
             let labels = LabelSet::from_iter([("alertname", name)]);
             assert_eq!(alerts.get(&labels).map(|stored| stored.alert.name()), Some(name));
         }
-        let first =
-            alerts.slot_of(&LabelSet::from_iter([("alertname", "a")])).expect("it is there");
+        let first = alerts
+            .slot_of(&LabelSet::from_iter([("alertname", "a")]))
+            .expect("the alert is stored");
         alerts.remove(first);
         for (name, is_stored) in [("a", false), ("b", true), ("c", true)] {
             assert_eq!(

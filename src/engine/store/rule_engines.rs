@@ -204,11 +204,11 @@ impl RuleEngines {
 /// The `RuleEngineSilent` alert. It fires until the rule engine pushes again.
 pub(crate) fn silent_alert(silent: &SilentRuleEngine, now: Timestamp) -> Alert {
     let SilentRuleEngine { name, heard_at, alerts } = silent;
-    let summary = format!("The rule engine {name} has fallen silent");
+    let summary = format!("Rule engine {name} has stopped sending alerts");
     let description = format!(
-        "It was last heard at {}, when {alerts} of its alerts fired. They have timed out since; nothing says that they are \
-         over, and nobody is notified of what else it would find. It is down, it cannot reach tocsin, or the rules of these \
-         alerts were removed.",
+        "Its last push was at {}, with {alerts} firing alerts. They have timed out without \
+         being resolved, and new problems would go unnoticed. Check that the rule engine is \
+         running and can reach tocsin, or whether these rules were removed.",
         heard_at.to_rfc3339_millis()
     );
     Alert {

@@ -199,7 +199,7 @@ fn a_receiver_that_never_answers_is_failing() {
     else {
         panic!("{:?}", standings(&sim, "a"));
     };
-    assert_eq!((*next >= sim.now, &**error), (true, "no answer in time"));
+    assert_eq!((*next >= sim.now, &**error), (true, "no response in time"));
 }
 
 #[test]

@@ -192,7 +192,7 @@ pub(super) fn time_out(flush: &mut Flush, context: &mut FlushContext<'_>) {
             }
             context.outbox.forget(run.delivery);
             run.unconfirmed = true;
-            let error = "no answer in time".to_owned();
+            let error = "no response in time".to_owned();
             context.counts_of(&run.integration).add_request(Some(&error), now);
             let status = NotifyAnswer::Failed { error, is_retried: false, unconfirmed: true };
             report(run, status, &flush.batch, context);
@@ -220,7 +220,7 @@ pub(super) fn is_overtaken(
 pub(super) fn cancel(run: &mut IntegrationRun, context: &mut FlushContext<'_>) {
     keep_queue_position(run, context);
     run.state = RunState::Done(false);
-    let error = "what there was to say has changed";
+    let error = "cancelled because the notification is outdated";
     run.last_error.get_or_insert_with(|| (error.to_owned(), FailureReason::ContextCanceled));
 }
 
@@ -229,7 +229,7 @@ fn keep_queue_position(run: &mut IntegrationRun, context: &mut FlushContext<'_>)
     if let RunState::Queued(since) = run.state {
         let earliest = context.group.queued_since.map_or(since, |other| other.min(since));
         context.group.queued_since = Some(earliest);
-        let error = "as many requests are under way as the limit of open files allows (ulimit -n)";
+        let error = "too many notifications in flight; raise the open file limit (ulimit -n)";
         run.last_error
             .get_or_insert_with(|| (error.to_owned(), FailureReason::ContextDeadlineExceeded));
     }

@@ -59,7 +59,7 @@ impl Fixture {
     fn names(&mut self, now: i64, to: &Destination) -> Vec<String> {
         let backlog = self.0.owed(at(now), to, at(0), false, 100);
         let name = |id: &AlertId| {
-            self.0.alerts().get_by_id(*id).expect("it is there").alert.name().to_owned()
+            self.0.alerts().get_by_id(*id).expect("the alert is stored").alert.name().to_owned()
         };
         backlog.ids.iter().map(name).collect()
     }
@@ -134,14 +134,14 @@ fn a_retry_resends_only_rejected_alerts_that_still_matter() {
 
     let all: Vec<LabelSet> =
         fixture.0.ledger().rejected().map(|rejected| rejected.labels.clone()).collect();
-    assert_eq!(fixture.0.retry_rejected(at(3), &all), [ids[0]], "nobody ever heard of the other");
+    assert_eq!(fixture.0.retry_rejected(at(3), &all), [ids[0]], "b was never accepted as firing");
     let again = fixture.due(3, &am);
     assert_eq!(again.len(), 1);
     fixture.report(4, &am, &again, Outcome::Delivered);
     assert!(fixture.is_accepted(ids[0]) && fixture.due(5, &am).is_empty());
-    assert_eq!(fixture.count(Outcome::Delivered), 0, "its change has had its outcome");
+    assert_eq!(fixture.count(Outcome::Delivered), 0, "the change was counted as rejected");
     assert_eq!(fixture.0.ledger().rejected().count(), 1);
-    assert!(fixture.0.retry_rejected(at(241), &all).is_empty(), "it has timed out");
+    assert!(fixture.0.retry_rejected(at(241), &all).is_empty(), "a has timed out");
 }
 
 #[test]
@@ -159,8 +159,8 @@ fn a_firing_that_a_whole_entry_missed_is_unnoticed() {
     assert_eq!((fixture.count(Outcome::Superseded), fixture.count(Outcome::Unnoticed)), (1, 1));
     fixture.push(140, alert("b", 140, 200));
     fixture.0.poll(at(260));
-    assert_eq!(fixture.count(Outcome::Unnoticed), 4, "it timed out everywhere");
-    assert_eq!(fixture.balance().pending, 3, "the resolve of the first is owed to all");
+    assert_eq!(fixture.count(Outcome::Unnoticed), 4, "b timed out for all");
+    assert_eq!(fixture.balance().pending, 3, "the resolve of a is pending for all");
     fixture.0.poll(at(86_500));
     assert_eq!(
         (fixture.balance().pending, fixture.count(Outcome::Expired(Expiry::TooLate))),
@@ -203,7 +203,7 @@ fn a_restarted_alertmanager_gets_the_alerts_received_since_startup() {
     assert_eq!((first.ids.len(), first.more, first.ask_again.is_some()), (1, false, true));
     assert_eq!(fixture.names(7, &am), ["b"]);
     fixture.report(7, &am, &all[1..], Outcome::Delivered);
-    assert!(fixture.names(7, &am).is_empty(), "it needs a moment to group what fires");
+    assert!(fixture.names(7, &am).is_empty(), "resolves wait for GROUPING_DELAY");
     assert_eq!(fixture.names(8, &am), ["a"]);
     fixture.report(8, &am, &resolved, Outcome::Delivered);
     let cluster = Cluster::default();
@@ -258,7 +258,7 @@ fn accepted_changes_are_not_pending_after_a_restart() {
     }
     let mut recovered = Fixture(Engine::new(StoreLimits::default()));
     for record in records.into_iter().flatten() {
-        recovered.0.replay(&record).expect("it is intact");
+        recovered.0.replay(&record).expect("the data is valid");
     }
     let started = DeliveryEvent::Started { cluster: Cluster::default(), stopped_at: at(3) };
     recovered.0.handle(at(60), Event::Delivery(started));
@@ -367,9 +367,9 @@ fn a_full_store_evicts_resolved_alerts_even_if_pending() {
     assert!(engine.ledger().balance().holds());
     assert!(engine.ledger().balance().count(Outcome::Expired(Expiry::StoreFull)) >= 4000);
     assert!(engine.alerts().get(&alert("alert4999", 0, 0).labels).is_some());
-    let mut recovered = Engine::restore(limits, &snapshot[..]).expect("it is intact");
+    let mut recovered = Engine::restore(limits, &snapshot[..]).expect("the data is valid");
     for record in records.into_iter().flatten() {
-        assert_eq!(recovered.replay(&record).expect("it is intact").skipped, 0);
+        assert_eq!(recovered.replay(&record).expect("the data is valid").skipped, 0);
     }
     assert_eq!(recovered.snapshot().into_bytes(), engine.snapshot().into_bytes());
     // A firing alert is rejected only when every stored alert is firing.
@@ -498,7 +498,7 @@ impl Simulation {
                 self.in_flight.clear();
                 let mut engine = Engine::new(StoreLimits::default());
                 for record in &self.records {
-                    assert_eq!(engine.replay(record).expect("it is intact").skipped, 0);
+                    assert_eq!(engine.replay(record).expect("the data is valid").skipped, 0);
                 }
                 engine.poll(at(self.now));
                 assert_eq!(engine.ledger().balance(), self.engine.ledger().balance());
@@ -559,7 +559,7 @@ proptest! {
             simulation.send(2, true);
         }
         simulation.report(Outcome::Delivered);
-        prop_assert_eq!(simulation.send(100, true), 0, "it comes to rest");
+        prop_assert_eq!(simulation.send(100, true), 0, "nothing is left to send");
         for (name, phase) in stored {
             let fires = simulation.received.get(&name).is_some_and(|alert| !alert.is_resolved_at(at(simulation.now)));
             prop_assert_eq!(fires, phase == Change::Firing, "{}", name);
