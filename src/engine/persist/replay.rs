@@ -141,7 +141,7 @@ impl Engine {
     }
 
     /// Like `poll`, but postpones no group and removes no alert, because the journal records both.
-    pub(super) fn replay_poll(&mut self, now: Timestamp) {
+    pub(in crate::engine) fn replay_poll(&mut self, now: Timestamp) {
         while let Some(due) = self.first_due(now) {
             self.delivery.fire(due);
         }

@@ -273,7 +273,7 @@ impl Life {
     fn same_state(&self) -> Result<(), TestCaseError> {
         let mut recovered: Engine = self.sim.recovered();
         // Who has left the store is in the journal. A later look would find more.
-        recovered.poll_again(self.sim.now);
+        recovered.replay_poll(self.sim.now);
 
         let bytes = self.sim.engine.snapshot().into_bytes();
         prop_assert!(bytes == recovered.snapshot().into_bytes(), "replay differs");
