@@ -1,4 +1,4 @@
-//! Targets from Consul by blocking queries: the server answers when something has changed.
+//! `consul_sd_configs`, using blocking queries: the server responds when something has changed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -12,23 +12,22 @@ use tokio::time::{Instant, sleep_until};
 use url::Url;
 
 use super::metrics::Metrics;
-use super::outage::{Outage, Weight};
+use super::outage::{Outage, Severity};
 use super::refresh::Updates;
 use super::target_group::{ADDRESS, TargetGroup, join_host_port};
 use crate::config::ConsulSdConfig;
 use crate::model::{LabelSet, to_legacy_label_name};
 use crate::net::{ClientOptions, HttpClient, NetError, Request};
 
-/// How long the server may keep a query that has nothing new to answer. It adds up to a sixteenth.
-const WAIT: Duration = Duration::from_secs(120);
-/// How much longer the answer may take.
-const ANSWER: Duration = Duration::from_secs(15);
-/// The largest answer that is read.
-const MAX_BODY: usize = 64 << 20;
-/// How many services are followed; each has a connection of its own.
+/// How long the server may block a query. It adds up to 1/16 of this as jitter.
+const BLOCKING_WAIT: Duration = Duration::from_secs(120);
+/// Added to [`BLOCKING_WAIT`] to get the request timeout.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(15);
+const MAX_BODY_BYTES: usize = 64 << 20;
+/// Limit on watched services. Each needs its own connection.
 const MAX_SERVICES: usize = 10_000;
 
-/// Targets from the catalogue of Consul. Cheap to clone.
+/// Discovers targets in Consul's catalog. Cheap to clone.
 #[derive(Debug, Clone)]
 pub(super) struct ConsulDiscovery {
     config: Arc<ConsulSdConfig>,
@@ -36,14 +35,14 @@ pub(super) struct ConsulDiscovery {
     metrics: Metrics,
 }
 
-/// A question that is asked for ever; it is answered as soon as the server is further than at the last time.
+/// A repeated blocking query. The server responds once its index exceeds `index`.
 #[derive(Debug)]
 struct Query {
-    /// Its name in metrics and in the log.
+    /// The query's name in metrics and logs.
     call: &'static str,
     url: Url,
     index: u64,
-    /// Not to be asked sooner.
+    /// The earliest time for the next request.
     due: Instant,
     outage: Outage,
 }
@@ -113,24 +112,24 @@ impl ConsulDiscovery {
 
     pub(super) async fn run(self, updates: Updates) {
         let datacenter = self.datacenter().await;
-        // All tasks end when this one is dropped.
+        // Dropping the set aborts its tasks.
         let mut tasks = JoinSet::new();
-        let follow = |service: &str| {
-            self.clone().follow(service.to_owned(), datacenter.clone(), updates.clone())
+        let watch_service = |service: &str| {
+            self.clone().watch_service(service.to_owned(), datacenter.clone(), updates.clone())
         };
         let config = &self.config;
         if !config.services.is_empty() && config.tags.is_empty() && config.filter.is_empty() {
             for service in &config.services {
-                tasks.spawn(follow(service));
+                tasks.spawn(watch_service(service));
             }
             while tasks.join_next().await.is_some() {}
             return;
         }
-        let mut followed: BTreeMap<String, AbortHandle> = BTreeMap::new();
+        let mut watched: BTreeMap<String, AbortHandle> = BTreeMap::new();
         let mut catalog = self.query("services", &["catalog", "services"], &config.filter);
         loop {
-            let wanted = self.chosen(self.next(&mut catalog).await);
-            let gone = followed.extract_if(.., |service, _| !wanted.contains(service));
+            let wanted = self.selected(self.next(&mut catalog).await);
+            let gone = watched.extract_if(.., |service, _| !wanted.contains(service));
             let gone = gone.map(|(service, task)| {
                 task.abort();
                 TargetGroup::gone(service)
@@ -138,12 +137,14 @@ impl ConsulDiscovery {
             let gone = gone.collect();
             updates.send(gone).await;
             for service in wanted {
-                followed.entry(service).or_insert_with_key(|service| tasks.spawn(follow(service)));
+                watched
+                    .entry(service)
+                    .or_insert_with_key(|service| tasks.spawn(watch_service(service)));
             }
         }
     }
 
-    /// The configured one, or that of the server.
+    /// The configured datacenter, or else the agent's.
     async fn datacenter(&self) -> String {
         if !self.config.datacenter.is_empty() {
             return self.config.datacenter.clone();
@@ -152,28 +153,28 @@ impl ConsulDiscovery {
         agent.config.datacenter
     }
 
-    /// Of all services with their tags those that are wanted.
-    fn chosen(&self, services: BTreeMap<String, Option<Vec<String>>>) -> BTreeSet<String> {
+    /// Filters the catalog by the configured `services` and `tags`.
+    fn selected(&self, services: BTreeMap<String, Option<Vec<String>>>) -> BTreeSet<String> {
         let config = &self.config;
-        let chosen = services.into_iter().filter(|(name, tags)| {
+        let selected = services.into_iter().filter(|(name, tags)| {
             let has = |tag: &String| tags.as_ref().is_some_and(|tags| tags.contains(tag));
             (config.services.is_empty() || config.services.contains(name))
                 && config.tags.iter().all(has)
         });
-        let chosen: BTreeSet<String> = chosen.map(|(name, _)| name).collect();
-        if chosen.len() > MAX_SERVICES {
+        let selected: BTreeSet<String> = selected.map(|(name, _)| name).collect();
+        if selected.len() > MAX_SERVICES {
             tracing::error!(
                 component = "discovery manager notify",
-                services = chosen.len(),
+                services = selected.len(),
                 followed = MAX_SERVICES,
                 "Consul has too many services: name those that are wanted, or choose by filter"
             );
         }
-        chosen.into_iter().take(MAX_SERVICES).collect()
+        selected.into_iter().take(MAX_SERVICES).collect()
     }
 
-    /// Passes on the instances of a service, for ever.
-    async fn follow(self, service: String, datacenter: String, updates: Updates) {
+    /// Sends the instances of a service each time they change. Never returns.
+    async fn watch_service(self, service: String, datacenter: String, updates: Updates) {
         let mut query =
             self.query("service", &["health", "service", &service], &self.config.health_filter);
         query.url.query_pairs_mut().extend_pairs(self.config.tags.iter().map(|tag| ("tag", tag)));
@@ -218,63 +219,63 @@ impl ConsulDiscovery {
         Query { call, url, index: 0, due: Instant::now(), outage: Outage::default() }
     }
 
-    /// Waits for an answer that is another than the last one.
+    /// Repeats the query until its result changes.
     async fn next<T: DeserializeOwned>(&self, query: &mut Query) -> T {
         let source = format!("consul {}", query.call);
         loop {
             sleep_until(query.due).await;
             let begin = Instant::now();
             query.due = begin + self.config.refresh_interval;
-            let answer = self.ask(query).await;
+            let response = self.fetch(query).await;
             self.metrics
                 .consul_duration
                 .observe(&["catalog", query.call], begin.elapsed().as_secs_f64());
-            match answer {
-                Ok((index, answer)) => {
+            match response {
+                Ok((index, response)) => {
                     query.outage.succeeded(&source);
                     let is_new = index == 0 || index != query.index;
-                    // A server that counts anew is asked for everything.
+                    // An index that goes backwards means the server lost its state. Start over.
                     query.index = if index < query.index { 0 } else { index };
                     if is_new {
-                        return answer;
+                        return response;
                     }
                 }
                 Err(error) => {
                     self.metrics.consul_failures.inc();
                     query.due =
-                        Instant::now() + query.outage.failed(&source, &error, Weight::Light);
+                        Instant::now() + query.outage.failed(&source, &error, Severity::Transient);
                 }
             }
         }
     }
 
-    async fn ask<T: DeserializeOwned>(&self, query: &Query) -> Result<(u64, T), String> {
+    async fn fetch<T: DeserializeOwned>(&self, query: &Query) -> Result<(u64, T), String> {
         let mut url = query.url.clone();
         if query.index > 0 {
-            let wait = format!("{}s", WAIT.as_secs());
+            let wait = format!("{}s", BLOCKING_WAIT.as_secs());
             url.query_pairs_mut()
                 .extend_pairs([("index", query.index.to_string()), ("wait", wait)]);
         }
-        let mut request = Request::new(Method::GET, url, WAIT + ANSWER);
-        request.max_answer = MAX_BODY;
+        let mut request = Request::new(Method::GET, url, BLOCKING_WAIT + RESPONSE_TIMEOUT);
+        request.max_answer = MAX_BODY_BYTES;
         if !self.config.token.is_empty() {
             let mut token = HeaderValue::from_str(self.config.token.expose())
                 .map_err(|_error| "the token holds a character that no header may".to_owned())?;
             token.set_sensitive(true);
             request.headers.insert("x-consul-token", token);
         }
-        let answer = self.client.send(request).await.map_err(|error| error.to_string())?;
-        if answer.status != StatusCode::OK {
-            return Err(format!("server returned HTTP status {}", answer.status_text()));
+        let response = self.client.send(request).await.map_err(|error| error.to_string())?;
+        if response.status != StatusCode::OK {
+            return Err(format!("server returned HTTP status {}", response.status_text()));
         }
-        if answer.truncated {
-            return Err(format!("the answer is larger than {} MiB", MAX_BODY >> 20));
+        if response.truncated {
+            return Err(format!("the answer is larger than {} MiB", MAX_BODY_BYTES >> 20));
         }
-        let index = answer
+        let index = response
             .headers
             .get("x-consul-index")
             .and_then(|index| index.to_str().ok()?.parse().ok());
-        let decoded = serde_json::from_slice(&answer.body).map_err(|error| error.to_string())?;
+        let decoded = serde_json::from_slice(&response.body).map_err(|error| error.to_string())?;
         Ok((index.unwrap_or(0), decoded))
     }
 }
@@ -287,7 +288,7 @@ impl Instance {
         let mut add = |name: &str, value: &str| {
             labels.push((format!("__meta_consul_{name}"), value.to_owned()))
         };
-        // The separator stands at both ends too, so that an expression need not care where a tag stands.
+        // Separators at both ends let a regex match a tag in any position.
         let tags = service.tags.as_deref().unwrap_or_default().join(separator);
         add("tags", &format!("{separator}{tags}{separator}"));
         add("address", &node.address);
@@ -310,7 +311,7 @@ impl Instance {
         LabelSet::from_pairs(&mut labels)
     }
 
-    /// The worst that a check says; one for maintenance counts most.
+    /// The worst status among the checks. Maintenance takes precedence.
     fn health(&self) -> &'static str {
         let checks = || self.checks.iter().flatten();
         let is_maintenance = |check: &Check| {

@@ -16,24 +16,25 @@ use super::target_group::TargetGroup;
 use crate::config::FileSdConfig;
 use crate::config::glob;
 
-/// The largest file that is read.
-const MAX_FILE: u64 = 64 << 20;
-/// How long after a change the files are read: whoever writes a file in pieces is mostly done by then.
-const SETTLE: Duration = Duration::from_millis(50);
+const MAX_FILE_BYTES: u64 = 64 << 20;
+/// Delay between a file event and the read, so that a file written in pieces is likely complete.
+const DEBOUNCE: Duration = Duration::from_millis(50);
 const META_FILEPATH: &str = "__meta_filepath";
 
-/// Targets from files, read again when their directories change and every refresh interval.
+/// Discovers targets from files (`file_sd_configs`). Rereads them when their directories change,
+/// and every `refresh_interval`.
 #[derive(Debug)]
 pub(super) struct FileDiscovery {
     config: FileSdConfig,
     metrics: Metrics,
-    /// How many groups each file had when it was last read without error.
+    /// The number of groups in each file at its last successful read.
     known: BTreeMap<PathBuf, usize>,
-    /// Why files cannot be read. Each reason is logged once: a log that is written beside the files has them read again.
+    /// The last error of each file. An error is logged only once, because writing to a log in the
+    /// watched directory triggers another read.
     errors: BTreeMap<PathBuf, String>,
 }
 
-/// What one look at the files found.
+/// The result of reading all files.
 type Scan = Vec<(PathBuf, Result<FileContent, String>)>;
 
 #[derive(Debug)]
@@ -54,18 +55,19 @@ impl FileDiscovery {
         loop {
             tokio::select! {
                 _ = ticker.tick() => {}
-                () = changed.notified() => tokio::time::sleep(SETTLE).await,
+                () = changed.notified() => tokio::time::sleep(DEBOUNCE).await,
             }
-            // Watching comes before reading: what changes in between is then seen.
+            // Watch before reading, so that no change in between is missed.
             self.watch(watcher.as_mut());
             updates.send(self.refresh().await).await;
         }
     }
 
-    /// A watcher that sets `changed`. Without one the files are still read every refresh interval.
+    /// Creates a watcher that signals `changed`. If that fails, files are still read every
+    /// `refresh_interval`.
     fn watcher(&self, changed: &Arc<Notify>) -> Option<RecommendedWatcher> {
         let (changed, errors) = (Arc::clone(changed), self.metrics.file_watcher_errors.clone());
-        let made = ::notify::recommended_watcher(
+        let watcher = ::notify::recommended_watcher(
             move |event: ::notify::Result<::notify::Event>| match event {
                 Ok(event) if is_change(&event.kind) => changed.notify_one(),
                 Ok(_) => {}
@@ -76,14 +78,15 @@ impl FileDiscovery {
                 }
             },
         );
-        made.inspect_err(|error| {
+        watcher.inspect_err(|error| {
             self.metrics.file_watcher_errors.inc();
             tracing::error!(component = "discovery manager notify", err = %error, "Error adding file watcher");
         })
         .ok()
     }
 
-    /// Watches the directories of all patterns. Done before every look, since a directory may come back as another.
+    /// Watches the directory of each pattern. Called before every read, because a directory may
+    /// have been replaced.
     fn watch(&self, watcher: Option<&mut RecommendedWatcher>) {
         let Some(watcher) = watcher else { return };
         let directories: BTreeSet<&Path> =
@@ -95,7 +98,7 @@ impl FileDiscovery {
         }
     }
 
-    /// Reads all files and says what changed for whom.
+    /// Reads all files and returns the group updates.
     pub(super) async fn refresh(&mut self) -> Vec<TargetGroup> {
         let begin = Instant::now();
         let patterns = self.config.files.clone();
@@ -106,13 +109,14 @@ impl FileDiscovery {
                 return Vec::new();
             }
         };
-        let groups = self.absorb(scan);
+        let groups = self.apply_scan(scan);
         self.metrics.file_scan_duration.observe(&[], begin.elapsed().as_secs_f64());
         groups
     }
 
-    /// The pure part: a file that cannot be read keeps its groups, one that shrank or went loses the surplus.
-    fn absorb(&mut self, scan: Scan) -> Vec<TargetGroup> {
+    /// Turns a scan into updates. An unreadable file keeps its groups. A file that shrank or was
+    /// deleted yields an empty group for each one it lost.
+    fn apply_scan(&mut self, scan: Scan) -> Vec<TargetGroup> {
         let mut updates = Vec::new();
         let mut before = std::mem::take(&mut self.known);
         let errors = std::mem::take(&mut self.errors);
@@ -124,11 +128,9 @@ impl FileDiscovery {
                 Ok(FileContent { groups, modified }) => {
                     let found = groups.len();
                     let groups = groups.into_iter().enumerate();
-                    updates.extend(
-                        groups.map(|(index, group)| {
-                            group.found_at(source(index), META_FILEPATH, &name)
-                        }),
-                    );
+                    updates.extend(groups.map(|(index, group)| {
+                        group.with_source(source(index), META_FILEPATH, &name)
+                    }));
                     updates.extend(
                         (found..known.unwrap_or(0)).map(|index| TargetGroup::gone(source(index))),
                     );
@@ -150,7 +152,7 @@ impl FileDiscovery {
         for (path, known) in before {
             let name = path.display().to_string();
             updates.extend((0..known).map(|index| TargetGroup::gone(format!("{name}:{index}"))));
-            // An error says that there was no such series.
+            // Removal fails only if the series does not exist.
             let _ = self.metrics.file_mtime.remove_label_values(&[&name]);
         }
         updates
@@ -165,7 +167,7 @@ impl Drop for FileDiscovery {
     }
 }
 
-/// Reading the files makes events of its own, and a change of mode changes no content.
+/// Ignores access events, which our own reads cause, and metadata changes.
 fn is_change(kind: &EventKind) -> bool {
     !matches!(kind, EventKind::Access(_) | EventKind::Modify(ModifyKind::Metadata(_)))
 }
@@ -193,9 +195,9 @@ fn read(path: &Path) -> Result<FileContent, String> {
         file.metadata().and_then(|file| file.modified()).map_err(|error| error.to_string())?;
     let modified = modified.duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs());
     let mut text = Vec::new();
-    file.take(MAX_FILE + 1).read_to_end(&mut text).map_err(|error| error.to_string())?;
-    if text.len() as u64 > MAX_FILE {
-        return Err(format!("larger than {} MiB", MAX_FILE >> 20));
+    file.take(MAX_FILE_BYTES + 1).read_to_end(&mut text).map_err(|error| error.to_string())?;
+    if text.len() as u64 > MAX_FILE_BYTES {
+        return Err(format!("larger than {} MiB", MAX_FILE_BYTES >> 20));
     }
     let extension = path.extension().and_then(|extension| extension.to_str()).unwrap_or_default();
     let groups = if extension.eq_ignore_ascii_case("json") {

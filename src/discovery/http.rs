@@ -9,20 +9,19 @@ use super::target_group::TargetGroup;
 use crate::config::HttpSdConfig;
 use crate::net::{ClientOptions, HttpClient, NetError, Request, Response};
 
-/// The largest list that is read.
-const MAX_BODY: usize = 64 << 20;
+const MAX_BODY_BYTES: usize = 64 << 20;
 const META_URL: &str = "__meta_url";
 const REFRESH_INTERVAL: HeaderName =
     HeaderName::from_static("x-prometheus-refresh-interval-seconds");
 
-/// Targets from an HTTP server that answers with a JSON list.
+/// Discovers targets from an HTTP endpoint that returns a JSON list (`http_sd_configs`).
 #[derive(Debug, Clone)]
 pub(super) struct HttpDiscovery {
     config: Arc<HttpSdConfig>,
     client: HttpClient,
     metrics: Metrics,
-    /// How many groups the last answer had.
-    known: Arc<AtomicUsize>,
+    /// The number of groups in the last response.
+    group_count: Arc<AtomicUsize>,
 }
 
 impl HttpDiscovery {
@@ -34,7 +33,7 @@ impl HttpDiscovery {
         let options =
             ClientOptions { user_agent: user_agent.to_owned(), ..ClientOptions::default() };
         let client = HttpClient::new(&config.http_client, options)?;
-        Ok(Self { config: Arc::new(config.clone()), client, metrics, known: Arc::default() })
+        Ok(Self { config: Arc::new(config.clone()), client, metrics, group_count: Arc::default() })
     }
 
     pub(super) async fn run(self, refresh: RefreshMetrics, updates: Updates) {
@@ -42,7 +41,7 @@ impl HttpDiscovery {
     }
 
     pub(super) async fn refresh(&self) -> Result<Vec<TargetGroup>, String> {
-        let result = self.ask().await;
+        let result = self.fetch().await;
         if result.is_err() {
             self.metrics.http_failures.inc();
         }
@@ -53,44 +52,44 @@ impl HttpDiscovery {
         let source = |index: usize| format!("{url}:{index}");
         let groups = groups.into_iter().enumerate();
         let mut groups: Vec<_> =
-            groups.map(|(index, group)| group.found_at(source(index), META_URL, &url)).collect();
-        let known = self.known.swap(found, Ordering::Relaxed);
-        groups.extend((found..known).map(|index| TargetGroup::gone(source(index))));
+            groups.map(|(index, group)| group.with_source(source(index), META_URL, &url)).collect();
+        let group_count = self.group_count.swap(found, Ordering::Relaxed);
+        groups.extend((found..group_count).map(|index| TargetGroup::gone(source(index))));
         Ok(groups)
     }
 
-    async fn ask(&self) -> Result<Vec<TargetGroup>, String> {
+    async fn fetch(&self) -> Result<Vec<TargetGroup>, String> {
         let interval = self.config.refresh_interval;
         let mut request = Request::new(Method::GET, self.config.url.parsed().clone(), interval);
-        request.max_answer = MAX_BODY;
+        request.max_answer = MAX_BODY_BYTES;
         request.headers.insert(header::ACCEPT, HeaderValue::from_static("application/json"));
         let seconds = interval.as_secs_f64().to_string();
         request.headers.insert(
             REFRESH_INTERVAL,
             HeaderValue::from_str(&seconds).map_err(|error| error.to_string())?,
         );
-        let answer = self.client.send(request).await.map_err(|error| error.to_string())?;
-        decode(&answer)
+        let response = self.client.send(request).await.map_err(|error| error.to_string())?;
+        decode(&response)
     }
 }
 
-fn decode(answer: &Response) -> Result<Vec<TargetGroup>, String> {
-    if answer.status != StatusCode::OK {
-        return Err(format!("server returned HTTP status {}", answer.status_text()));
+fn decode(response: &Response) -> Result<Vec<TargetGroup>, String> {
+    if response.status != StatusCode::OK {
+        return Err(format!("server returned HTTP status {}", response.status_text()));
     }
     let content_type =
-        answer.headers.get(header::CONTENT_TYPE).map(HeaderValue::as_bytes).unwrap_or_default();
+        response.headers.get(header::CONTENT_TYPE).map(HeaderValue::as_bytes).unwrap_or_default();
     let content_type = String::from_utf8_lossy(content_type);
     if !is_json(&content_type) {
         return Err(format!("unsupported content type {content_type:?}"));
     }
-    if answer.truncated {
-        return Err(format!("the answer is larger than {} MiB", MAX_BODY >> 20));
+    if response.truncated {
+        return Err(format!("the answer is larger than {} MiB", MAX_BODY_BYTES >> 20));
     }
-    TargetGroup::from_json(&answer.body).map_err(|error| error.to_string())
+    TargetGroup::from_json(&response.body).map_err(|error| error.to_string())
 }
 
-/// `application/json`, alone or with `charset=utf-8`, in any case (Prometheus's `matchContentType`).
+/// Accepts what Prometheus does: `application/json` with an optional UTF-8 charset, in any case.
 fn is_json(content_type: &str) -> bool {
     let text = content_type.trim().to_ascii_lowercase();
     match text.split_once(';') {

@@ -17,15 +17,15 @@ use crate::backoff::Backoff;
 use crate::config::ConfigHash;
 use crate::net;
 
-/// Updates that wait for the manager; beyond it the providers wait.
-const UPDATES_MAX: usize = 64;
+/// Updates buffered for the manager. When the buffer is full, providers wait.
+const UPDATE_CAPACITY: usize = 64;
 
-/// How long a change waits before it is handed on, so that a burst of changes goes as one (Prometheus 3.12). The
-/// longest wait without a change begins anew.
+/// Delay before changes are published, so that a burst becomes one update, as in Prometheus 3.12.
+/// It resets after a quiet period of the maximum delay.
 const THROTTLE: Backoff =
     Backoff { first: Duration::from_millis(100), longest: Duration::from_secs(5) };
 
-/// The handle to discovery: takes new configurations. Cheap to clone; [`ManagerTask`] does the work.
+/// The handle through which configs are applied. Cheap to clone; [`ManagerTask`] does the work.
 #[derive(Debug, Clone)]
 pub struct Manager(Arc<Shared>);
 
@@ -33,22 +33,22 @@ pub struct Manager(Arc<Shared>);
 struct Shared {
     user_agent: String,
     metrics: Metrics,
-    /// Providers that run: they need not be built again. Held for a look or a swap.
+    /// Sections whose providers are running and need not be rebuilt. Locked only briefly.
     running: Mutex<BTreeSet<ConfigHash>>,
-    /// The newest configuration that the task has not seen. A later one replaces it.
+    /// The latest config that the task has yet to apply.
     next: Mutex<Option<Prepared>>,
     changed: Notify,
 }
 
-/// A configuration whose providers can be started: nothing in it can fail any more.
+/// A config whose providers are built, so applying it cannot fail.
 #[derive(Debug)]
 pub struct Prepared {
     sets: Vec<DiscoverySet>,
-    /// The new providers by section, each with the metrics label of the first set that has it.
+    /// New providers by section, each with the `config` label of the first set that uses it.
     built: HashMap<ConfigHash, (Provider, String)>,
 }
 
-/// The task behind a [`Manager`]: owns the providers and what they found.
+/// The task behind a [`Manager`]. It owns the providers and their targets.
 #[derive(Debug)]
 pub struct ManagerTask {
     shared: Arc<Shared>,
@@ -57,21 +57,21 @@ pub struct ManagerTask {
     updates: mpsc::Receiver<Update>,
     sender: mpsc::Sender<Update>,
     targets: mpsc::Sender<TargetSets>,
-    /// Changes handed on since it was last quiet.
+    /// Updates published since the last quiet period.
     rounds: u32,
     last_emission: Option<Instant>,
 }
 
 impl Manager {
-    /// A handle, the task to run, and the receiver of all sets' targets, of which each value replaces the last.
-    /// `user_agent` is that of HTTP discovery.
+    /// Returns the handle, the task to run, and a receiver whose every value holds the targets of
+    /// all sets. `user_agent` is sent with HTTP requests.
     #[must_use]
     pub fn new(
         metrics: Metrics,
         user_agent: String,
     ) -> (Self, ManagerTask, mpsc::Receiver<TargetSets>) {
-        let (sender, updates) = mpsc::channel(UPDATES_MAX);
-        // One value waits at most; while it waits, newer ones are merged.
+        let (sender, updates) = mpsc::channel(UPDATE_CAPACITY);
+        // At most one value is buffered. Changes accumulate in the state until it is received.
         let (targets, receiver) = mpsc::channel(1);
         let shared = Arc::new(Shared {
             user_agent,
@@ -93,12 +93,12 @@ impl Manager {
         (Self(shared), task, receiver)
     }
 
-    /// Builds the providers of a configuration that do not run yet. Changes nothing but the metric of failed
-    /// sections.
+    /// Builds the providers that are not running yet. The only side effect is on
+    /// `prometheus_sd_failed_configs`.
     ///
     /// # Errors
     ///
-    /// The first section that cannot be built.
+    /// Returns the error of the first section that cannot be built.
     pub fn prepare(&self, sets: Vec<DiscoverySet>) -> Result<Prepared, DiscoveryError> {
         let running = self.0.running.lock().unwrap_or_else(PoisonError::into_inner).clone();
         let mut built = HashMap::new();
@@ -124,7 +124,7 @@ impl Manager {
         first.map_or(Ok(Prepared { sets, built }), Err)
     }
 
-    /// Puts a prepared configuration into effect: the task takes it over next. Reloads come one after the other.
+    /// Hands a prepared config to the task. Callers must not run reloads concurrently.
     pub fn commit(&self, prepared: Prepared) {
         let mut running = self.0.running.lock().unwrap_or_else(PoisonError::into_inner);
         *running = prepared
@@ -136,8 +136,8 @@ impl Manager {
         drop(running);
         let mut next = self.0.next.lock().unwrap_or_else(PoisonError::into_inner);
         *next = Some(match next.take() {
-            // The task never saw the last one: providers built for it are still needed.
-            Some(unseen) => prepared.with_built(unseen.built),
+            // The task never applied the previous config, whose providers are still needed.
+            Some(unapplied) => prepared.with_built(unapplied.built),
             None => prepared,
         });
         drop(next);
@@ -155,7 +155,7 @@ impl Prepared {
 }
 
 impl ManagerTask {
-    /// Runs until `stop`; the receiver of the targets then ends.
+    /// Runs until `stop` is cancelled, which closes the targets channel.
     pub async fn run(mut self, stop: CancellationToken) {
         let shared = Arc::clone(&self.shared);
         let mut due: Option<Instant> = None;
@@ -184,7 +184,7 @@ impl ManagerTask {
 
     fn next_round(&mut self) -> Instant {
         let now = Instant::now();
-        // What is known at the start is known at once.
+        // The first update is not delayed.
         let Some(last) = self.last_emission else { return now };
         if now.duration_since(last) > THROTTLE.longest {
             self.rounds = 0;
@@ -203,10 +203,10 @@ impl ManagerTask {
             }
         }
         for hash in changes.started {
-            // Every section that does not run was built by `prepare`.
+            // `prepare` built every section that is not running.
             let Some((provider, config)) = built.remove(&hash) else { continue };
             if let Provider::Static(groups) = provider {
-                // Known at once: a reload that only moves addresses never shows an empty set.
+                // Apply static targets now, so that a reload never publishes an empty set.
                 self.state.update(hash, groups);
                 continue;
             }
@@ -219,7 +219,7 @@ impl ManagerTask {
         }
     }
 
-    /// Hands the state on; `false` if the last one was not taken yet.
+    /// Publishes all targets. Returns false if the previous value has not been received yet.
     fn emit(&mut self) -> bool {
         let metrics = &self.shared.metrics;
         let time = net::now().unix_seconds_f64();
@@ -238,7 +238,7 @@ impl ManagerTask {
                 metrics.delayed_updates.inc();
                 false
             }
-            // Nobody listens any more: there is nothing to retry.
+            // The receiver is gone, so retrying is pointless.
             Err(TrySendError::Closed(_)) => true,
         }
     }

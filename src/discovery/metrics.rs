@@ -7,7 +7,7 @@ use prometheus::{
 
 use crate::metrics::SummaryVec;
 
-/// The instruments of discovery, under Prometheus's names. Cheap to clone.
+/// Service discovery metrics, under Prometheus's names. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct Metrics {
     pub(super) failed_configs: IntGauge,
@@ -33,11 +33,11 @@ pub struct Metrics {
 }
 
 impl Metrics {
-    /// Makes the instruments and registers them.
+    /// Creates and registers the metrics.
     ///
     /// # Errors
     ///
-    /// One of the names is registered already.
+    /// Fails if a name is already registered.
     pub fn new(registry: &Registry) -> prometheus::Result<Self> {
         let manager = |name: &str, help: &str| Opts::new(name, help).const_label("name", "notify");
         let metrics = Self {
@@ -163,23 +163,23 @@ impl Metrics {
         registry.register(Box::new(self.refresh_duration_histogram.clone()))
     }
 
-    /// The instruments of one polling provider.
+    /// Returns the metrics of one polling provider.
     pub(super) fn refresh(&self, mechanism: &'static str, config: &str) -> RefreshMetrics {
         self.refresh_duration.init(&[mechanism, config]);
-        // Both series show from the start.
+        // Create both series, so that they are exported from the start.
         self.refresh_failures.with_label_values(&[mechanism, config]);
         self.refresh_duration_histogram.with_label_values(&[mechanism]);
         RefreshMetrics { metrics: self.clone(), mechanism, config: config.to_owned() }
     }
 
-    /// The gauge of a file's time.
+    /// The gauge of a file's modification time.
     pub(super) fn mtime(&self, file: &str) -> Gauge {
         self.file_mtime.with_label_values(&[file])
     }
 
-    /// Takes the series of a set away.
+    /// Removes the series of a set.
     pub(super) fn forget_set(&self, config: &str) {
-        // An error says that there was no such series.
+        // Removal fails only if the series does not exist.
         let _ = self.discovered_targets.remove_label_values(&[config]);
         let _ = self.last_update.remove_label_values(&[config]);
         for mechanism in ["dns", "http"] {
@@ -189,7 +189,7 @@ impl Metrics {
     }
 }
 
-/// The instruments of a polling provider.
+/// The metrics of one polling provider.
 #[derive(Debug)]
 pub(super) struct RefreshMetrics {
     metrics: Metrics,

@@ -1,12 +1,12 @@
-//! Where the Alertmanagers are: static lists, files, HTTP, DNS, Kubernetes and Consul become target groups.
+//! Service discovery of Alertmanagers: static, file, HTTP, DNS, Kubernetes and Consul.
 //!
-//! A *set* is everything discovered for one entry of the configuration; a *provider* is one discovery section with
-//! the task that keeps its groups current. Sets with equal sections share a provider, and a reload keeps every
-//! provider whose section did not change, together with what it has found. A provider that fails keeps its last
-//! groups: only an answer that says so takes a target away.
+//! A *set* is everything discovered for one `alerting.alertmanagers` entry. A *provider* is one
+//! discovery section and the task that keeps its target groups current. Sets with equal sections
+//! share a provider, and a reload keeps each unchanged provider and its targets. A failing provider
+//! keeps its last groups: only a successful response removes a target.
 //!
-//! [`Manager`] hands on the whole state of all sets at a time ([`TargetSets`]), at a pace that adapts: at once in
-//! quiet times, ever more seldom while everything moves (Prometheus 3.12's back-off).
+//! [`Manager`] publishes the targets of all sets together ([`TargetSets`]), and backs off while
+//! they keep changing.
 
 mod consul;
 mod dns;

@@ -2,35 +2,35 @@ use std::time::Duration;
 
 use crate::backoff::Backoff;
 
-/// The pause after a failure. The first are short: a server that restarts is back at once.
-const PAUSE: Backoff =
+/// Retry backoff. It starts short, because a restarting server is usually back soon.
+const RETRY_BACKOFF: Backoff =
     Backoff { first: Duration::from_millis(200), longest: Duration::from_secs(10) };
 
-/// The failures of a source in a row: one line in the log for all of them, and pauses that grow.
+/// Tracks consecutive failures of a source, to back off and to log each distinct error once.
 #[derive(Debug, Default)]
 pub(super) struct Outage {
     failures: u32,
     reported: Option<String>,
 }
 
-/// How much a failure says.
+/// Decides how soon a failure is logged.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Weight {
-    /// It happens now and then; only the next one in a row is worth a line.
-    Light,
-    /// It will not pass by itself.
-    Heavy,
+pub(super) enum Severity {
+    /// Expected occasionally. Logged from the second consecutive failure on.
+    Transient,
+    /// Needs an operator. Logged immediately.
+    Persistent,
 }
 
 impl Outage {
-    /// Takes a failure of `source` in; gives the pause before the next attempt.
-    pub(super) fn failed(&mut self, source: &str, error: &str, weight: Weight) -> Duration {
-        let is_worth_a_line = self.failures > 0 || weight == Weight::Heavy;
-        if is_worth_a_line && self.reported.as_deref() != Some(error) {
+    /// Records a failure of `source`. Returns the delay before the retry.
+    pub(super) fn failed(&mut self, source: &str, error: &str, severity: Severity) -> Duration {
+        let should_log = self.failures > 0 || severity == Severity::Persistent;
+        if should_log && self.reported.as_deref() != Some(error) {
             tracing::error!(component = "discovery manager notify", source, err = %error, "Service discovery fails; its targets stay as they are");
             self.reported = Some(error.to_owned());
         }
-        let pause = PAUSE.pause(self.failures, fastrand::f64());
+        let pause = RETRY_BACKOFF.pause(self.failures, fastrand::f64());
         self.failures = self.failures.saturating_add(1);
         pause
     }

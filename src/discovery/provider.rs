@@ -54,10 +54,10 @@ impl Provider {
         }
     }
 
-    /// Sends groups until it is dropped; `config` labels the metrics.
+    /// Sends groups until the future is dropped. `config` is the metrics label.
     pub(super) async fn run(self, config: String, metrics: Metrics, updates: Updates) {
         match self {
-            // Delivered once; they stay.
+            // Static groups never change.
             Self::Static(groups) => updates.send(groups).await,
             Self::File(file) => file.run(updates).await,
             Self::Http(http) => http.run(metrics.refresh("http", &config), updates).await,

@@ -8,8 +8,8 @@ use super::metrics::RefreshMetrics;
 use super::target_group::TargetGroup;
 use crate::config::ConfigHash;
 
-/// A refresh is never asked for more often, whatever is configured.
-const INTERVAL_MIN: Duration = Duration::from_millis(10);
+/// Lower limit on any `refresh_interval`.
+const MIN_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Groups from a provider.
 #[derive(Debug)]
@@ -18,7 +18,7 @@ pub(super) struct Update {
     pub(super) groups: Vec<TargetGroup>,
 }
 
-/// Where a provider hands its groups to. Waits while the manager is behind.
+/// A provider's channel to the manager. Sending waits while the channel is full.
 #[derive(Debug, Clone)]
 pub(super) struct Updates {
     pub(super) provider: ConfigHash,
@@ -27,19 +27,20 @@ pub(super) struct Updates {
 
 impl Updates {
     pub(super) async fn send(&self, groups: Vec<TargetGroup>) {
-        // An error says that the manager has stopped, and so does this provider then.
+        // Sending fails only once the manager has stopped, which also aborts this provider.
         let _ = self.sender.send(Update { provider: self.provider, groups }).await;
     }
 }
 
-/// A ticker that fires at once and then every `interval`, and that skips what it missed.
+/// Ticks immediately and then every `interval`, without catching up on missed ticks.
 pub(super) fn ticker(interval: Duration) -> tokio::time::Interval {
-    let mut ticker = tokio::time::interval(interval.max(INTERVAL_MIN));
+    let mut ticker = tokio::time::interval(interval.max(MIN_INTERVAL));
     ticker.set_missed_tick_behavior(MissedTickBehavior::Delay);
     ticker
 }
 
-/// Asks for groups at once and then every `interval`, for ever. An error is logged and changes nothing.
+/// Calls `refresh` immediately and then every `interval`. An error is logged and leaves the targets
+/// unchanged.
 pub(super) async fn poll<F>(
     interval: Duration,
     metrics: RefreshMetrics,

@@ -3,43 +3,43 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::target_group::TargetGroup;
 use crate::config::{ConfigHash, SdConfig};
 
-/// What is to be discovered for one entry of the configuration.
+/// The discovery sections of one config entry.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DiscoverySet {
-    /// The key in [`TargetSets`]. Two sets with one key are one set.
+    /// The key in [`TargetSets`]. Sets with the same ID are merged.
     pub id: String,
-    /// The label `config` of the metrics, such as `config-0`.
+    /// The `config` label of the metrics, such as `config-0`.
     pub config: String,
-    /// Its sections. None: the set has no targets, which is reported too.
+    /// May be empty. The set is then published without targets.
     pub service_discovery: Vec<SdConfig>,
 }
 
-/// All groups of all sets, by the set's id. A set without targets has an empty list.
+/// The target groups of all sets, by set ID. A set without targets has an empty list.
 pub type TargetSets = BTreeMap<String, Vec<TargetGroup>>;
 
-/// The groups of all providers, and which set looks at which provider. No I/O and no time.
+/// The groups of each provider, and the providers of each set. Pure: no I/O and no clock.
 #[derive(Debug, Default)]
 pub(super) struct State {
     sets: Vec<(DiscoverySet, Vec<ConfigHash>)>,
     groups: BTreeMap<ConfigHash, Groups>,
 }
 
-/// A provider's groups by source; `(length, source)` puts `x:10` after `x:9`.
+/// A provider's groups by source. The key `(length, source)` sorts `x:10` after `x:9`.
 type Groups = BTreeMap<(usize, String), TargetGroup>;
 
-/// What a new configuration changes.
+/// The effects of a new config.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Changes {
-    /// Providers to start, each with the label of the first set that has it.
+    /// Providers to start.
     pub(super) started: Vec<ConfigHash>,
-    /// Providers that no set has any more.
+    /// Providers that no set uses any more.
     pub(super) stopped: Vec<ConfigHash>,
-    /// Metric labels that went away.
+    /// `config` labels whose series must be removed.
     pub(super) forgotten: Vec<String>,
 }
 
 impl State {
-    /// Takes a new configuration over. Providers that stay keep their groups.
+    /// Applies a new config. Providers that remain keep their groups.
     pub(super) fn apply(&mut self, sets: &[DiscoverySet]) -> Changes {
         let labels = |sets: &[(DiscoverySet, Vec<ConfigHash>)]| -> BTreeSet<String> {
             sets.iter().map(|(set, _)| set.config.clone()).collect()
@@ -62,8 +62,8 @@ impl State {
         Changes { started, stopped, forgotten }
     }
 
-    /// Takes groups of a provider over; one without targets takes its source away. Groups of a provider that is no
-    /// longer wanted are ignored.
+    /// Stores a provider's groups. A group without targets deletes its source. Updates from a
+    /// stopped provider are ignored.
     pub(super) fn update(&mut self, provider: ConfigHash, groups: Vec<TargetGroup>) {
         let Some(known) = self.groups.get_mut(&provider) else { return };
         for group in groups {
@@ -76,19 +76,19 @@ impl State {
         }
     }
 
-    /// Everything that is known, for every set.
+    /// Returns the groups of every set.
     pub(super) fn all(&self) -> TargetSets {
         let mut all = TargetSets::new();
         for (set, hashes) in &self.sets {
             let known =
                 hashes.iter().filter_map(|hash| self.groups.get(hash)).flat_map(BTreeMap::values);
-            // An id that comes twice has the same sections both times.
+            // Sets with the same ID have the same sections.
             all.entry(set.id.clone()).or_insert_with(|| known.cloned().collect());
         }
         all
     }
 
-    /// How many targets each set has, by its metric label.
+    /// The number of targets in each set, by `config` label.
     pub(super) fn counts(&self) -> Vec<(&str, usize)> {
         let count = |hashes: &[ConfigHash]| {
             let known =
@@ -99,7 +99,7 @@ impl State {
     }
 }
 
-/// The sections of a set as hashes, each once.
+/// The distinct hashes of a set's sections, in order.
 fn providers(set: &DiscoverySet) -> Vec<ConfigHash> {
     let mut hashes = Vec::new();
     for section in &set.service_discovery {

@@ -10,29 +10,29 @@ use crate::model::{LabelSet, LabelSetBuilder};
 /// The label that holds a target's address.
 pub(super) const ADDRESS: &str = "__address__";
 
-/// `host:port`, an IPv6 address in brackets (Go's `net.JoinHostPort`).
+/// Formats `host:port`, with brackets around an IPv6 address.
 pub(super) fn join_host_port(host: &str, port: u16) -> String {
     if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
 }
 
-/// Targets that share labels, from one place.
+/// Targets that share labels and a source.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TargetGroup {
-    /// Where it comes from, unique within its provider: a later group with the same source replaces it.
+    /// Unique within a provider. A later group with the same source replaces this one.
     pub source: String,
-    /// The labels of each target, `__address__` among them.
+    /// The labels of each target, including `__address__`.
     pub targets: Vec<LabelSet>,
-    /// Labels of all targets; a target's own label wins.
+    /// Labels common to all targets. A target's own label takes precedence.
     pub labels: LabelSet,
 }
 
-/// Why a list of target groups cannot be read.
+/// Why a list of target groups is invalid.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum DecodeError {
-    /// The JSON is broken, or not a list of groups. The text says where.
+    /// Invalid JSON, or not a list of groups. The message includes the position.
     #[error("{0}")]
     Json(String),
-    /// The YAML is broken, or not a list of groups. The text says where.
+    /// Invalid YAML, or not a list of groups. The message includes the position.
     #[error("{0}")]
     Yaml(String),
     /// An element of the list is null.
@@ -41,7 +41,7 @@ pub enum DecodeError {
 }
 
 impl TargetGroup {
-    /// A group of plain addresses.
+    /// Creates a group whose targets have only an address.
     #[must_use]
     pub fn new(source: String, addresses: &[String], labels: LabelSet) -> Self {
         let targets =
@@ -49,13 +49,12 @@ impl TargetGroup {
         Self { source, targets, labels }
     }
 
-    /// Reads a JSON list of groups, `[{"targets": ["host:port"], "labels": {"name": "value"}}]`, as Prometheus
-    /// does: unknown keys are errors, keys match in any case, `null` for the whole list is none. The sources are
-    /// empty: the reader knows them.
+    /// Parses `[{"targets": ["host:port"], "labels": {"name": "value"}}]`. As in Prometheus, keys
+    /// are case-insensitive and `null` is an empty list. The caller fills in the sources.
     ///
     /// # Errors
     ///
-    /// Broken JSON, an unknown key, a label without a name, a null group.
+    /// Fails on invalid JSON, an unknown key, an empty label name or a null group.
     pub fn from_json(text: &[u8]) -> Result<Vec<Self>, DecodeError> {
         let groups: Option<Vec<Option<Decoded>>> =
             serde_json::from_slice(text).map_err(|error| DecodeError::Json(error.to_string()))?;
@@ -63,11 +62,12 @@ impl TargetGroup {
         groups.map(|(index, group)| Ok(group.ok_or(DecodeError::NullGroup(index))?.0)).collect()
     }
 
-    /// Reads the same list as YAML, strictly; an empty text is an empty list. `file` names it in errors.
+    /// Parses the same list from YAML. An empty document is an empty list. `file` is used in
+    /// errors.
     ///
     /// # Errors
     ///
-    /// As for JSON.
+    /// As for [`Self::from_json`].
     pub fn from_yaml(file: &Path, text: &str) -> Result<Vec<Self>, DecodeError> {
         let mut null = None;
         let decode = |value: &Value<'_>| {
@@ -86,9 +86,9 @@ impl TargetGroup {
         null.map_or(Ok(groups), |index| Err(DecodeError::NullGroup(index)))
     }
 
-    /// The same group with a label that tells where it was found.
+    /// Sets the source, and adds the meta label that names the file or URL.
     #[must_use]
-    pub(super) fn found_at(mut self, source: String, name: &str, value: &str) -> Self {
+    pub(super) fn with_source(mut self, source: String, name: &str, value: &str) -> Self {
         let mut labels = LabelSetBuilder::new(&self.labels);
         labels.set(name, value);
         self.labels = labels.build();
@@ -96,7 +96,7 @@ impl TargetGroup {
         self
     }
 
-    /// What takes the group of a source away.
+    /// An empty group, which deletes `source`.
     pub(super) fn gone(source: String) -> Self {
         Self { source, targets: Vec::new(), labels: LabelSet::default() }
     }
@@ -112,7 +112,7 @@ fn yaml_group(value: &Value<'_>) -> Option<TargetGroup> {
                     value.key_fault("\"\" is not a valid label name");
                 }
                 match value.scalar() {
-                    // Null is the empty text, as for every text in Go.
+                    // Prometheus reads null as an empty string.
                     Some(scalar) if scalar.is_null() => {
                         labels.push((name.to_owned(), String::new()))
                     }
@@ -221,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn json_is_strict_but_not_about_case() {
+    fn json_is_strict_except_for_key_case() {
         let expected = vec![group(&["a:9093", "b:9093"], &[("my", "label")])];
         assert_eq!(
             json(r#"[{"targets":["a:9093","b:9093"],"labels":{"my":"label"}}]"#),

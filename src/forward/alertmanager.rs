@@ -1,5 +1,5 @@
-//! One Alertmanager as the manager sees it: its queue, whether a request is in flight, its back-off (Prometheus's
-//! `sendLoop`, without a loop of its own).
+//! The send state of one Alertmanager: its queue, the request in flight and the backoff. This is
+//! Prometheus's `sendLoop` as a state machine that the manager drives.
 
 use std::time::Duration;
 
@@ -7,69 +7,70 @@ use serde::Serialize;
 use tokio::time::Instant;
 use tracing::{error, info};
 
-use super::post::Verdict;
+use super::post::PostVerdict;
 use super::queue::Queue;
-use super::suspects::Suspects;
+use super::suspects::Bisector;
 use super::tocsin::Tocsin;
 use crate::backoff::Backoff;
 use crate::model::{AlertId, Destination, Owed, Sequence, Timestamp};
 
-/// The pauses that we take by ourselves: an Alertmanager that is back is heard within the longest.
-const BACK_OFF: Backoff =
+/// Backoff after a failed request. The cap is low so that a recovered Alertmanager gets alerts
+/// soon.
+const BACKOFF: Backoff =
     Backoff { first: Duration::from_millis(500), longest: Duration::from_secs(4) };
-/// The longest that we wait because an Alertmanager says so.
-const LONGEST_RETRY_AFTER: Duration = Duration::from_secs(30);
-/// How many requests may fail in a row, lists without alerts too, before all that was halved is sent whole again: an
-/// Alertmanager that takes nothing is not taken for one that takes some.
-const FRUITLESS: u32 = 8;
-/// How often an outage that lasts is logged.
-const REMINDER: Duration = Duration::from_secs(60);
+/// Upper limit on a `Retry-After` delay.
+const MAX_RETRY_AFTER: Duration = Duration::from_secs(30);
+/// After this many consecutive failures, including those of empty requests, bisecting stops and the
+/// suspects return to the queue. The Alertmanager is down, so no alert is to blame.
+const BISECT_RESET_FAILURES: u32 = 8;
+/// How often an ongoing outage is logged.
+const OUTAGE_LOG_INTERVAL: Duration = Duration::from_secs(60);
 
-/// The last answer of an Alertmanager, or the reason why there was none.
+/// The result of the last request to an Alertmanager.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct LastAnswer {
-    /// When.
+pub struct LastResponse {
+    /// When the request ended, in RFC 3339 format.
     pub at: String,
-    /// Whether the alerts were taken.
+    /// Whether the Alertmanager accepted the request.
     pub delivered: bool,
-    /// Why not; empty if they were.
+    /// Empty if the request was accepted.
     pub error: String,
 }
 
-/// What is being done for an Alertmanager.
+/// The task that is running for an Alertmanager.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Busy {
+pub(super) struct InFlight {
     pub(super) task: tokio::task::Id,
-    /// How many alerts are on their way.
+    /// The number of alerts in its request.
     pub(super) count: usize,
 }
 
-/// What a request carried.
+/// The alerts of one request.
 #[derive(Debug, Default)]
 pub(super) struct Batch {
     pub(super) ids: Vec<AlertId>,
-    /// The newest state of them.
+    /// The highest sequence number among their states.
     pub(super) newest: Sequence,
 }
 
-/// An alert that was refused alone.
+/// An alert that the Alertmanager rejected permanently in a request of its own.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Rejected {
+pub(super) struct RejectedAlert {
     pub(super) id: AlertId,
-    /// The state that was refused.
+    /// The rejected state.
     pub(super) sequence: Sequence,
     pub(super) reason: String,
-    /// Whether it had been refused before.
-    pub(super) is_known: bool,
+    /// Whether the alert was rejected before, and so has been logged already.
+    pub(super) is_repeat: bool,
 }
 
-/// What can be done for an Alertmanager now.
+/// The next action for an Alertmanager.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Step {
-    /// Ask it since when it runs: if it has just started, it hears what fires.
-    Meet,
-    /// Ask the store what it is owed.
-    Owed { has_restarted: bool },
+    /// Read its start time, to detect a restart.
+    Handshake,
+    /// Fetch its pending alerts from the store.
+    FetchBacklog { has_restarted: bool },
     /// Post an empty list.
     Probe,
     /// Post these alerts.
@@ -80,41 +81,40 @@ pub(super) enum Step {
 pub(super) struct Alertmanager {
     pub(super) destination: Destination,
     pub(super) queue: Queue,
-    pub(super) busy: Option<Busy>,
-    /// When its process started, as far as we know.
+    pub(super) in_flight: Option<InFlight>,
+    /// The latest known start time of its process.
     pub(super) started_at: Option<Timestamp>,
-    /// Since when no request to it has failed: what was heard before comes late.
-    pub(super) works_since: Timestamp,
-    /// Whether it is asked first since when it runs.
-    pub(super) is_unmet: bool,
-    /// Somebody has seen a process there that we have not met.
+    /// When its last outage ended. States received before then are being sent late.
+    pub(super) healthy_since: Timestamp,
+    /// Whether its start time must be read before the next request.
+    pub(super) needs_handshake: bool,
+    /// The daemon has seen a later start time than `started_at`.
     has_new_process: bool,
-    /// Whether the store was not asked yet what it is owed.
-    is_unfilled: bool,
-    /// It has started anew and hears first what fires.
+    /// Whether its pending alerts have yet to be fetched from the store.
+    needs_backlog: bool,
+    /// It has restarted, so firing alerts must be sent first.
     has_restarted: bool,
-    /// When to ask the store again for the resolves that it holds back.
-    ask_again_at: Option<Instant>,
-    suspects: Suspects,
+    /// When to check whether the store still holds back resolves.
+    hold_check_at: Option<Instant>,
+    bisector: Bisector,
     /// When the first batch of the waiting suspects was queued.
     suspects_since: Option<Timestamp>,
     /// Whether the last request carried suspects.
     carries_suspects: bool,
-    /// How many requests failed since the last one that did not.
+    /// Consecutive failed requests.
     failures: u32,
-    back_off_until: Option<Instant>,
+    backoff_until: Option<Instant>,
     /// When it last accepted a request.
     accepted_at: Option<Instant>,
     /// Whether the last request was a probe.
     was_probed: bool,
-    reminded_at: Option<Instant>,
-    pub(super) last_answer: Option<LastAnswer>,
-    /// What it last said of itself, if it is a tocsin.
+    outage_logged_at: Option<Instant>,
+    pub(super) last_response: Option<LastResponse>,
+    /// Set if the target identified itself as a tocsin.
     pub(super) tocsin: Option<Tocsin>,
 }
 
 impl Alertmanager {
-    /// A newly discovered one.
     pub(super) fn new(
         destination: Destination,
         capacity: usize,
@@ -124,35 +124,35 @@ impl Alertmanager {
         Self {
             destination,
             queue: Queue::new(capacity),
-            busy: None,
+            in_flight: None,
             started_at,
-            works_since: now,
-            is_unmet: true,
+            healthy_since: now,
+            needs_handshake: true,
             has_new_process: false,
-            is_unfilled: true,
+            needs_backlog: true,
             has_restarted: false,
-            ask_again_at: None,
-            suspects: Suspects::default(),
+            hold_check_at: None,
+            bisector: Bisector::default(),
             suspects_since: None,
             carries_suspects: false,
             failures: 0,
-            back_off_until: None,
+            backoff_until: None,
             accepted_at: None,
             was_probed: false,
-            reminded_at: None,
-            last_answer: None,
+            outage_logged_at: None,
+            last_response: None,
             tocsin: None,
         }
     }
 
-    /// How many alerts wait, without those in flight.
+    /// The number of waiting alerts, excluding those in flight.
     pub(super) fn len(&self) -> usize {
-        self.queue.len() + self.suspects.waiting().filter(|id| !self.queue.contains(*id)).count()
+        self.queue.len() + self.bisector.waiting().filter(|id| !self.queue.contains(*id)).count()
     }
 
     /// When the oldest of the waiting alerts was queued.
     pub(super) fn oldest(&self) -> Option<Timestamp> {
-        let suspects = self.suspects.waiting().next().and(self.suspects_since);
+        let suspects = self.bisector.waiting().next().and(self.suspects_since);
         self.queue.oldest().into_iter().chain(suspects).min()
     }
 
@@ -160,58 +160,61 @@ impl Alertmanager {
         self.failures > 0
     }
 
-    /// The end of the back-off, if one is running at `now`.
-    pub(super) fn back_off(&self, now: Instant) -> Option<Instant> {
-        self.back_off_until.filter(|until| *until > now)
+    /// The end of the backoff, if one is running at `now`.
+    pub(super) fn backoff(&self, now: Instant) -> Option<Instant> {
+        self.backoff_until.filter(|until| *until > now)
     }
 
-    /// When there is something to do that waits for its time.
+    /// When the next timer expires: backoff, suspect retry, hold check or probe.
     pub(super) fn next_timeout(
         &self,
         now: Instant,
         probe_interval: Option<Duration>,
     ) -> Option<Instant> {
-        let due = [self.suspects.next_due(), self.ask_again_at, self.probe_at(probe_interval, now)];
-        self.back_off(now)
-            .or_else(|| due.into_iter().flatten().min().filter(|_| self.busy.is_none()))
+        let due =
+            [self.bisector.next_due(), self.hold_check_at, self.probe_at(probe_interval, now)];
+        self.backoff(now)
+            .or_else(|| due.into_iter().flatten().min().filter(|_| self.in_flight.is_none()))
     }
 
     fn probe_at(&self, interval: Option<Duration>, now: Instant) -> Option<Instant> {
         interval.map(|interval| self.accepted_at.map_or(now, |at| at + interval))
     }
 
-    /// Says what to do next.
+    /// Returns the next action, or `None` if it is busy, backing off or idle.
     pub(super) fn next_step(
         &mut self,
         max: usize,
         probe_interval: Option<Duration>,
         now: Instant,
     ) -> Option<Step> {
-        if self.busy.is_some() || self.back_off(now).is_some() {
+        if self.in_flight.is_some() || self.backoff(now).is_some() {
             return None;
         }
-        if self.is_unfilled {
-            return Some(Step::Owed { has_restarted: false });
+        if self.needs_backlog {
+            return Some(Step::FetchBacklog { has_restarted: false });
         }
-        // A request asks by itself, once relabelling has said who is not to hear of what is queued.
-        if (std::mem::take(&mut self.is_unmet) && self.len() == 0)
+        // With alerts queued, `send_one` does the handshake after relabeling. That way a target
+        // whose alerts are all dropped is not contacted.
+        if (std::mem::take(&mut self.needs_handshake) && self.len() == 0)
             | std::mem::take(&mut self.has_new_process)
         {
-            return Some(Step::Meet);
+            return Some(Step::Handshake);
         }
         if std::mem::take(&mut self.has_restarted) {
-            // What is queued is owed too, and comes after what fires.
+            // The store returns the queued alerts too, ordered after the firing ones.
             self.queue.clear();
-            self.suspects.give_back();
-            self.ask_again_at = None;
-            return Some(Step::Owed { has_restarted: true });
+            self.bisector.reset();
+            self.hold_check_at = None;
+            return Some(Step::FetchBacklog { has_restarted: true });
         }
-        if self.ask_again_at.is_some_and(|at| at <= now)
+        if self.hold_check_at.is_some_and(|at| at <= now)
             || (self.queue.is_empty() && self.queue.is_behind())
         {
-            return Some(Step::Owed { has_restarted: false });
+            return Some(Step::FetchBacklog { has_restarted: false });
         }
-        // Probes take turns with alerts: an Alertmanager that fails on every queued alert may still be up.
+        // Probes alternate with alerts: an Alertmanager that fails on every queued alert may still
+        // be up.
         let is_probe_due = self.probe_at(probe_interval, now).is_some_and(|at| at <= now);
         let has_turn = !is_probe_due || self.was_probed || !self.is_failing();
         let batch = has_turn.then(|| self.next_batch(max, now)).flatten();
@@ -220,17 +223,17 @@ impl Alertmanager {
     }
 
     fn next_batch(&mut self, max: usize, now: Instant) -> Option<Vec<AlertId>> {
-        // Suspects and the others take turns, and never share a request.
-        let suspects = if self.carries_suspects { None } else { self.suspects.next(now) };
+        // Suspects alternate with the other alerts and never share a request with them.
+        let suspects = if self.carries_suspects { None } else { self.bisector.next(now) };
         let others = if suspects.is_none() { self.next_others(max, now) } else { None };
         self.carries_suspects = others.is_none();
-        others.or(suspects).or_else(|| self.suspects.next(now))
+        others.or(suspects).or_else(|| self.bisector.next(now))
     }
 
     /// The next batch from the queue, without suspects.
     fn next_others(&mut self, max: usize, now: Instant) -> Option<Vec<AlertId>> {
         while !self.queue.is_empty() {
-            let others = self.suspects.screen(self.queue.next_batch(max), now);
+            let others = self.bisector.filter_out(self.queue.next_batch(max), now);
             if !others.is_empty() {
                 return Some(others);
             }
@@ -238,119 +241,125 @@ impl Alertmanager {
         None
     }
 
-    /// Takes back what the last request could not carry, or did not deliver by no fault of its own.
+    /// Requeues alerts that were not sent, or whose request failed for an unrelated reason.
     pub(super) fn put_back(&mut self, ids: Vec<AlertId>, now: Timestamp, instant: Instant) {
         if self.carries_suspects {
-            self.suspects.put_back(ids, instant);
+            self.bisector.put_back(ids, instant);
         } else {
             self.queue.put_back(&ids, now);
         }
     }
 
-    /// Takes what the store says it is owed.
-    pub(super) fn owed(&mut self, owed: &Owed, now: Timestamp, instant: Instant) {
-        self.is_unfilled = false;
-        let was_hold_check = self.ask_again_at.is_some();
-        self.ask_again_at = owed.ask_again.map(|pause| instant + pause);
+    /// Queues the pending alerts that the store returned.
+    pub(super) fn fill_backlog(&mut self, backlog: &Owed, now: Timestamp, instant: Instant) {
+        self.needs_backlog = false;
+        let was_hold_check = self.hold_check_at.is_some();
+        self.hold_check_at = backlog.ask_again.map(|pause| instant + pause);
         if !was_hold_check || self.queue.is_empty() {
-            self.queue.fill(owed, now);
-        } else if owed.ask_again.is_none() {
+            self.queue.fill(backlog, now);
+        } else if backlog.ask_again.is_none() {
             // The queue keeps its order, and the released resolves follow it.
             self.queue.set_behind(true);
         }
     }
 
-    /// Its process started at this time. A new one is asked for its status next.
+    /// Records a start time seen outside the manager. A later one triggers a handshake.
     pub(super) fn note_startup(&mut self, started_at: Timestamp) {
         self.has_new_process = self.started_at.is_none_or(|known| started_at > known);
     }
 
-    /// Its process is a new one: what was to be sent waits for what fires.
+    /// Records a restart. Queued alerts then wait until the firing alerts have been resent.
     pub(super) fn restarted(&mut self, at: Timestamp, now: Timestamp) {
-        self.works(now);
+        self.mark_healthy(now);
         self.started_at = Some(at);
         (self.has_restarted, self.has_new_process) = (true, false);
     }
 
-    /// Nothing of this had to be sent any more.
-    pub(super) fn spared(&mut self, ids: &[AlertId]) {
-        self.suspects.forget(ids);
+    /// Forgets alerts that no longer need to be sent.
+    pub(super) fn skip(&mut self, ids: &[AlertId]) {
+        self.bisector.forget(ids);
         if self.is_failing() {
-            // What failed may have been all that there was: is it back?
-            self.is_unmet = true;
+            // The queue may be empty now, so only a handshake can show that it has recovered.
+            self.needs_handshake = true;
         }
     }
 
-    /// Draws the consequences of an answer. Gives back an alert that is rejected.
-    pub(super) fn judge(
+    /// Updates the queue, the suspects and the backoff after a request. Returns the alert that was
+    /// rejected permanently, if any.
+    pub(super) fn handle_verdict(
         &mut self,
         batch: Batch,
-        verdict: Verdict,
+        verdict: PostVerdict,
         jitter: f64,
         now: Timestamp,
         instant: Instant,
-    ) -> Option<Rejected> {
+    ) -> Option<RejectedAlert> {
         let sequence = batch.newest;
-        if verdict != Verdict::Delivered
+        if verdict != PostVerdict::Delivered
             && !self.carries_suspects
-            && self.suspects.waiting().next().is_none()
+            && self.bisector.waiting().next().is_none()
         {
             self.suspects_since = self.queue.taken_since();
         }
-        let (reason, refused) = match verdict {
-            Verdict::Delivered | Verdict::Looped => {
-                self.works(now);
+        let (reason, rejected) = match verdict {
+            PostVerdict::Delivered | PostVerdict::Looped => {
+                self.mark_healthy(now);
                 self.accepted_at = Some(instant);
                 if batch.ids.is_empty() {
                     return None;
                 }
-                self.suspects.acknowledged(&batch.ids, instant);
+                self.bisector.record_success(&batch.ids, instant);
                 return None;
             }
-            Verdict::Refused { reason, for_good } => {
-                self.works(now);
-                (reason, self.suspects.refused(batch.ids, for_good, instant))
+            PostVerdict::Rejected { reason, permanent } => {
+                self.mark_healthy(now);
+                (reason, self.bisector.record_failure(batch.ids, permanent, instant))
             }
-            Verdict::Failed { reason, is_its_fault, retry_after } => {
-                let refused = if is_its_fault {
+            PostVerdict::Failed { reason, is_server_error, retry_after } => {
+                let rejected = if is_server_error {
                     self.put_back(batch.ids, now, instant);
                     None
-                } else if (self.failures + 1).is_multiple_of(FRUITLESS) {
+                } else if (self.failures + 1).is_multiple_of(BISECT_RESET_FAILURES) {
                     let mut waiting = batch.ids;
-                    waiting.extend(self.suspects.give_back());
+                    waiting.extend(self.bisector.reset());
                     self.queue.put_back(&waiting, now);
                     None
                 } else {
-                    self.suspects.refused(batch.ids, false, instant)
+                    self.bisector.record_failure(batch.ids, false, instant)
                 };
-                let asked = retry_after.unwrap_or_default().min(LONGEST_RETRY_AFTER);
-                self.fails(&reason, now, BACK_OFF.pause(self.failures, jitter).max(asked), instant);
-                (reason, refused)
+                let requested = retry_after.unwrap_or_default().min(MAX_RETRY_AFTER);
+                self.mark_failed(
+                    &reason,
+                    now,
+                    BACKOFF.pause(self.failures, jitter).max(requested),
+                    instant,
+                );
+                (reason, rejected)
             }
         };
-        refused.map(|(id, is_known)| Rejected { id, sequence, reason, is_known })
+        rejected.map(|(id, is_repeat)| RejectedAlert { id, sequence, reason, is_repeat })
     }
 
-    /// It has answered.
-    pub(super) fn works(&mut self, now: Timestamp) {
+    /// Ends the backoff after a response that shows the Alertmanager is up.
+    pub(super) fn mark_healthy(&mut self, now: Timestamp) {
         if self.is_failing() {
-            self.works_since = now;
-            if self.reminded_at.is_some() {
+            self.healthy_since = now;
+            if self.outage_logged_at.is_some() {
                 info!(component = "notifier", alertmanager = %self.destination.url, "Alertmanager answers again");
             }
         }
         self.failures = 0;
-        self.back_off_until = None;
-        self.reminded_at = None;
+        self.backoff_until = None;
+        self.outage_logged_at = None;
     }
 
-    /// The Alertmanager gets its time.
-    fn fails(&mut self, reason: &str, now: Timestamp, pause: Duration, instant: Instant) {
-        self.works_since = now;
+    /// Starts a backoff and logs the outage.
+    fn mark_failed(&mut self, reason: &str, now: Timestamp, pause: Duration, instant: Instant) {
+        self.healthy_since = now;
         self.failures = self.failures.saturating_add(1);
-        self.back_off_until = Some(instant + pause);
-        if self.reminded_at.is_none_or(|at| instant >= at + REMINDER) {
-            self.reminded_at = Some(instant);
+        self.backoff_until = Some(instant + pause);
+        if self.outage_logged_at.is_none_or(|at| instant >= at + OUTAGE_LOG_INTERVAL) {
+            self.outage_logged_at = Some(instant);
             let (alertmanager, count) = (&self.destination.url, self.len());
             if count > 0 {
                 error!(component = "notifier", %alertmanager, count, err = reason, "Error sending alerts, they follow when the Alertmanager takes them");
@@ -360,10 +369,10 @@ impl Alertmanager {
         }
     }
 
-    /// What was in flight is lost by a fault of ours: the store knows what it was.
-    pub(super) fn lost(&mut self, instant: Instant) {
-        self.busy = None;
+    /// Recovers from a panic of its task. The alerts in flight are fetched from the store again.
+    pub(super) fn task_panicked(&mut self, instant: Instant) {
+        self.in_flight = None;
         self.queue.set_behind(true);
-        self.back_off_until = Some(instant + BACK_OFF.longest);
+        self.backoff_until = Some(instant + BACKOFF.longest);
     }
 }

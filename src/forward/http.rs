@@ -1,4 +1,4 @@
-//! The HTTP client of a set: what a configuration entry says, made ready to post.
+//! The HTTP implementation of [`Post`].
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -16,26 +16,26 @@ use crate::config::{AlertmanagerConfig, ConfigHash};
 use crate::model::{GettableAlert, LabelSet, Timestamp};
 use crate::net::{ClientOptions, HttpClient, NetError, Request, SendError};
 
-/// How long a status is waited for; whoever does not answer that may take alerts all the same.
+/// Timeout of a status request. A target that does not respond to it may still accept alerts.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(3);
-/// How much of it is read, in bytes: it holds the whole configuration.
-const STATUS_MAX: usize = 16 << 20;
-/// How long whoever did not answer that is not asked again, unless a request to it fails.
-const NOT_ASKED: Duration = Duration::from_mins(5);
+/// The status response includes the whole Alertmanager config, so it can be large.
+const MAX_STATUS_BYTES: usize = 16 << 20;
+/// How long to skip status requests after one got no response. A failed POST ends the period early.
+const STATUS_SKIP_PERIOD: Duration = Duration::from_mins(5);
 
-/// Posts to the Alertmanagers of one entry of the configuration.
+/// The HTTP client of one `alerting.alertmanagers` entry.
 #[derive(Debug)]
 pub struct HttpPost {
     client: HttpClient,
     clock: fn() -> Timestamp,
-    silent: Silent,
+    skip_status: StatusSkipList,
 }
 
-/// Who does not say since when it runs, by push URL, and until when it is not asked.
+/// Push URLs whose status endpoint did not respond, and until when to skip it.
 #[derive(Debug, Clone, Default)]
-struct Silent(Arc<Mutex<HashMap<Arc<str>, Instant>>>);
+struct StatusSkipList(Arc<Mutex<HashMap<Arc<str>, Instant>>>);
 
-impl Silent {
+impl StatusSkipList {
     fn has(&self, url: &str) -> bool {
         let known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         known.get(url).is_some_and(|until| *until > Instant::now())
@@ -47,24 +47,25 @@ impl Silent {
 }
 
 impl HttpPost {
-    /// Builds the client of an entry. `clock` is the wall clock, from which dates in `Retry-After` count.
+    /// Builds the client of an entry. `clock` is the wall clock, needed for dates in `Retry-After`.
     ///
     /// # Errors
     ///
-    /// A certificate, key or credential that the entry names cannot be used.
+    /// Fails if a certificate, key or credential of the entry is unusable.
     pub fn new(config: &AlertmanagerConfig, clock: fn() -> Timestamp) -> Result<Self, NetError> {
         let options = ClientOptions { sigv4: config.sigv4.clone(), ..ClientOptions::default() };
         Ok(Self {
             client: HttpClient::new(&config.http_client, options)?,
             clock,
-            silent: Silent::default(),
+            skip_status: StatusSkipList::default(),
         })
     }
 }
 
 impl Post for HttpPost {
     fn post(&self, request: PostRequest) -> BoxFuture<Result<Answer, PostError>> {
-        let (client, clock, silent) = (self.client.clone(), self.clock, self.silent.clone());
+        let (client, clock, skip_status) =
+            (self.client.clone(), self.clock, self.skip_status.clone());
         Box::pin(async move {
             let failed = |error: &dyn std::fmt::Display| PostError::Failed(error.to_string());
             let url = Url::parse(&request.url).map_err(|error| failed(&error))?;
@@ -74,19 +75,19 @@ impl Post for HttpPost {
             post.opens = request.opens;
             post.headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
             post.headers.insert(TOCSIN_PATH, path);
-            let answer = client.send(post).await.map_err(|error| match error {
+            let response = client.send(post).await.map_err(|error| match error {
                 SendError::NoConnection => PostError::NoConnection,
                 error => {
-                    silent.set(request.url, Instant::now());
+                    skip_status.set(request.url, Instant::now());
                     failed(&error)
                 }
             })?;
             Ok(Answer {
-                status: answer.status.as_u16(),
-                status_text: answer.status_text(),
-                retry_after: answer.retry_after(clock()),
-                body: String::from_utf8_lossy(&answer.body).into_owned(),
-                tocsin: Tocsin::of(&answer.headers),
+                status: response.status.as_u16(),
+                status_text: response.status_text(),
+                retry_after: response.retry_after(clock()),
+                body: String::from_utf8_lossy(&response.body).into_owned(),
+                tocsin: Tocsin::of(&response.headers),
             })
         })
     }
@@ -96,23 +97,23 @@ impl Post for HttpPost {
         url: Arc<str>,
         timeout: Duration,
     ) -> BoxFuture<Result<Option<Timestamp>, String>> {
-        let (client, silent) = (self.client.clone(), self.silent.clone());
+        let (client, skip_status) = (self.client.clone(), self.skip_status.clone());
         Box::pin(async move {
-            // A path that relabelling made is no API that could be asked.
-            let api = url.strip_suffix("/alerts").filter(|_| !silent.has(&url));
+            // If relabeling replaced the path, the status URL cannot be derived from it.
+            let api = url.strip_suffix("/alerts").filter(|_| !skip_status.has(&url));
             let Some(status) = api.and_then(|api| Url::parse(&format!("{api}/status")).ok()) else {
                 return Ok(None);
             };
             let mut request = Request::new(Method::GET, status, timeout.min(STATUS_TIMEOUT));
-            request.max_answer = STATUS_MAX;
+            request.max_answer = MAX_STATUS_BYTES;
             match client.send(request).await {
-                Ok(answer) => {
-                    let status: Option<Status> = serde_json::from_slice(&answer.body).ok();
+                Ok(response) => {
+                    let status: Option<Status> = serde_json::from_slice(&response.body).ok();
                     Ok(status.and_then(|status| Timestamp::parse(&status.uptime).ok()))
                 }
                 Err(error) if error.is_unreachable() => Err(error.to_string()),
-                Err(_no_answer) => {
-                    silent.set(url, Instant::now() + NOT_ASKED);
+                Err(_no_response) => {
+                    skip_status.set(url, Instant::now() + STATUS_SKIP_PERIOD);
                     Ok(None)
                 }
             }
@@ -124,9 +125,10 @@ impl Post for HttpPost {
         Box::pin(async move {
             let Ok(url) = Url::parse(&url) else { return HashMap::new() };
             let mut request = Request::new(Method::GET, url, timeout.min(STATUS_TIMEOUT));
-            request.max_answer = ALERTS_MAX;
-            let answer = client.send(request).await.map(|answer| answer.body).unwrap_or_default();
-            let alerts: Vec<GettableAlert> = serde_json::from_slice(&answer).unwrap_or_default();
+            request.max_answer = MAX_ALERTS_BYTES;
+            let response =
+                client.send(request).await.map(|response| response.body).unwrap_or_default();
+            let alerts: Vec<GettableAlert> = serde_json::from_slice(&response).unwrap_or_default();
             let labels = |alert: &GettableAlert| {
                 alert.labels.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect()
             };
@@ -135,10 +137,10 @@ impl Post for HttpPost {
     }
 }
 
-/// The largest list of alerts that is read, in bytes.
-const ALERTS_MAX: usize = 64 << 20;
+/// Size limit of a `GET /api/v2/alerts` response.
+const MAX_ALERTS_BYTES: usize = 64 << 20;
 
-/// What is read of the answer of `GET /api/v2/status`.
+/// The part of a `GET /api/v2/status` response that tocsin reads.
 #[derive(Deserialize)]
 struct Status {
     uptime: String,
@@ -174,12 +176,12 @@ mod tests {
     fn entry(extra: &str) -> AlertmanagerConfig {
         let text = format!("alerting:\n  alertmanagers:\n    - timeout: 5s\n      {extra}\n");
         let config = PrometheusConfig::parse(Path::new("prometheus.yml"), &text, &|_| None);
-        config.expect("it is valid").alerting.alertmanagers.remove(0)
+        config.expect("valid config").alerting.alertmanagers.remove(0)
     }
 
     async fn post(server: &Server, extra: &str) -> Result<Answer, PostError> {
         let client =
-            HttpPost::new(&entry(extra), || Timestamp::UNIX_EPOCH).expect("it can be built");
+            HttpPost::new(&entry(extra), || Timestamp::UNIX_EPOCH).expect("valid client config");
         let request = PostRequest {
             url: Arc::from(server.url("/api/v2/alerts").as_str()),
             body: Bytes::from_static(b"[{}]"),
@@ -190,16 +192,15 @@ mod tests {
         client.post(request).await
     }
 
-    /// TestCustomDo, and the credentials of TestHandlerSendAll.
     #[tokio::test]
     async fn posts_what_alertmanager_expects() {
         let server =
             Server::start(|_| (200, vec![(TOCSIN_ID, "them".to_owned())], String::new())).await;
-        let answer =
+        let response =
             post(&server, "basic_auth: {username: prometheus, password: testing_password}").await;
-        let answer = answer.expect("it answers");
+        let response = response.expect("a response");
         assert_eq!(
-            (answer.status, answer.tocsin.map(|tocsin| tocsin.id).as_deref()),
+            (response.status, response.tocsin.map(|tocsin| tocsin.id).as_deref()),
             (200, Some("them"))
         );
         let seen = server.seen().remove(0);
@@ -222,25 +223,25 @@ mod tests {
             _ => ok("nothing was delivered"),
         })
         .await;
-        let answer = post(&server, "").await.expect("it answers");
-        assert_eq!(answer.status_text, "301 Moved Permanently");
+        let response = post(&server, "").await.expect("a response");
+        assert_eq!(response.status_text, "301 Moved Permanently");
         assert_eq!(server.seen().len(), 1);
     }
 
     #[tokio::test]
-    async fn refusals_carry_their_text_and_overload_its_patience() {
+    async fn error_responses_keep_body_and_retry_after() {
         let server = Server::start(|_| {
             (503, vec![("retry-after", "7".to_owned())], "\"too busy\"".to_owned())
         })
         .await;
-        let answer = post(&server, "").await.expect("it answers");
-        assert_eq!(answer.status_text, "503 Service Unavailable");
-        assert_eq!(answer.retry_after, Some(Duration::from_secs(7)));
-        assert_eq!(answer.body, "\"too busy\"");
+        let response = post(&server, "").await.expect("a response");
+        assert_eq!(response.status_text, "503 Service Unavailable");
+        assert_eq!(response.retry_after, Some(Duration::from_secs(7)));
+        assert_eq!(response.body, "\"too busy\"");
     }
 
     #[tokio::test]
-    async fn a_refusal_repeats_no_secret() {
+    async fn error_responses_are_redacted() {
         let server =
             Server::start(|seen| (400, Vec::new(), format!("hunter2 {:?}", seen.headers))).await;
         for login in [
@@ -251,55 +252,56 @@ mod tests {
             ),
             format!("proxy_url: '{}'", server.url("/").as_str().replace("//", "//tim:hunter2@")),
         ] {
-            let said = format!("{:?}", post(&server, &login).await);
-            assert!(said.contains("Basic <redacted>") && !said.contains("hunter2"), "{said}");
+            let output = format!("{:?}", post(&server, &login).await);
+            assert!(output.contains("Basic <redacted>") && !output.contains("hunter2"), "{output}");
         }
     }
 
     #[tokio::test]
-    async fn the_start_of_the_process_is_in_its_status() {
-        let answers = [
+    async fn start_time_is_read_from_the_status() {
+        let responses = [
             (200, r#"{"config":{"original":"x"},"uptime":"2026-12-17T08:25:54.966Z"}"#),
             (200, "<html>"),
             (405, ""),
         ];
-        let next = Mutex::new(answers.into_iter());
+        let next = Mutex::new(responses.into_iter());
         let server = Server::start(move |_| {
             let (status, text) = next.lock().unwrap().next().unwrap();
             (status, Vec::new(), text.to_owned())
         })
         .await;
         let client = HttpPost::new(&entry(""), || Timestamp::UNIX_EPOCH).unwrap();
-        let ask = async |url: &str| client.started_at(Arc::from(url), Duration::from_secs(5)).await;
+        let status =
+            async |url: &str| client.started_at(Arc::from(url), Duration::from_secs(5)).await;
         let url = server.url("/am/api/v2/alerts").to_string();
         let started_at = Timestamp::parse("2026-12-17T08:25:54.966Z").unwrap();
-        assert_eq!(ask(&url).await, Ok(Some(started_at)));
-        assert_eq!(ask(&url).await, Ok(None));
-        assert_eq!(ask(&url).await, Ok(None));
+        assert_eq!(status(&url).await, Ok(Some(started_at)));
+        assert_eq!(status(&url).await, Ok(None));
+        assert_eq!(status(&url).await, Ok(None));
         assert_eq!(server.seen()[0].uri.path(), "/am/api/v2/status");
         drop(server);
-        assert!(ask("http://127.0.0.1:1/api/v2/alerts").await.is_err());
+        assert!(status("http://127.0.0.1:1/api/v2/alerts").await.is_err());
     }
 
-    /// A proxy that swallows the question, and closes each connection.
+    /// The listener acts like a proxy that accepts connections and never responds.
     #[tokio::test(start_paused = true)]
-    async fn whoever_does_not_say_it_is_not_asked_each_time() {
-        let silence = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    async fn an_unresponsive_status_endpoint_is_skipped_for_a_while() {
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url: Arc<str> =
-            format!("http://{}/api/v2/alerts", silence.local_addr().unwrap()).into();
+            format!("http://{}/api/v2/alerts", listener.local_addr().unwrap()).into();
         let client = HttpPost::new(&entry(""), || Timestamp::UNIX_EPOCH).unwrap();
-        let ask = async || {
+        let status = async || {
             let began = Instant::now();
             assert_eq!(client.started_at(Arc::clone(&url), Duration::from_secs(5)).await, Ok(None));
             began.elapsed().as_secs()
         };
-        assert_eq!((ask().await, ask().await), (3, 0));
-        tokio::time::sleep(NOT_ASKED).await;
-        assert_eq!((ask().await, ask().await), (3, 0));
+        assert_eq!((status().await, status().await), (3, 0));
+        tokio::time::sleep(STATUS_SKIP_PERIOD).await;
+        assert_eq!((status().await, status().await), (3, 0));
         let (body, timeout) = (Bytes::new(), Duration::from_secs(1));
         let request =
             PostRequest { url: Arc::clone(&url), body, timeout, path: "us".into(), opens: true };
         assert!(client.post(request).await.is_err());
-        assert_eq!(ask().await, 3);
+        assert_eq!(status().await, 3);
     }
 }

@@ -1,21 +1,21 @@
-//! The JSON that Alertmanagers get. Several are usually sent the same states at the same time, so what was written last
-//! is kept for a while.
+//! Encodes request bodies. Several Alertmanagers usually get the same states at the same time, so
+//! recently encoded alerts are cached.
 
 use bytes::Bytes;
 
 use crate::model::{Accepted, AlertId, Sequence, push_alert};
 
-/// How many alerts are kept.
-const KEPT: usize = 2048;
-/// What is longer is not kept, in bytes.
-const LONGEST: usize = 4096;
+const CACHE_SLOTS: usize = 2048;
+/// Larger alerts are not cached.
+const MAX_CACHED_BYTES: usize = 4096;
 
-/// The alerts written last, each in the place that its number gives it.
+/// A direct-mapped cache of encoded alerts, indexed by alert ID.
 #[derive(Debug, Default)]
-pub(super) struct Written(Vec<Option<(AlertId, Sequence, Bytes)>>);
+pub(super) struct JsonCache(Vec<Option<(AlertId, Sequence, Bytes)>>);
 
-impl Written {
-    /// A request's body. With `relabelled` labels a state is another alert's.
+impl JsonCache {
+    /// Encodes `states` as a JSON array. Relabeled states bypass the cache, because their labels
+    /// differ between sets.
     pub(super) fn body(&mut self, states: &[Accepted], relabelled: bool) -> Bytes {
         let mut body = Vec::with_capacity(states.len() * 512 + 2);
         for state in states {
@@ -35,10 +35,10 @@ impl Written {
 
     fn push(&mut self, state: &Accepted, body: &mut Vec<u8>) {
         if self.0.is_empty() {
-            self.0.resize(KEPT, None);
+            self.0.resize(CACHE_SLOTS, None);
         }
-        let place = &mut self.0[state.id.0 as usize % KEPT];
-        if let Some((id, sequence, json)) = place
+        let slot = &mut self.0[state.id.0 as usize % CACHE_SLOTS];
+        if let Some((id, sequence, json)) = slot
             && (*id, *sequence) == (state.id, state.sequence)
         {
             body.extend_from_slice(json);
@@ -47,7 +47,7 @@ impl Written {
         let start = body.len();
         push_alert(&state.alert, body);
         let json = &body[start..];
-        *place = (json.len() <= LONGEST)
+        *slot = (json.len() <= MAX_CACHED_BYTES)
             .then(|| (state.id, state.sequence, Bytes::copy_from_slice(json)));
     }
 }
@@ -78,33 +78,34 @@ mod tests {
         }
     }
 
-    fn text(written: &mut Written, states: &[Accepted]) -> String {
-        String::from_utf8_lossy(&written.body(states, false)).into_owned()
+    fn text(json_cache: &mut JsonCache, states: &[Accepted]) -> String {
+        String::from_utf8_lossy(&json_cache.body(states, false)).into_owned()
     }
 
     #[test]
-    fn is_written_as_prometheus_writes_it() {
-        let mut written = Written::default();
-        assert_eq!(text(&mut written, &[]), "[]");
+    fn encoding_matches_prometheus() {
+        let mut json_cache = JsonCache::default();
+        assert_eq!(text(&mut json_cache, &[]), "[]");
         assert_eq!(
-            text(&mut written, &[state(1, 1, false)]),
+            text(&mut json_cache, &[state(1, 1, false)]),
             r#"[{"annotations":{"summary":"1 \u003cb\u003e"},"endsAt":"2026-08-21T10:15:12.345Z","startsAt":"2026-08-21T10:11:12.345Z","generatorURL":"http://h:9090/graph?g0.expr=up+%3D%3D+0\u0026g0.tab=1","labels":{"alertname":"x1"}}]"#
         );
-        // An end that was left out stays out: the receiver's own `resolve_timeout` rules.
+        // A missing `endsAt` stays unset, so that the Alertmanager applies its own
+        // `resolve_timeout`.
         assert!(
-            text(&mut written, &[state(2, 2, true)])
+            text(&mut json_cache, &[state(2, 2, true)])
                 .contains(r#""endsAt":"0001-01-01T00:00:00.000Z""#)
         );
     }
 
     #[test]
-    fn what_is_kept_is_never_another_state_or_alert() {
-        let mut written = Written::default();
-        for (id, sequence) in [(1, 1), (1, 1), (1, 2), (1 + KEPT as u64, 3), (1, 2)] {
+    fn cache_never_returns_another_state_or_alert() {
+        let mut json_cache = JsonCache::default();
+        for (id, sequence) in [(1, 1), (1, 1), (1, 2), (1 + CACHE_SLOTS as u64, 3), (1, 2)] {
             let one = [state(id, sequence, false)];
             assert_eq!(
-                text(&mut written, &one),
-                text(&mut Written::default(), &one),
+                text(&mut json_cache, &one),
+                text(&mut JsonCache::default(), &one),
                 "{id} {sequence}"
             );
         }

@@ -1,4 +1,4 @@
-//! The notifier manager: its handle, and the one task that owns every set, queue and back-off.
+//! The notifier manager: its handle, and the task that owns every set, queue and backoff.
 
 mod answers;
 mod drain;
@@ -18,11 +18,11 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Instant, sleep_until};
 use tracing::warn;
 
-use self::state::{Done, Recipient, Sent, State};
-use super::alertmanager::{Batch, Busy, Step};
-use super::json::Written;
+use self::state::{Recipient, SendResult, State, TaskResult};
+use super::alertmanager::{Batch, InFlight, Step};
+use super::json::JsonCache;
 use super::metrics::Metrics;
-use super::post::{Answer, PostError, PostRequest, Verdict};
+use super::post::{Answer, PostError, PostRequest, PostVerdict};
 use super::store::{Options, Prepared, Store};
 use super::view::{Discovered, QueueView};
 use crate::config::ConfigHash;
@@ -31,11 +31,11 @@ use crate::model::{
     Accepted, AlertId, Destination, ForwardOutcome, Outcome, Suppression, Timestamp,
 };
 
-/// How many alerts may wait for the manager's task. It takes them at once, whatever the Alertmanagers do; if more arrive
-/// before it runs, they are left to the store.
-const INBOX_MAX: usize = 65_536;
-/// How long an Alertmanager may take over a list without alerts.
-const NO_ALERTS_TIMEOUT: Duration = Duration::from_secs(2);
+/// How many alerts may wait for the manager's task, which never blocks on an Alertmanager. Any
+/// overflow is fetched from the store later.
+const MAX_INBOX_ALERTS: usize = 65_536;
+/// Timeout of the empty request that diagnoses a failure.
+const EMPTY_POST_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The handle of the notifier manager, cheap to clone; [`Manager::run`] is its task.
 #[derive(Debug, Clone)]
@@ -45,11 +45,11 @@ struct Shared {
     options: Options,
     store: Arc<dyn Store>,
     metrics: Metrics,
-    /// Held while a batch is written, never across an await.
-    written: Mutex<Written>,
-    /// What the task has not yet taken. Held for a push or a swap, never across an await.
+    /// Locked while a batch is encoded, never across an await.
+    json_cache: Mutex<JsonCache>,
+    /// Input for the task. Locked for a push or a swap, never across an await.
     inbox: Mutex<Inbox>,
-    /// Says that there is something to do: a channel of one slot, full while the signal stands.
+    /// Wakes the task. The channel has one slot, so signals coalesce.
     more: mpsc::Sender<()>,
     more_receiver: Mutex<Option<mpsc::Receiver<()>>>,
     stopping: watch::Sender<bool>,
@@ -74,7 +74,7 @@ struct Inbox {
 }
 
 impl Manager {
-    /// A manager without Alertmanagers; nothing happens until [`Self::run`].
+    /// Creates a manager without Alertmanagers. It does nothing until [`Self::run`] is called.
     #[must_use]
     pub fn new(mut options: Options, store: Arc<dyn Store>, metrics: Metrics) -> Self {
         if options.max_batch_size == 0 {
@@ -85,7 +85,7 @@ impl Manager {
             options,
             store,
             metrics,
-            written: Mutex::default(),
+            json_cache: Mutex::default(),
             inbox: Mutex::default(),
             more,
             more_receiver: Mutex::new(Some(more_receiver)),
@@ -95,15 +95,15 @@ impl Manager {
         }))
     }
 
-    /// Takes alerts of which a state was accepted, to be sent to every Alertmanager. Never waits, and loses nothing: what
-    /// does not fit is in the store.
+    /// Queues alerts for every Alertmanager. Never blocks and loses nothing: alerts that do not fit
+    /// stay pending in the store.
     pub fn send(&self, alerts: Vec<AlertId>) {
         if alerts.is_empty() {
             return;
         }
         {
             let mut inbox = self.inbox();
-            if inbox.alerts.len() + alerts.len() > INBOX_MAX {
+            if inbox.alerts.len() + alerts.len() > MAX_INBOX_ALERTS {
                 inbox.overflowed = true;
                 self.0.metrics.inbox_overflows.inc();
             } else {
@@ -113,62 +113,68 @@ impl Manager {
         self.set_more();
     }
 
-    /// Puts a configuration into effect. Sets whose entries are still there, wherever they moved, keep their
-    /// Alertmanagers and queues.
+    /// Applies a config. Unchanged entries keep their Alertmanagers and queues, even if their order
+    /// changed.
     pub fn apply_config(&self, config: Prepared) {
         self.inbox().config = Some(config);
         self.set_more();
     }
 
-    /// Asks the task to end; [`Self::run`] returns when the queues are drained or the time for that is over.
+    /// Stops the task. [`Self::run`] returns once the queues are drained or `drain_timeout`
+    /// expires.
     pub fn stop(&self) {
         self.0.stopping.send_replace(true);
     }
 
-    /// Says that there is something to do. A signal that stands already is not doubled.
+    /// Wakes the task. Calls made before it runs coalesce into one wakeup.
     pub fn set_more(&self) {
-        // Full: the signal stands. Closed: the manager has stopped, and the store keeps what there is to do.
-        let _standing = self.0.more.try_send(());
+        // If the channel is full, a wakeup is due already. If it is closed, the manager has stopped
+        // and the store keeps the pending alerts.
+        let _coalesced = self.0.more.try_send(());
     }
 
-    /// The Alertmanagers as they are now: active and dropped.
+    /// The current active and dropped Alertmanagers.
     #[must_use]
     pub fn alertmanagers(&self) -> Arc<Discovered> {
         Arc::clone(&self.0.discovered.borrow())
     }
 
-    /// Whether alerts are sent to this tocsin.
+    /// Whether the tocsin with this ID is a healthy target.
     #[must_use]
     pub fn forwards_to(&self, id: &str) -> bool {
         self.0.discovered.borrow().has(id)
     }
 
-    /// Through which tocsins, this one first, somebody is reached who notifies people; without the one that asks.
+    /// The shortest chain of tocsin IDs from this one to an instance that notifies receivers,
+    /// avoiding the tocsin `asking`.
     #[must_use]
     pub fn path_to_people(&self, asking: &str) -> Option<String> {
         self.0.discovered.borrow().path(&self.0.options.id, asking)
     }
 
-    /// Every queue as it is now; nothing once the manager has stopped.
+    /// The current state of every queue. Empty once the manager has stopped.
     pub async fn queues(&self) -> Vec<QueueView> {
         let (sender, receiver) = oneshot::channel();
         self.inbox().views.push(sender);
         self.set_more();
         tokio::select! {
-            answer = receiver => answer.unwrap_or_default(),
+            response = receiver => response.unwrap_or_default(),
             () = self.0.more.closed() => Vec::new(),
         }
     }
 
-    /// The process of an Alertmanager started at this time. If it is a new one, it is sent the firing alerts.
+    /// Reports the start time of an Alertmanager's process. If that reveals a restart, the firing
+    /// alerts are resent.
     pub fn note_startup(&self, destination: Destination, started_at: Timestamp) {
         self.inbox().startups.push((destination, started_at));
         self.set_more();
     }
 
-    /// The manager's task: takes states, targets and configurations and keeps a request in flight for every
-    /// Alertmanager that is owed something, until [`Self::stop`]. `targets` are by the set's hash in hexadecimal;
-    /// when they end, the last ones stay. A second task ends at once.
+    /// The manager's task. Until [`Self::stop`], it keeps a request in flight for every
+    /// Alertmanager that has pending alerts.
+    ///
+    /// `targets` is keyed by the set's hash in hexadecimal. If that channel closes, the last
+    /// targets stay in effect. A second call returns immediately.
     pub async fn run(&self, mut targets: mpsc::Receiver<TargetSets>) {
         let receiver = self.0.more_receiver.lock().unwrap_or_else(PoisonError::into_inner).take();
         let Some(mut more) = receiver else { return };
@@ -196,11 +202,11 @@ impl Manager {
         self.drain(&mut state).await;
     }
 
-    /// New target groups: every set works out who is active and who is dropped.
+    /// Applies new target groups, and recomputes the active and dropped targets of every set.
     fn reload(&self, state: &mut State, groups: TargetSets) {
         let known = std::mem::replace(&mut state.targets, groups);
         for hash in state.sets.keys().map(ToString::to_string) {
-            // Discovery lists every set that it knows. One that has just been configured keeps what it was given.
+            // Discovery does not list a newly configured set yet. Keep the targets it inherited.
             if let Some(groups) = known.get(&hash) {
                 state.targets.entry(hash).or_insert_with(|| groups.clone());
             }
@@ -211,7 +217,7 @@ impl Manager {
         }
     }
 
-    /// Takes over what others have left for the task.
+    /// Processes everything in the inbox.
     fn take_inbox(&self, state: &mut State) {
         let inbox = std::mem::take(&mut *self.inbox());
         if let Some(config) = inbox.config {
@@ -241,13 +247,13 @@ impl Manager {
         if !inbox.views.is_empty() {
             let views = state.views(Instant::now(), now);
             for sender in inbox.views {
-                // Whoever asked may have gone.
+                // The caller may have been cancelled.
                 let _gone = sender.send(views.clone());
             }
         }
     }
 
-    /// Starts what can be done now for every Alertmanager; none waits for another.
+    /// Starts the next step of every idle Alertmanager. No Alertmanager waits for another.
     fn send_all(&self, state: &mut State) {
         let (max, limit) = (self.0.options.max_batch_size, self.0.options.queue_capacity);
         let now = Instant::now();
@@ -255,48 +261,55 @@ impl Manager {
         for set in state.sets.values_mut() {
             let entry = Arc::clone(&set.entry);
             for alertmanager in set.active_mut() {
-                // What an entry that is gone has under way for this URL must not come after us.
+                // Wait for a removed entry's request to the same URL, or an older state could
+                // arrive after a newer one.
                 if state.leaving.values().any(|gone| gone.url == alertmanager.destination.url) {
                     continue;
                 }
-                let is_failing = alertmanager.is_failing() && !alertmanager.is_unmet;
+                let is_failing = alertmanager.is_failing() && !alertmanager.needs_handshake;
                 let Some(step) = alertmanager.next_step(max, probe_interval, now) else { continue };
                 let to = Recipient {
                     destination: alertmanager.destination.clone(),
                     entry: Arc::clone(&entry),
                     started_at: alertmanager.started_at,
-                    works_since: alertmanager.works_since,
+                    healthy_since: alertmanager.healthy_since,
                     is_failing,
                 };
                 let store = Arc::clone(&self.0.store);
                 let (task, count) = match step {
-                    Step::Meet => (state.tasks.spawn(self.clone().reporting(to.meet(store))), 0),
-                    Step::Probe => {
-                        (state.tasks.spawn(self.clone().reporting(self.clone().probe(to))), 0)
-                    }
-                    Step::Owed { has_restarted } => {
-                        (state.tasks.spawn(to.owed(store, has_restarted, limit)), 0)
+                    Step::Handshake => (
+                        state
+                            .tasks
+                            .spawn(self.clone().with_attempt_report(to.handshake_task(store))),
+                        0,
+                    ),
+                    Step::Probe => (
+                        state.tasks.spawn(self.clone().with_attempt_report(self.clone().probe(to))),
+                        0,
+                    ),
+                    Step::FetchBacklog { has_restarted } => {
+                        (state.tasks.spawn(to.fetch_backlog(store, has_restarted, limit)), 0)
                     }
                     Step::Post(ids) => {
                         let count = ids.len();
                         (
-                            state
-                                .tasks
-                                .spawn(self.clone().reporting(self.clone().send_one(to, ids))),
+                            state.tasks.spawn(
+                                self.clone().with_attempt_report(self.clone().send_one(to, ids)),
+                            ),
                             count,
                         )
                     }
                 };
-                alertmanager.busy = Some(Busy { task: task.id(), count });
+                alertmanager.in_flight = Some(InFlight { task: task.id(), count });
             }
         }
     }
 
-    /// Sends one batch to one Alertmanager: the newest states of these alerts. What it acknowledges is reported to the
+    /// Sends the latest states of these alerts to one Alertmanager, and reports the outcomes to the
     /// store.
-    async fn send_one(self, to: Recipient, ids: Vec<AlertId>) -> Done {
+    async fn send_one(self, to: Recipient, ids: Vec<AlertId>) -> TaskResult {
         let (store, destination) = (&self.0.store, &to.destination);
-        let states = store.batch(destination.clone(), ids.clone(), to.works_since).await;
+        let states = store.batch(destination.clone(), ids.clone(), to.healthy_since).await;
         let (states, dropped) = to.entry.relabel(states);
         if !dropped.is_empty() {
             let outcomes = outcomes(&dropped, Outcome::Suppressed(Suppression::Relabel));
@@ -305,9 +318,9 @@ impl Manager {
         let states = match self.without_outdated(&to, states).await {
             Ok(states) if !states.is_empty() => states,
             nothing => {
-                let sent = nothing.err().unwrap_or(Sent::Nothing);
+                let sent = nothing.err().unwrap_or(SendResult::Nothing);
                 let batch = Batch { ids, ..Batch::default() };
-                return Done::Posted {
+                return TaskResult::Posted {
                     destination: to.destination,
                     batch,
                     later: Vec::new(),
@@ -315,7 +328,7 @@ impl Manager {
                 };
             }
         };
-        // One request has one path.
+        // A request has one `Tocsin-Path` header, so alerts with another path are sent later.
         let through = states.first().and_then(|first| first.path.clone());
         let (states, others): (Vec<_>, Vec<_>) =
             states.into_iter().partition(|state| state.path == through);
@@ -328,44 +341,45 @@ impl Manager {
         let body = self.body(&to, &states);
         let timeout = to.entry.config.timeout;
         let sent = self.post(&to, body, Arc::clone(&path), timeout, first_timeout(&states)).await;
-        let sent = self.find_fault(&to, sent, path).await;
-        if let Sent::Answered { verdict, tocsin, .. } = &sent {
+        let sent = self.diagnose_failure(&to, sent, path).await;
+        if let SendResult::Responded { verdict, tocsin, .. } = &sent {
             let outcome = match verdict {
-                Verdict::Delivered => Some(Outcome::Delivered),
-                Verdict::Looped => Some(Outcome::Suppressed(Suppression::Peer)),
-                Verdict::Refused { .. } | Verdict::Failed { .. } => None,
+                PostVerdict::Delivered => Some(Outcome::Delivered),
+                PostVerdict::Looped => Some(Outcome::Suppressed(Suppression::Peer)),
+                PostVerdict::Rejected { .. } | PostVerdict::Failed { .. } => None,
             };
             if let Some(outcome) = outcome {
                 let notifies = tocsin.as_ref().is_none_or(|tocsin| tocsin.notifies(own));
                 store.report(destination.clone(), outcomes(&states, outcome), notifies).await;
             }
         }
-        Done::Posted { destination: to.destination, batch, later, sent }
+        TaskResult::Posted { destination: to.destination, batch, later, sent }
     }
 
-    /// What comes late, since this one could not be reached or we were away, is not always so any more: an alert that was
-    /// resolved may fire again, and others may have said so. An Alertmanager believes whoever comes last.
+    /// Removes late resolves of alerts that are firing again. While the Alertmanager or tocsin was
+    /// down, another sender may have delivered a newer state, and the last write wins in
+    /// Alertmanager.
     async fn without_outdated(
         &self,
         to: &Recipient,
         states: Vec<Accepted>,
-    ) -> Result<Vec<Accepted>, Sent> {
+    ) -> Result<Vec<Accepted>, SendResult> {
         let now = (self.0.options.clock)();
         let is_late = |state: &Accepted| {
-            state.alert.updated_at < to.works_since && state.alert.is_resolved_at(now)
+            state.alert.updated_at < to.healthy_since && state.alert.is_resolved_at(now)
         };
         if !states.iter().any(is_late) {
             return Ok(states);
         }
-        match to.greet(&*self.0.store).await {
-            Sent::Met => {}
-            nobody => return Err(nobody),
+        match to.handshake(&*self.0.store).await {
+            SendResult::Connected => {}
+            interrupted => return Err(interrupted),
         }
         let firing =
             to.entry.client.firing(Arc::clone(&to.destination.url), to.entry.config.timeout).await;
         let fires_again = |state: &Accepted| {
-            let heard_at = firing.get(&state.alert.labels);
-            is_late(state) && heard_at.is_some_and(|at| *at > state.alert.updated_at)
+            let updated_at = firing.get(&state.alert.labels);
+            is_late(state) && updated_at.is_some_and(|at| *at > state.alert.updated_at)
         };
         let (outdated, states): (Vec<_>, Vec<_>) = states.into_iter().partition(fires_again);
         if !outdated.is_empty() {
@@ -376,13 +390,15 @@ impl Manager {
     }
 
     fn body(&self, to: &Recipient, states: &[Accepted]) -> Bytes {
-        let mut written = self.0.written.lock().unwrap_or_else(PoisonError::into_inner);
-        written.body(states, to.entry.relabels())
+        let mut json_cache = self.0.json_cache.lock().unwrap_or_else(PoisonError::into_inner);
+        json_cache.body(states, to.entry.relabels())
     }
 
-    /// Posts a body. Before a connection is opened, and after a failure, the Alertmanager is asked since when it runs: one that has
-    /// started anew has to hear something else first. Such questions take seconds, or hours on a machine that sleeps: from `until` on
-    /// the body would say that an alert is resolved which fires.
+    /// Posts `body`. A handshake precedes each new connection and follows each failure, because a
+    /// restarted Alertmanager must get the firing alerts first.
+    ///
+    /// The handshake can take seconds, or hours if the machine sleeps. Nothing is sent from `until`
+    /// on, when a firing alert in the body would read as resolved.
     async fn post(
         &self,
         to: &Recipient,
@@ -390,61 +406,71 @@ impl Manager {
         path: Arc<str>,
         timeout: Duration,
         until: Timestamp,
-    ) -> Sent {
+    ) -> SendResult {
         let is_outdated = || (self.0.options.clock)() >= until;
         if is_outdated() {
-            return Sent::Outdated;
+            return SendResult::Outdated;
         }
         let client = &to.entry.client;
         let started = Instant::now();
         let mut request =
             PostRequest { url: Arc::clone(&to.destination.url), body, timeout, path, opens: false };
-        let mut answer = if to.is_failing {
+        let mut response = if to.is_failing {
             Err(PostError::NoConnection)
         } else {
             client.post(request.clone()).await
         };
-        if answer.as_ref().is_err_and(|error| *error == PostError::NoConnection) {
-            answer = match to.greet(&*self.0.store).await {
-                Sent::Met if is_outdated() => return Sent::Outdated,
-                Sent::Met => {
+        if response.as_ref().is_err_and(|error| *error == PostError::NoConnection) {
+            response = match to.handshake(&*self.0.store).await {
+                SendResult::Connected if is_outdated() => return SendResult::Outdated,
+                SendResult::Connected => {
                     request.opens = true;
                     client.post(request).await
                 }
-                nobody => return nobody,
+                interrupted => return interrupted,
             };
         }
-        let answer: Result<Answer, String> = answer.map_err(|error| match error {
+        let response: Result<Answer, String> = response.map_err(|error| match error {
             PostError::NoConnection => "no connection is open".to_owned(),
             PostError::Failed(reason) => reason,
         });
-        let (verdict, took) = (Verdict::of(&answer), started.elapsed());
-        Sent::Answered { verdict, tocsin: answer.ok().and_then(|answer| answer.tocsin), took }
+        let (verdict, took) = (PostVerdict::of(&response), started.elapsed());
+        SendResult::Responded {
+            verdict,
+            tocsin: response.ok().and_then(|response| response.tocsin),
+            took,
+        }
     }
 
-    /// Many an answer does not say whose fault it is. Whoever takes a list without alerts works: it is the fault of those
-    /// that it did not take.
-    async fn find_fault(&self, to: &Recipient, sent: Sent, path: Arc<str>) -> Sent {
-        let Sent::Answered {
-            verdict: Verdict::Failed { reason, is_its_fault: false, .. },
+    /// Determines whether the Alertmanager or the batch caused an ambiguous failure. If the
+    /// Alertmanager accepts an empty list, the batch is to blame.
+    async fn diagnose_failure(
+        &self,
+        to: &Recipient,
+        sent: SendResult,
+        path: Arc<str>,
+    ) -> SendResult {
+        let SendResult::Responded {
+            verdict: PostVerdict::Failed { reason, is_server_error: false, .. },
             tocsin,
             took,
         } = sent
         else {
             return sent;
         };
-        let timeout = to.entry.config.timeout.min(NO_ALERTS_TIMEOUT);
+        let timeout = to.entry.config.timeout.min(EMPTY_POST_TIMEOUT);
         let probed = self.post(to, Bytes::from_static(b"[]"), path, timeout, Timestamp::MAX).await;
         self.report_attempt(&to.destination, &probed).await;
         let verdict = match probed {
-            Sent::Answered {
-                verdict: Verdict::Failed { is_its_fault, retry_after, .. }, ..
-            } => Verdict::Failed { reason, is_its_fault, retry_after },
-            Sent::Answered { .. } => Verdict::Refused { reason, for_good: false },
-            // It is gone, or has started anew.
+            SendResult::Responded {
+                verdict: PostVerdict::Failed { is_server_error, retry_after, .. },
+                ..
+            } => PostVerdict::Failed { reason, is_server_error, retry_after },
+            SendResult::Responded { .. } => PostVerdict::Rejected { reason, permanent: false },
+            // The Alertmanager is unreachable or has restarted.
             other => return other,
         };
-        Sent::Answered { verdict, tocsin, took }
+        SendResult::Responded { verdict, tocsin, took }
     }
 
     fn inbox(&self) -> std::sync::MutexGuard<'_, Inbox> {
@@ -452,7 +478,7 @@ impl Manager {
     }
 }
 
-/// When the first of those that fire times out.
+/// The earliest `endsAt` among the firing alerts.
 fn first_timeout(states: &[Accepted]) -> Timestamp {
     let firing =
         states.iter().map(|state| &state.alert).filter(|alert| alert.ends_at > alert.updated_at);

@@ -1,7 +1,8 @@
-//! The metrics of Prometheus's notifier, under its names, labels and buckets, and a few of our own.
+//! Forwarding metrics. The `prometheus_notifications_*` ones have Prometheus's names, labels and
+//! buckets.
 //!
-//! `queue_capacity` has the label `alertmanager` here, as `queue_length` has, so that upstream's bundled alert
-//! PrometheusNotificationQueueRunningFull, which divides one by the other, works.
+//! Unlike in Prometheus, `queue_capacity` has the `alertmanager` label, as `queue_length` does. The
+//! PrometheusNotificationQueueRunningFull alert compares the two and needs matching labels.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
@@ -12,7 +13,7 @@ use prometheus::{
 
 use crate::metrics::SummaryVec;
 
-/// The instruments of forwarding. Counts alerts, not requests.
+/// The forwarding metrics. Counters count alerts, not requests.
 #[derive(Debug)]
 pub struct Metrics {
     pub(super) sent: CounterVec,
@@ -22,21 +23,22 @@ pub struct Metrics {
     pub(super) queue_capacity: GaugeVec,
     pub(super) latency: SummaryVec,
     pub(super) latency_histogram: HistogramVec,
-    /// Without a series where nothing names an Alertmanager: none is missing there.
+    /// Has no series while the config has no Alertmanager entry, so that an alert on zero stays
+    /// quiet.
     pub(super) discovered: IntGaugeVec,
     pub(super) behind: GaugeVec,
     pub(super) failing: GaugeVec,
     pub(super) inbox_overflows: IntCounter,
-    /// How many Alertmanagers stand behind the series of a URL: two sets may have found the same.
+    /// Reference count of each URL's series: two sets may discover the same URL.
     users: Mutex<BTreeMap<String, usize>>,
 }
 
 impl Metrics {
-    /// Registers the instruments.
+    /// Creates and registers the metrics.
     ///
     /// # Errors
     ///
-    /// One of the names is taken already.
+    /// Fails if a name is already registered.
     pub fn new(registry: &Registry) -> Result<Self, prometheus::Error> {
         let label = &["alertmanager"];
         let counter = |name: &str, help: &str| CounterVec::new(Opts::new(name, help), label);
@@ -108,7 +110,7 @@ impl Metrics {
         Ok(metrics)
     }
 
-    /// Makes the series of an Alertmanager, all zero.
+    /// Initializes the series of an Alertmanager.
     pub(super) fn add(&self, url: &str, capacity: usize) {
         *self
             .users
@@ -126,7 +128,7 @@ impl Metrics {
         self.queue_capacity.with_label_values(label).set(capacity as f64);
     }
 
-    /// Removes the series of an Alertmanager, unless another set has one of this URL.
+    /// Removes the series of an Alertmanager, unless another set uses the same URL.
     pub(super) fn remove(&self, url: &str) {
         let mut users = self.users.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(count) = users.get_mut(url) {
@@ -137,7 +139,7 @@ impl Metrics {
         }
         users.remove(url);
         let label = &[url];
-        // A series that is not there is as good as removed.
+        // Removal fails only if the series does not exist.
         for vector in [&self.sent, &self.errors, &self.dropped] {
             let _gone = vector.remove_label_values(label);
         }
@@ -148,7 +150,7 @@ impl Metrics {
         self.latency.remove(&[url]);
     }
 
-    /// Notes how long a delivery took.
+    /// Records the latency of a successful request.
     pub(super) fn observe(&self, url: &str, seconds: f64) {
         self.latency.observe(&[url], seconds);
         self.latency_histogram.with_label_values(&[url]).observe(seconds);

@@ -1,20 +1,11 @@
-//! The notifier manager: every accepted state goes to every Alertmanager.
+//! Forwards every accepted alert to every discovered Alertmanager, like Prometheus's notifier.
 //!
-//! [`Manager`] is the handle; [`Manager::run`] is the one task that owns all sets, queues, back-offs and requests in
-//! flight. It uses neither journal nor engine: what it must know of the store of alerts it asks through [`Store`], and
-//! what it must know of HTTP through [`Post`].
+//! [`Manager`] is the handle, and [`Manager::run`] is the task that owns all sets, queues, backoffs
+//! and requests in flight. It reaches the alert store through [`Store`] and the network through
+//! [`Post`], so it depends on neither the engine nor the journal.
 //!
-//! | Prometheus | here |
-//! |---|---|
-//! | `Manager` | `manager` |
-//! | `alertmanagerSet`: sync | `set`; the way from target to URL in `target` |
-//! | `sendLoop` | `alertmanager`, without a loop of its own |
-//! | its queue: add, nextBatch | `queue` |
-//! | sendOne, the hook `Do` | `post`; by HTTP in `http` |
-//! | its metrics | `metrics` |
-//!
-//! Alerts are state, not events: a queue holds each alert once, by its number, and its newest state is read from the
-//! store when it is sent. What an Alertmanager is owed, and what it has acknowledged, is the store's to know.
+//! A queue holds each alert ID at most once, and the alert's latest state is read from the store
+//! when it is sent. The store tracks which alerts are pending for each Alertmanager.
 
 mod alertmanager;
 mod http;

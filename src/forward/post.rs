@@ -1,4 +1,4 @@
-//! One POST to one Alertmanager, and how its answer is judged.
+//! One POST to one Alertmanager, and the classification of its response.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -12,7 +12,7 @@ use bytes::Bytes;
 use super::tocsin::Tocsin;
 use crate::model::{LabelSet, Timestamp};
 
-/// What a trait's async method gives back.
+/// The return type of async methods in traits that are used as `dyn`.
 pub type BoxFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 
 /// A batch of alerts to post.
@@ -22,31 +22,30 @@ pub struct PostRequest {
     pub url: Arc<str>,
     /// A JSON array of alerts.
     pub body: Bytes,
-    /// The limit for the whole request, answer included.
+    /// Covers the whole request, including reading the response.
     pub timeout: Duration,
     /// The value of the header [`TOCSIN_PATH`](super::TOCSIN_PATH).
     pub path: Arc<str>,
-    /// Whether it may open a connection.
+    /// Whether the request may open a new connection.
     pub opens: bool,
 }
 
-/// An answer that was read to its end.
+/// An Alertmanager's response.
 #[derive(Debug, Clone, Default)]
 pub struct Answer {
-    /// The status, such as 503.
     pub status: u16,
-    /// The status as text, such as `503 Service Unavailable`.
+    /// The status with its reason phrase, such as `503 Service Unavailable`.
     pub status_text: String,
-    /// What `Retry-After` asks for.
+    /// The delay from the `Retry-After` header.
     pub retry_after: Option<Duration>,
-    /// The beginning of the body.
+    /// The start of the body.
     pub body: String,
-    /// What it says of itself, if it is a tocsin.
+    /// Set if the target identified itself as a tocsin.
     pub tocsin: Option<Tocsin>,
 }
 
 impl Answer {
-    /// Whether the body is a page for people: nothing that takes alerts answers so.
+    /// Whether the body is HTML, which no alert API returns.
     fn is_web_page(&self) -> bool {
         let body = self.body.trim_start();
         let begins =
@@ -55,29 +54,29 @@ impl Answer {
     }
 }
 
-/// Why there was no answer.
+/// Why a request got no response.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum PostError {
     /// No connection is open, and the request may not open one. Nothing was sent.
     NoConnection,
-    /// Another reason, as text.
+    /// Any other error.
     Failed(String),
 }
 
-/// Talks to the Alertmanagers of a set: by HTTP, or a test (the hook `Do` of Prometheus's notifier).
+/// The client for the Alertmanagers of a set. Tests replace it with a mock.
 pub trait Post: Send + Sync {
     /// Posts a batch.
     fn post(&self, request: PostRequest) -> BoxFuture<Result<Answer, PostError>>;
 
-    /// Asks the Alertmanager behind a push URL since when its process runs; `None` if it does not say. An error is the
-    /// reason why nobody is there to be asked.
+    /// Reads the start time of the Alertmanager behind a push URL. Returns `None` if it does not
+    /// report one, and an error if it is unreachable.
     fn started_at(
         &self,
         url: Arc<str>,
         timeout: Duration,
     ) -> BoxFuture<Result<Option<Timestamp>, String>>;
 
-    /// Asks it which alerts fire there, and when it heard of each last; nothing if it does not say.
+    /// Reads the Alertmanager's firing alerts and the `updatedAt` of each. Empty on any error.
     fn firing(&self, url: Arc<str>, timeout: Duration) -> BoxFuture<HashMap<LabelSet, Timestamp>>;
 }
 
@@ -87,54 +86,54 @@ impl fmt::Debug for dyn Post {
     }
 }
 
-/// What an answer means.
+/// The classification of a response.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Verdict {
-    /// The alerts are there.
+pub(super) enum PostVerdict {
+    /// The Alertmanager accepted the alerts.
     Delivered,
-    /// It is a tocsin that the alerts came through: it has them.
+    /// The target is a tocsin that the alerts came through, so it has them already.
     Looped,
-    /// The Alertmanager works but will not have this batch; `for_good` if its answer is about the alerts.
-    Refused { reason: String, for_good: bool },
-    /// It is the Alertmanager's fault or, if that is not certain, perhaps the batch's.
-    Failed { reason: String, is_its_fault: bool, retry_after: Option<Duration> },
+    /// The Alertmanager is up but rejects this batch. `permanent` if the status blames the alerts.
+    Rejected { reason: String, permanent: bool },
+    /// The request failed. Unless `is_server_error`, the batch may be the cause.
+    Failed { reason: String, is_server_error: bool, retry_after: Option<Duration> },
 }
 
-impl Verdict {
-    /// Judges an answer. Redirects that are still redirects here (301 to 303 would turn a POST into a GET without
-    /// the alerts) are failures like everything else that is not 2xx.
-    pub(super) fn of(answer: &Result<Answer, String>) -> Self {
-        let answer = match answer {
-            Ok(answer) => answer,
+impl PostVerdict {
+    /// Classifies a response. The client does not follow redirects 301 to 303, which would turn the
+    /// POST into a GET without the alerts, so those are failures.
+    pub(super) fn of(response: &Result<Answer, String>) -> Self {
+        let response = match response {
+            Ok(response) => response,
             Err(reason) => {
                 return Self::Failed {
                     reason: reason.clone(),
-                    is_its_fault: false,
+                    is_server_error: false,
                     retry_after: None,
                 };
             }
         };
-        let mut reason = format!("bad response status {}", answer.status_text);
-        match answer.status {
-            200..300 if answer.is_web_page() => {
+        let mut reason = format!("bad response status {}", response.status_text);
+        match response.status {
+            200..300 if response.is_web_page() => {
                 let reason =
                     "answered with a web page, as a proxy does that asks for a login".to_owned();
-                Self::Failed { reason, is_its_fault: false, retry_after: None }
+                Self::Failed { reason, is_server_error: false, retry_after: None }
             }
             200..300 => Self::Delivered,
-            508 if answer.tocsin.is_some() => Self::Looped,
+            508 if response.tocsin.is_some() => Self::Looped,
             400 | 413 | 422 => {
-                let body = answer.body.trim();
+                let body = response.body.trim();
                 if !body.is_empty() {
                     reason.push_str(": ");
                     reason.extend(body.chars().take(500));
                 }
-                Self::Refused { reason, for_good: true }
+                Self::Rejected { reason, permanent: true }
             }
             status => Self::Failed {
                 reason,
-                is_its_fault: status == 429 || answer.retry_after.is_some(),
-                retry_after: answer.retry_after,
+                is_server_error: status == 429 || response.retry_after.is_some(),
+                retry_after: response.retry_after,
             },
         }
     }

@@ -1,28 +1,27 @@
-//! The bounded FIFO of one Alertmanager. Pure: time comes in as an argument.
+//! The bounded FIFO queue of one Alertmanager. Pure: time is an argument.
 //!
-//! It holds the numbers of alerts, each once, in the order first queued: the states are read from the store when a
-//! batch is sent, so what waits here never grows old. With distinct alerts this is Prometheus's queue: a full one loses
-//! its oldest. What is lost from the queue is still owed: the queue is then *behind*, and the store is asked for the
-//! rest once the queue is empty.
+//! It holds each alert ID once, in the order first queued. States are read from the store when a
+//! batch is sent, so nothing in the queue goes stale. As in Prometheus, a full queue evicts its
+//! oldest alerts. Evicted alerts stay pending in the store: the queue is then *behind*, and is
+//! refilled from the store once it is empty.
 
 use std::collections::VecDeque;
 
 use crate::model::{AlertId, HashedMap, Owed, Timestamp};
 
-/// The queue of one Alertmanager.
 #[derive(Debug)]
 pub struct Queue {
-    /// Each with the time since when it waits.
+    /// Each ID with the time when it was queued.
     ids: VecDeque<(AlertId, Timestamp)>,
     queued: HashedMap<()>,
-    /// Since when the oldest of the last batch has waited.
+    /// When the oldest alert of the last batch was queued.
     taken_since: Option<Timestamp>,
     capacity: usize,
     behind: bool,
 }
 
 impl Queue {
-    /// An empty queue of `capacity` alerts (at least one).
+    /// Creates a queue for `capacity` alerts, at least one.
     #[must_use]
     pub fn new(capacity: usize) -> Self {
         Self {
@@ -34,68 +33,63 @@ impl Queue {
         }
     }
 
-    /// How many alerts are queued.
     #[must_use]
     pub fn len(&self) -> usize {
         self.ids.len()
     }
 
-    /// Whether nothing is queued.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.ids.is_empty()
     }
 
-    /// Whether this alert is queued.
     #[must_use]
     pub fn contains(&self, id: AlertId) -> bool {
         self.queued.contains_key(&id.0)
     }
 
-    /// How many alerts fit.
     #[must_use]
     pub fn capacity(&self) -> usize {
         self.capacity
     }
 
-    /// Whether more may be owed than is queued.
+    /// Whether the store may have pending alerts that are not queued.
     #[must_use]
     pub fn is_behind(&self) -> bool {
         self.behind
     }
 
-    /// Notes whether more may be owed than is queued.
     pub fn set_behind(&mut self, behind: bool) {
         self.behind = behind;
     }
 
-    /// Since when the front has waited.
+    /// When the alert at the front was queued.
     #[must_use]
     pub fn oldest(&self) -> Option<Timestamp> {
         self.ids.front().map(|(_, since)| *since)
     }
 
-    /// Since when the oldest alert of the last batch has waited.
+    /// When the oldest alert of the last batch was queued.
     #[must_use]
     pub fn taken_since(&self) -> Option<Timestamp> {
         self.taken_since
     }
 
-    /// Queues alerts in order (Prometheus's `add`); says how many left a full queue for the store.
+    /// Appends alerts in order, like Prometheus's `add`. Returns how many were evicted.
     pub fn push(&mut self, ids: &[AlertId], now: Timestamp) -> usize {
-        let mut left = 0;
+        let mut evicted = 0;
         for id in ids {
             if self.queued.insert(id.0, ()).is_some() {
                 continue;
             }
             if self.ids.len() >= self.capacity {
                 self.pop();
-                left += 1;
+                evicted += 1;
             }
             self.ids.push_back((*id, now));
         }
-        self.behind |= left > 0;
-        left
+        self.behind |= evicted > 0;
+        evicted
     }
 
     /// Takes up to `max` alerts from the front.
@@ -104,7 +98,7 @@ impl Queue {
         std::iter::from_fn(|| self.pop()).take(max).collect()
     }
 
-    /// Puts back to the front what could not be sent; what does not fit is left to the store.
+    /// Returns unsent alerts to the front. Those that do not fit stay pending in the store.
     pub fn put_back(&mut self, ids: &[AlertId], now: Timestamp) {
         let since = self.taken_since.map_or(now, |since| since.min(now));
         for id in ids.iter().rev() {
@@ -120,12 +114,13 @@ impl Queue {
         }
     }
 
-    /// Takes what the store says is owed, in front of what is queued. What does not fit is left to the store.
-    pub fn fill(&mut self, owed: &Owed, now: Timestamp) {
+    /// Inserts the store's backlog ahead of the queued alerts. Those that do not fit stay pending
+    /// in the store.
+    pub fn fill(&mut self, backlog: &Owed, now: Timestamp) {
         let queued = std::mem::take(&mut self.ids);
         self.queued.clear();
-        self.behind = owed.more;
-        self.push(&owed.ids, now);
+        self.behind = backlog.more;
+        self.push(&backlog.ids, now);
         for (id, since) in queued {
             if self.ids.len() >= self.capacity {
                 self.behind = true;
@@ -137,7 +132,6 @@ impl Queue {
         }
     }
 
-    /// Forgets what is queued.
     pub fn clear(&mut self) {
         self.ids.clear();
         self.queued.clear();
@@ -164,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn what_could_not_be_sent_has_waited_all_the_time() {
+    fn put_back_keeps_the_original_queue_time() {
         let (mut queue, at) = (Queue::new(10), |seconds| Timestamp::from_unix(seconds, 0));
         queue.push(&ids(0..2), at(1));
         for seconds in 2..4 {
@@ -174,7 +168,6 @@ mod tests {
         }
     }
 
-    /// The queue of TestHandlerQueuing.
     #[test]
     fn a_full_queue_loses_its_oldest_and_says_so() {
         let mut queue = Queue::new(30);
@@ -189,24 +182,23 @@ mod tests {
     }
 
     proptest! {
-        /// Whatever happens, an alert is queued once, the capacity is kept, and what was lost is known to be.
         #[test]
-        fn nothing_is_queued_twice_or_lost_in_silence(steps in prop::collection::vec((0..4_u8, 0..40_u64, 1..9_u64), 0..60)) {
+        fn alerts_are_never_duplicated_or_silently_lost(steps in prop::collection::vec((0..4_u8, 0..40_u64, 1..9_u64), 0..60)) {
             let mut queue = Queue::new(12);
-            let (mut owed, mut out) = (BTreeSet::new(), Vec::new());
-            for (deed, from, count) in steps {
+            let (mut backlog, mut out) = (BTreeSet::new(), Vec::new());
+            for (action, from, count) in steps {
                 let range = ids(from..from + count);
-                match deed {
+                match action {
                     0 | 1 => {
-                        owed.extend(range.iter().copied());
+                        backlog.extend(range.iter().copied());
                         queue.push(&range, Timestamp::ZERO);
                     }
                     2 => {
                         out = queue.next_batch(count as usize);
-                        out.iter().for_each(|id| { owed.remove(id); });
+                        out.iter().for_each(|id| { backlog.remove(id); });
                     }
                     _ => {
-                        owed.extend(out.iter().copied());
+                        backlog.extend(out.iter().copied());
                         queue.put_back(&std::mem::take(&mut out), Timestamp::ZERO);
                     }
                 }
@@ -214,7 +206,7 @@ mod tests {
                 let distinct: BTreeSet<AlertId> = queued.iter().copied().collect();
                 prop_assert_eq!(queued.len(), distinct.len());
                 prop_assert!(queue.len() <= 12);
-                prop_assert!(queue.is_behind() || distinct == owed);
+                prop_assert!(queue.is_behind() || distinct == backlog);
             }
         }
     }

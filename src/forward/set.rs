@@ -1,4 +1,4 @@
-//! The Alertmanagers of one configuration entry.
+//! The Alertmanagers of one `alerting.alertmanagers` entry.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -12,20 +12,20 @@ use crate::config::ConfigHash;
 use crate::discovery::TargetGroup;
 use crate::model::{Accepted, Alert, RelabelRule, Relabelled, relabel};
 
-/// What a set needs of its configuration entry (`config::AlertmanagerConfig`).
+/// The settings that a set takes from `config::AlertmanagerConfig`.
 #[derive(Debug, Clone)]
 pub struct SetConfig {
-    /// The identity of the entry.
+    /// Identifies the entry across reloads.
     pub hash: ConfigHash,
-    /// Where the entry stands: file:line:column.
+    /// The entry's location, as `file:line:column`.
     pub position: String,
-    /// The identity of what is discovered for it.
+    /// Identifies the entry's service discovery sections.
     pub discovery: ConfigHash,
     /// `__scheme__` of each target.
     pub scheme: String,
     /// Goes into `__alerts_path__` of each target.
     pub path_prefix: String,
-    /// The limit of one request.
+    /// Timeout of one request.
     pub timeout: Duration,
     /// Applied to targets.
     pub relabel_configs: Vec<RelabelRule>,
@@ -33,18 +33,18 @@ pub struct SetConfig {
     pub alert_relabel_configs: Vec<RelabelRule>,
 }
 
-/// What a [`AlertmanagerSet::sync`] changed.
+/// The changes found by [`AlertmanagerSet::sync`].
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Synced {
     pub(super) appeared: Vec<Arc<str>>,
     pub(super) disappeared: Vec<Arc<str>>,
-    /// Targets left out because they are our own listeners.
+    /// Targets dropped because they are this tocsin's own listeners.
     pub(super) own: Vec<Arc<str>>,
-    /// Why groups gave nothing.
+    /// One error for each target group that was skipped.
     pub(super) errors: Vec<String>,
 }
 
-/// A configuration entry with the client that talks to its Alertmanagers.
+/// A config entry and the client for its Alertmanagers.
 #[derive(Debug)]
 pub(super) struct Entry {
     pub(super) config: SetConfig,
@@ -52,7 +52,7 @@ pub(super) struct Entry {
 }
 
 impl Entry {
-    /// The states as this entry's Alertmanagers see them, and those that its relabelling drops.
+    /// Applies `alert_relabel_configs`. Returns the kept and the dropped states.
     pub(super) fn relabel(&self, states: Vec<Accepted>) -> (Vec<Accepted>, Vec<Accepted>) {
         if !self.relabels() {
             return (states, Vec::new());
@@ -72,13 +72,13 @@ impl Entry {
         (kept, dropped)
     }
 
-    /// Whether this entry's Alertmanagers may see alerts with other labels.
+    /// Whether the entry has `alert_relabel_configs`.
     pub(super) fn relabels(&self) -> bool {
         !self.config.alert_relabel_configs.is_empty()
     }
 }
 
-/// The Alertmanagers that were discovered for one configuration entry.
+/// The Alertmanagers discovered for one config entry.
 #[derive(Debug)]
 pub(super) struct AlertmanagerSet {
     pub(super) entry: Arc<Entry>,
@@ -108,13 +108,13 @@ impl AlertmanagerSet {
         self.alertmanagers.get_mut(url)
     }
 
-    /// The targets that are not sent to, by what their URLs were before relabelling.
+    /// The dropped targets, by their URLs before relabeling.
     pub(super) fn dropped(&self) -> &[Arc<str>] {
         &self.dropped
     }
 
-    /// Works out from the discovered groups who is active and who is dropped. Alertmanagers that are already there
-    /// stay as they are; the caller adds those that appeared and takes away those that disappeared.
+    /// Computes the active and dropped targets of `groups`. Existing Alertmanagers are left
+    /// unchanged: the caller inserts those that appeared and removes those that disappeared.
     pub(super) fn sync(&mut self, groups: &[TargetGroup], listeners: &[SocketAddr]) -> Synced {
         let mut synced = Synced::default();
         let mut active: BTreeSet<Arc<str>> = BTreeSet::new();
@@ -149,12 +149,11 @@ impl AlertmanagerSet {
         self.alertmanagers.remove(url)
     }
 
-    /// The Alertmanagers, when the entry is gone.
     pub(super) fn into_active(self) -> impl Iterator<Item = Alertmanager> {
         self.alertmanagers.into_values()
     }
 
-    /// Lists a target as dropped that turned out to be us.
+    /// Moves a target that turned out to be this tocsin to the dropped list.
     pub(super) fn drop_own(&mut self, url: &Arc<str>) -> Option<Alertmanager> {
         let removed = self.alertmanagers.remove(url)?;
         self.dropped.push(Arc::clone(url));

@@ -1,4 +1,4 @@
-//! What the manager needs of others: the store of alerts, and its options.
+//! The manager's dependencies: the alert store and its options.
 
 use std::fmt;
 use std::net::SocketAddr;
@@ -9,68 +9,68 @@ use super::post::{BoxFuture, Post};
 use super::set::SetConfig;
 use crate::model::{Accepted, AlertId, Destination, ForwardOutcome, Owed, Timestamp};
 
-/// The wall clock, as a function.
+/// The wall clock.
 pub type Clock = Arc<dyn Fn() -> Timestamp + Send + Sync>;
 
-/// The store of alerts, as the manager needs it: implemented by the daemon over the engine's mailbox.
+/// The alert store. The daemon implements it over the engine's mailbox.
 ///
-/// Calls that one caller makes one after the other must take effect in that order.
+/// Consecutive calls by one caller must take effect in order.
 pub trait Store: Send + Sync {
-    /// This one answers, perhaps after an outage, and is about to be sent alerts: it gets first what it must know before
-    /// it notifies anybody. By default there is nothing.
+    /// Called after a successful handshake and before alerts are sent. The store can hand over what
+    /// the Alertmanager needs before it notifies, such as silences.
     fn meet(&self, _destination: Destination) -> BoxFuture<()> {
         Box::pin(async {})
     }
-    /// These are the Alertmanagers that there are; an entry of which none is discovered is there without a URL.
+    /// Reports the current Alertmanagers. An entry without targets is listed with an empty URL.
     fn destinations(&self, active: Vec<Destination>) -> BoxFuture<()>;
-    /// What is this one owed, to which no request failed since `works_since`, at most `limit` alerts? (See `Engine::owed`.)
+    /// Returns up to `limit` alerts that are pending for `destination`, whose last outage ended at
+    /// `healthy_since`.
     fn owed(
         &self,
         destination: Destination,
-        works_since: Timestamp,
+        healthy_since: Timestamp,
         has_restarted: bool,
         limit: usize,
     ) -> BoxFuture<Owed>;
-    /// The newest states of these alerts, as far as this one is still to be sent them.
+    /// Returns the latest states of those `ids` that `destination` still needs.
     fn batch(
         &self,
         destination: Destination,
         ids: Vec<AlertId>,
-        works_since: Timestamp,
+        healthy_since: Timestamp,
     ) -> BoxFuture<Vec<Accepted>>;
-    /// This is what became of states at a destination; `notifies` if somebody notifies people there of what it took.
+    /// Reports what happened to states at `destination`. `notifies` is true if the destination, or
+    /// an instance behind it, notifies receivers.
     fn report(
         &self,
         destination: Destination,
         outcomes: Vec<ForwardOutcome>,
         notifies: bool,
     ) -> BoxFuture<()>;
-    /// A request to this one has ended, after the report of its outcomes. `accepted` if the response was a
-    /// success and something behind it notifies. Called only while probes are on.
+    /// Reports the end of a request, after its outcomes. `accepted` is true if it succeeded and the
+    /// destination notifies receivers. Called only while probes are on.
     fn attempted(&self, destination: Destination, accepted: bool) -> BoxFuture<()>;
-    /// This one refused an alert for good.
+    /// Reports that `destination` rejected an alert permanently.
     fn reject(&self, destination: Destination, id: AlertId, reason: String) -> BoxFuture<()>;
 }
 
 /// The manager's settings.
 #[derive(Clone)]
 pub struct Options {
-    /// `--alertmanager.notification-queue-capacity`: alerts a queue, 10000 by default.
+    /// `--alertmanager.notification-queue-capacity`: alerts per queue.
     pub queue_capacity: usize,
-    /// `--alertmanager.notification-batch-size`: alerts a request, 256 by default and for 0.
+    /// `--alertmanager.notification-batch-size`: alerts per request. 0 means 256.
     pub max_batch_size: usize,
-    /// `--alertmanager.drain-notification-queue-on-shutdown`: whether what is queued is still sent when we
-    /// stop.
+    /// `--alertmanager.drain-notification-queue-on-shutdown`
     pub drain_on_shutdown: bool,
-    /// How long stopping may take.
+    /// Time limit for shutdown.
     pub drain_timeout: Duration,
-    /// Who we are, for the header `Tocsin-Path`.
+    /// This tocsin's ID in the `Tocsin-Path` header.
     pub id: Arc<str>,
-    /// Our own TCP listeners: nothing is forwarded to them.
+    /// This tocsin's TCP listeners. Targets at these addresses are dropped.
     pub listeners: Vec<SocketAddr>,
-    /// The wall clock.
     pub clock: Clock,
-    /// Seeds the jitter of back-offs.
+    /// Seeds the backoff jitter.
     pub seed: u64,
 }
 
@@ -80,9 +80,9 @@ impl fmt::Debug for Options {
     }
 }
 
-/// A configuration with its clients built: putting it into effect cannot fail.
+/// A config whose clients are built, so applying it cannot fail.
 #[derive(Debug)]
 pub struct Prepared {
-    /// Each entry with its client, in the order of the file.
+    /// Each entry with its client, in file order.
     pub sets: Vec<(SetConfig, Arc<dyn Post>)>,
 }

@@ -1,10 +1,13 @@
-//! Batches that an Alertmanager did not take, on their way to the alert that is at fault.
+//! Bisects a failed batch to find the alerts that cause the failure.
 //!
-//! Whatever is refused, the others are delivered: suspects have requests of their own, in turn with what is queued, and
-//! stay suspects when they are heard again. They are halved. What is refused when it is alone is rejected: at once if the
-//! answer is about the alerts; else after some attempts, and only if others were acknowledged meanwhile. Whoever takes at
-//! last what it refused alone refuses at random: it is not believed for a while. A rejected alert is tried again, alone,
-//! when it is heard again.
+//! The alerts of a failed batch are *suspects*. They get requests of their own, which alternate
+//! with the queue, so they never block other alerts. Each failure splits the batch in half.
+//!
+//! An alert that fails alone is rejected immediately if the status blames it. Otherwise it is
+//! rejected after [`MAX_ATTEMPTS`], and only if other alerts were accepted meanwhile. If an
+//! Alertmanager accepts an alert that failed alone before, its failures are random and do not count
+//! for [`DISTRUST_PERIOD`]. A rejected alert is retried, alone, each time the rule engine resends
+//! it.
 
 use std::collections::{BTreeMap, HashSet, VecDeque};
 use std::time::Duration;
@@ -14,58 +17,61 @@ use tokio::time::Instant;
 use crate::backoff::Backoff;
 use crate::model::AlertId;
 
-/// How often an alert fails alone before it is rejected.
-const ATTEMPTS: u32 = 5;
-/// How long it waits between them.
-const PAUSE: Backoff =
+/// How often an alert must fail alone before it is rejected.
+const MAX_ATTEMPTS: u32 = 5;
+/// Backoff between those attempts.
+const RETRY_BACKOFF: Backoff =
     Backoff { first: Duration::from_millis(500), longest: Duration::from_secs(20) };
-/// How long failures of an Alertmanager say nothing about alerts after it refused one at random.
-const DISTRUST: Duration = Duration::from_mins(5);
+/// How long failures are not blamed on alerts after an Alertmanager has failed at random.
+const DISTRUST_PERIOD: Duration = Duration::from_mins(5);
 
-/// After this many failures in a row, suspects are retried at most once per [`THROTTLE_INTERVAL`]. It is enough to bisect
-/// two full batches, and spares an Alertmanager that accepts only empty lists a flood of single alerts.
+/// After this many consecutive failures, suspects are retried at most once per
+/// [`THROTTLE_INTERVAL`]. It is enough to bisect two full batches, and spares an Alertmanager that
+/// accepts only empty lists a flood of single alerts.
 const THROTTLE_AFTER: u32 = 1024;
 const THROTTLE_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Beyond so many alerts that failed alone, those that were rejected are forgotten. They are taken for new ones then.
-const MOST_ALONE: usize = 10_000;
+/// At this many isolated alerts, the rejected ones are forgotten. If resent, they are bisected
+/// again.
+const MAX_ISOLATED: usize = 10_000;
 
 #[derive(Debug, Default)]
-pub(super) struct Suspects {
+pub(super) struct Bisector {
     parts: VecDeque<Vec<AlertId>>,
-    alone: BTreeMap<AlertId, Alone>,
-    /// How many batches were acknowledged.
-    acknowledged: u64,
+    isolated: BTreeMap<AlertId, Isolated>,
+    /// The number of accepted batches.
+    accepted_batches: u64,
     distrusted_until: Option<Instant>,
     /// Failures since a batch was last accepted.
     failures: u32,
     throttled_until: Option<Instant>,
 }
 
-/// An alert that failed alone.
+/// An alert that failed in a request of its own.
 #[derive(Debug)]
-struct Alone {
+struct Isolated {
     attempts: u32,
-    /// [`Suspects::acknowledged`] when it first failed.
-    since: u64,
-    /// When it is tried again; `None` until it is heard again.
+    /// The number of accepted batches when it first failed.
+    accepted_before: u64,
+    /// When to retry it. `None` while it is in flight or waits for a resend.
     due: Option<Instant>,
     is_rejected: bool,
 }
 
-impl Suspects {
-    /// The alerts that wait here.
+impl Bisector {
+    /// The suspects that wait for a request.
     pub(super) fn waiting(&self) -> impl Iterator<Item = AlertId> {
-        let alone = self.alone.iter().filter(|(_, alone)| alone.due.is_some()).map(|(id, _)| id);
-        self.parts.iter().flatten().chain(alone).copied()
+        let isolated =
+            self.isolated.iter().filter(|(_, isolated)| isolated.due.is_some()).map(|(id, _)| id);
+        self.parts.iter().flatten().chain(isolated).copied()
     }
 
-    /// Takes the suspects out of a batch. Their newest states are sent from here.
-    pub(super) fn screen(&mut self, mut ids: Vec<AlertId>, now: Instant) -> Vec<AlertId> {
+    /// Removes the suspects from a batch. Their latest states are sent separately.
+    pub(super) fn filter_out(&mut self, mut ids: Vec<AlertId>, now: Instant) -> Vec<AlertId> {
         let parts: HashSet<AlertId> = self.parts.iter().flatten().copied().collect();
-        ids.retain(|id| match self.alone.get_mut(id) {
-            Some(alone) => {
-                alone.due.get_or_insert(now);
+        ids.retain(|id| match self.isolated.get_mut(id) {
+            Some(isolated) => {
+                isolated.due.get_or_insert(now);
                 false
             }
             None => !parts.contains(id),
@@ -73,63 +79,65 @@ impl Suspects {
         ids
     }
 
-    /// Takes back what was not refused.
+    /// Requeues suspects that were not sent, or whose request failed for an unrelated reason.
     pub(super) fn put_back(&mut self, ids: Vec<AlertId>, now: Instant) {
         if let [id] = ids[..]
-            && let Some(alone) = self.alone.get_mut(&id)
+            && let Some(isolated) = self.isolated.get_mut(&id)
         {
-            alone.due = Some(now);
+            isolated.due = Some(now);
         } else if !ids.is_empty() {
             self.parts.push_front(ids);
         }
     }
 
-    /// The next part, or alert, to try.
+    /// The next partial batch or isolated alert to send.
     pub(super) fn next(&mut self, now: Instant) -> Option<Vec<AlertId>> {
         self.throttled_until.take_if(|until| *until <= now);
         if self.throttled_until.is_some() {
             return None;
         }
         self.parts.pop_front().or_else(|| {
-            let mut alone = self.alone.iter_mut();
-            let (id, alone) = alone.find(|(_, alone)| alone.due.is_some_and(|due| due <= now))?;
-            alone.due = None;
+            let mut isolated = self.isolated.iter_mut();
+            let (id, isolated) =
+                isolated.find(|(_, isolated)| isolated.due.is_some_and(|due| due <= now))?;
+            isolated.due = None;
             Some(vec![*id])
         })
     }
 
-    /// When the next alert is due that waits here.
+    /// When the throttle ends or the next isolated alert is due.
     pub(super) fn next_due(&self) -> Option<Instant> {
-        self.throttled_until.or_else(|| self.alone.values().filter_map(|alone| alone.due).min())
+        self.throttled_until
+            .or_else(|| self.isolated.values().filter_map(|isolated| isolated.due).min())
     }
 
-    /// These were acknowledged.
-    pub(super) fn acknowledged(&mut self, ids: &[AlertId], now: Instant) {
-        self.acknowledged += 1;
+    /// Records an accepted batch.
+    pub(super) fn record_success(&mut self, ids: &[AlertId], now: Instant) {
+        self.accepted_batches += 1;
         (self.failures, self.throttled_until) = (0, None);
         if self.forget(ids) {
-            self.distrusted_until = Some(now + DISTRUST);
+            self.distrusted_until = Some(now + DISTRUST_PERIOD);
         }
     }
 
-    /// These need not be sent any more. Whether one of them had failed alone without being rejected.
+    /// Forgets these alerts. Returns true if one had failed alone without being rejected.
     pub(super) fn forget(&mut self, ids: &[AlertId]) -> bool {
-        if self.alone.is_empty() {
+        if self.isolated.is_empty() {
             return false;
         }
-        let removed = ids.iter().filter_map(|id| self.alone.remove(id));
-        removed.fold(false, |any, alone| any | !alone.is_rejected)
+        let removed = ids.iter().filter_map(|id| self.isolated.remove(id));
+        removed.fold(false, |any, isolated| any | !isolated.is_rejected)
     }
 
-    /// An Alertmanager does not take these; `for_good` if its answer is about the alerts. Gives back an alert that is to
-    /// be rejected, and whether it was before.
-    pub(super) fn refused(
+    /// Records a failed batch; `permanent` if the status blames the alerts. Returns the alert to
+    /// reject, if any, and whether it was rejected before.
+    pub(super) fn record_failure(
         &mut self,
         mut ids: Vec<AlertId>,
-        for_good: bool,
+        permanent: bool,
         now: Instant,
     ) -> Option<(AlertId, bool)> {
-        self.failures = self.failures.saturating_add(u32::from(!for_good));
+        self.failures = self.failures.saturating_add(u32::from(!permanent));
         if self.failures > THROTTLE_AFTER {
             self.throttled_until = Some(now + THROTTLE_INTERVAL);
         }
@@ -138,28 +146,30 @@ impl Suspects {
             self.parts.extend([ids, second]);
             return None;
         };
-        if self.alone.len() >= MOST_ALONE {
-            self.alone.retain(|_, alone| !alone.is_rejected);
+        if self.isolated.len() >= MAX_ISOLATED {
+            self.isolated.retain(|_, isolated| !isolated.is_rejected);
         }
-        let since = self.acknowledged;
-        let new = Alone { attempts: 0, since, due: None, is_rejected: false };
-        let alone = self.alone.entry(id).or_insert(new);
-        alone.attempts += 1;
+        let accepted_before = self.accepted_batches;
+        let new = Isolated { attempts: 0, accepted_before, due: None, is_rejected: false };
+        let isolated = self.isolated.entry(id).or_insert(new);
+        isolated.attempts += 1;
         let is_trusted = self.distrusted_until.is_none_or(|until| until <= now);
-        let is_its_fault =
-            alone.attempts >= ATTEMPTS && self.acknowledged > alone.since && is_trusted;
-        if for_good || is_its_fault {
-            alone.due = None;
-            return Some((id, std::mem::replace(&mut alone.is_rejected, true)));
+        let is_culprit = isolated.attempts >= MAX_ATTEMPTS
+            && self.accepted_batches > isolated.accepted_before
+            && is_trusted;
+        if permanent || is_culprit {
+            isolated.due = None;
+            return Some((id, std::mem::replace(&mut isolated.is_rejected, true)));
         }
-        alone.due = Some(now + PAUSE.pause(alone.attempts - 1, 0.5));
+        isolated.due = Some(now + RETRY_BACKOFF.pause(isolated.attempts - 1, 0.5));
         None
     }
 
-    /// The Alertmanager takes nothing: all that is not rejected, to be queued again.
-    pub(super) fn give_back(&mut self) -> Vec<AlertId> {
-        let alone = self.alone.extract_if(.., |_, alone| !alone.is_rejected).map(|(id, _)| id);
-        self.parts.drain(..).flatten().chain(alone).collect()
+    /// Stops bisecting. Returns all suspects that are not rejected, for the caller to requeue.
+    pub(super) fn reset(&mut self) -> Vec<AlertId> {
+        let isolated =
+            self.isolated.extract_if(.., |_, isolated| !isolated.is_rejected).map(|(id, _)| id);
+        self.parts.drain(..).flatten().chain(isolated).collect()
     }
 }
 
@@ -167,56 +177,56 @@ impl Suspects {
 mod tests {
     use super::*;
 
-    /// Plays an Alertmanager that fails whatever holds one of `bad`, until nothing is left to try or it has gone on for
-    /// long enough.
-    fn play(bad: &[u64], count: u64, for_good: bool) -> (Vec<u64>, Vec<u64>, usize) {
-        let (mut suspects, mut now) = (Suspects::default(), Instant::now());
-        let (mut rejected, mut taken, mut requests) = (Vec::new(), Vec::new(), 0);
+    /// Simulates an Alertmanager that fails every request with an alert in `bad`, for at most 2000
+    /// requests. Returns the rejected IDs, the accepted IDs and the number of requests.
+    fn simulate(bad: &[u64], count: u64, permanent: bool) -> (Vec<u64>, Vec<u64>, usize) {
+        let (mut bisector, mut now) = (Bisector::default(), Instant::now());
+        let (mut rejected, mut accepted, mut requests) = (Vec::new(), Vec::new(), 0);
         let mut batch = Some((0..count).map(AlertId).collect::<Vec<_>>());
         while let Some(ids) = batch.filter(|_| requests < 2000) {
             requests += 1;
             if ids.iter().any(|id| bad.contains(&id.0)) {
-                rejected.extend(suspects.refused(ids, for_good, now).map(|(id, _)| id.0));
+                rejected.extend(bisector.record_failure(ids, permanent, now).map(|(id, _)| id.0));
             } else {
-                taken.extend(ids.iter().map(|id| id.0));
-                suspects.acknowledged(&ids, now);
+                accepted.extend(ids.iter().map(|id| id.0));
+                bisector.record_success(&ids, now);
             }
-            now = suspects.next_due().filter(|_| suspects.parts.is_empty()).unwrap_or(now).max(now);
-            batch = suspects.next(now);
+            now = bisector.next_due().filter(|_| bisector.parts.is_empty()).unwrap_or(now).max(now);
+            batch = bisector.next(now);
         }
-        taken.sort_unstable();
+        accepted.sort_unstable();
         rejected.sort_unstable();
-        (rejected, taken, requests)
+        (rejected, accepted, requests)
     }
 
     #[tokio::test]
-    async fn the_alert_at_fault_is_found_and_the_others_pass() {
-        for for_good in [true, false] {
-            let (rejected, taken, requests) = play(&[100, 200], 256, for_good);
-            assert_eq!((rejected, taken.len()), (vec![100, 200], 254));
+    async fn bad_alerts_are_rejected_and_the_others_delivered() {
+        for permanent in [true, false] {
+            let (rejected, accepted, requests) = simulate(&[100, 200], 256, permanent);
+            assert_eq!((rejected, accepted.len()), (vec![100, 200], 254));
             assert!(requests < 45, "{requests}");
         }
     }
 
     #[tokio::test]
-    async fn an_alertmanager_that_takes_nothing_rejects_nothing_by_failing() {
+    async fn nothing_is_rejected_if_every_request_fails() {
         let all: Vec<u64> = (0..256).collect();
-        assert_eq!(play(&all, 256, false).0, Vec::<u64>::new());
-        assert_eq!(play(&[0], 1, false).0, Vec::<u64>::new());
+        assert_eq!(simulate(&all, 256, false).0, Vec::<u64>::new());
+        assert_eq!(simulate(&[0], 1, false).0, Vec::<u64>::new());
     }
 
     #[tokio::test]
-    async fn one_that_refuses_at_random_is_not_believed() {
-        let (mut suspects, now) = (Suspects::default(), Instant::now());
+    async fn random_failures_suspend_rejections() {
+        let (mut bisector, now) = (Bisector::default(), Instant::now());
         for id in [1, 2] {
-            assert_eq!(suspects.refused(vec![AlertId(id)], false, now), None);
+            assert_eq!(bisector.record_failure(vec![AlertId(id)], false, now), None);
         }
-        suspects.acknowledged(&[AlertId(1)], now);
+        bisector.record_success(&[AlertId(1)], now);
         for _ in 0..20 {
-            assert_eq!(suspects.refused(vec![AlertId(2)], false, now), None);
+            assert_eq!(bisector.record_failure(vec![AlertId(2)], false, now), None);
         }
         assert_eq!(
-            suspects.refused(vec![AlertId(2)], false, now + DISTRUST),
+            bisector.record_failure(vec![AlertId(2)], false, now + DISTRUST_PERIOD),
             Some((AlertId(2), false))
         );
     }

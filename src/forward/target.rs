@@ -1,4 +1,4 @@
-//! From a discovered target to the URL that alerts are posted to.
+//! Turns discovered targets into push URLs.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -11,17 +11,17 @@ const ADDRESS: &str = "__address__";
 const SCHEME: &str = "__scheme__";
 const ALERTS_PATH: &str = "__alerts_path__";
 
-/// A target whose address cannot be one; its whole group is left out (Prometheus's `CheckTargetAddress`).
+/// A target with an invalid address. As in Prometheus, its whole group is skipped.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0:?} is not a valid hostname")]
 pub struct AddressError(pub String);
 
-/// The URLs that the targets of one group give: those to post to, and those that relabelling dropped, by what they
-/// were before it. Prometheus's `AlertmanagerFromGroup`; the group is not changed.
+/// Returns the active and dropped URLs of a target group, like Prometheus's
+/// `AlertmanagerFromGroup`. Dropped URLs are those from before relabeling.
 ///
 /// # Errors
 ///
-/// A target's address has a slash after relabelling.
+/// Fails if a target's address contains a slash after relabeling.
 pub fn alertmanagers_from_group(
     targets: &[LabelSet],
     labels: &LabelSet,
@@ -52,7 +52,7 @@ pub fn alertmanagers_from_group(
     Ok(urls)
 }
 
-/// The path of API v2's alerts below `prefix`, cleaned as Go's `path.Join` does.
+/// Appends `api/v2/alerts` to `prefix`, and removes empty, `.` and `..` segments.
 #[must_use]
 pub fn post_path(prefix: &str) -> String {
     let mut segments: Vec<&str> = Vec::new();
@@ -68,8 +68,8 @@ pub fn post_path(prefix: &str) -> String {
     format!("/{}", segments.join("/"))
 }
 
-/// The push URL of a target as Go's `url.URL.String` prints it: what names the Alertmanager in metrics and logs, and
-/// what is requested.
+/// Formats a target's push URL as Prometheus does, because it also identifies the Alertmanager in
+/// metrics and logs.
 fn push_url(labels: &LabelSet) -> Arc<str> {
     let part = |name| labels.get(name).unwrap_or_default();
     let (scheme, host, path) = (part(SCHEME), part(ADDRESS), part(ALERTS_PATH));
@@ -105,8 +105,9 @@ fn push_escaped(url: &mut String, text: &str, plain: &[u8]) {
     }
 }
 
-/// Whether a push URL leads to one of our own listening sockets, as far as the address tells: `localhost` and any
-/// loopback address are a listener on every address too. A name that resolves to us is found out by the answer.
+/// Whether a push URL points to one of `listeners`, judging by its address alone. `localhost` and
+/// loopback addresses also match a wildcard listener. A DNS name that resolves to this tocsin is
+/// detected later, from the response.
 #[must_use]
 pub fn is_own(url: &str, listeners: &[SocketAddr]) -> bool {
     let Ok(url) = url::Url::parse(url) else { return false };
@@ -163,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn our_own_listeners_are_known() {
+    fn own_listeners_are_detected() {
         let any: Vec<SocketAddr> = vec!["0.0.0.0:9095".parse().expect("an address")];
         let one: Vec<SocketAddr> = vec!["127.0.0.1:9095".parse().expect("an address")];
         for (url, on_any, on_one) in [

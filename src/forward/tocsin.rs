@@ -1,63 +1,63 @@
-//! Tocsins in the place of Alertmanagers: whether anybody notifies people behind them.
+//! Chains of tocsins: detects loops, and whether anything at the end of a chain notifies receivers.
 //!
-//! A tocsin answers as soon as it has an alert, though all behind it may be dead, and whoever notifies in their place has
-//! to know. So an answer names the tocsins through which somebody is reached who notifies, as routers do that exchange
-//! whole paths: nobody relies on one that relies on him, however they are connected.
+//! A tocsin responds as soon as it has stored an alert, even if every Alertmanager behind it is
+//! down. The sender's fallback needs to know that. So each response lists the tocsins on the path
+//! to an instance that notifies. As in path-vector routing, a tocsin ignores any path that contains
+//! itself, so two tocsins never rely on each other.
 
 use std::sync::Arc;
 
 use ::http::HeaderMap;
 
-/// The header that carries ids of tocsins, separated by commas. In a request: of those that the alerts came through, the
-/// sender's last. In an answer: of those through which somebody is reached who notifies people, its own first; there is
-/// none where nobody is.
+/// A header with comma-separated tocsin IDs. In a request, it lists the tocsins that the alerts
+/// came through, ending with the sender. In a response, it lists the path to an instance that
+/// notifies, starting with the responder, and is absent if there is no such path.
 pub const TOCSIN_PATH: &str = "tocsin-path";
 
-/// The response header by which a tocsin says which one it is.
+/// The response header with the responder's ID.
 pub const TOCSIN_ID: &str = "tocsin-id";
 
-/// How many ids of a path are taken over, and how long each may be: beyond them a loop is not recognised.
-const PATH_MAX: usize = 16;
-const ID_MAX: usize = 64;
+/// Loops through more tocsins than this are not detected.
+const MAX_PATH_IDS: usize = 16;
+const MAX_ID_BYTES: usize = 64;
 
-/// The last ids in the [`TOCSIN_PATH`] headers that can be ids.
+/// Returns the last valid IDs in the [`TOCSIN_PATH`] headers, comma-separated.
 #[must_use]
 pub fn tocsin_path(headers: &HeaderMap) -> Arc<str> {
     let is_id = |id: &&str| {
         !id.is_empty()
-            && id.len() <= ID_MAX
+            && id.len() <= MAX_ID_BYTES
             && id.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-')
     };
     let values = headers.get_all(TOCSIN_PATH).iter().filter_map(|value| value.to_str().ok());
     let ids: Vec<&str> =
         values.flat_map(|value| value.split(',')).map(str::trim).filter(is_id).collect();
-    Arc::from(ids[ids.len().saturating_sub(PATH_MAX)..].join(","))
+    Arc::from(ids[ids.len().saturating_sub(MAX_PATH_IDS)..].join(","))
 }
 
-/// Whether a path leads through a tocsin.
+/// Whether `path` contains the tocsin `id`.
 #[must_use]
 pub fn leads_through(path: &str, id: &str) -> bool {
     path.split(',').any(|through| through == id)
 }
 
-/// What an answer says of a tocsin.
+/// What another tocsin reports about itself in a response.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Tocsin {
-    /// Which one it is.
     pub id: Arc<str>,
-    /// Through whom somebody is reached who notifies people, itself first; empty if nobody is.
+    /// Its path to an instance that notifies, starting with its own ID. Empty if there is none.
     pub path: Arc<str>,
 }
 
 impl Tocsin {
-    /// Reads it from the headers of an answer; `None` if they are not a tocsin's.
+    /// Parses response headers. Returns `None` if the responder is not a tocsin.
     #[must_use]
     pub fn of(headers: &HeaderMap) -> Option<Self> {
         let id = headers.get(TOCSIN_ID)?.to_str().ok()?;
         Some(Self { id: Arc::from(id), path: tocsin_path(headers) })
     }
 
-    /// Whether somebody notifies behind it, and it does not rely on the tocsin `own` for that.
+    /// Whether it reaches an instance that notifies without going through the tocsin `own`.
     #[must_use]
     pub fn notifies(&self, own: &str) -> bool {
         !self.path.is_empty() && !leads_through(&self.path, own)
@@ -76,20 +76,20 @@ mod tests {
         })
     }
 
-    fn path(answering: &[Option<Tocsin>], asking: &str) -> Option<String> {
-        Discovered { answering: answering.to_vec(), ..Discovered::default() }.path("us", asking)
+    fn path(healthy: &[Option<Tocsin>], asking: &str) -> Option<String> {
+        Discovered { healthy: healthy.to_vec(), ..Discovered::default() }.path("us", asking)
     }
 
     #[test]
-    fn the_shortest_way_to_somebody_who_notifies_is_named() {
+    fn the_shortest_path_to_a_notifier_is_chosen() {
         assert_eq!(path(&[], "them"), None);
         assert_eq!(path(&[None, tocsin("a")], "them").as_deref(), Some("us"));
         assert_eq!(path(&[tocsin("a,b"), tocsin("c")], "them").as_deref(), Some("us,c"));
-        assert_eq!(path(&[tocsin("")], "them"), None, "nobody is alive behind it");
+        assert_eq!(path(&[tocsin("")], "them"), None, "it reaches no notifier");
     }
 
     #[test]
-    fn nobody_relies_on_one_that_relies_on_him() {
+    fn paths_through_this_or_the_asking_tocsin_are_ignored() {
         assert_eq!(path(&[tocsin("a,us")], "them"), None);
         assert_eq!(path(&[tocsin("a,them")], "them"), None);
         assert_eq!(path(&[tocsin("a,them")], "another").as_deref(), Some("us,a,them"));

@@ -1,38 +1,37 @@
-//! What others are shown of the manager: `GET /api/v1/alertmanagers`, `GET /api/v1/queues`, `tocsin queues`.
+//! Read-only views for `GET /api/v1/alertmanagers`, `GET /api/v1/queues` and `tocsin queues`.
 
 use std::sync::Arc;
 
 use serde::Serialize;
 use tokio::time::Instant;
 
-use super::alertmanager::{Alertmanager, LastAnswer};
+use super::alertmanager::{Alertmanager, LastResponse};
 use super::tocsin::{Tocsin, leads_through};
 use crate::model::Timestamp;
 
-/// The push URLs of all Alertmanagers, each list in the order of sets and URLs.
+/// The push URLs of all Alertmanagers, ordered by set and then by URL.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Discovered {
-    /// Those that alerts are sent to.
+    /// The targets that receive alerts.
     pub active: Vec<Arc<str>>,
-    /// Those that relabelling dropped, by what their URLs were before it, and our own listeners.
+    /// Targets dropped by relabeling, with their original URLs, and this tocsin's own listeners.
     pub dropped: Vec<Arc<str>>,
-    /// Of the active ones that answer, what they say of themselves if they are tocsins.
-    pub answering: Vec<Option<Tocsin>>,
+    /// One element per active target that is not failing; `Some` if it is a tocsin.
+    pub healthy: Vec<Option<Tocsin>>,
 }
 
 impl Discovered {
-    /// How many of the active ones do not answer.
+    /// The number of active targets that are failing.
     pub fn failing(&self) -> usize {
-        self.active.len() - self.answering.len()
+        self.active.len() - self.healthy.len()
     }
 
-    /// Whether alerts are sent to this tocsin.
+    /// Whether the tocsin with this ID is a healthy target.
     pub fn has(&self, id: &str) -> bool {
-        self.answering.iter().flatten().any(|tocsin| &*tocsin.id == id)
+        self.healthy.iter().flatten().any(|tocsin| &*tocsin.id == id)
     }
 
-    /// Through which tocsins somebody is reached who notifies people, from `own` on: the shortest way that does not lead
-    /// through `asking`. `None` if nobody is.
+    /// The shortest chain of tocsin IDs from `own` to an instance that notifies, avoiding `asking`.
     pub fn path(&self, own: &str, asking: &str) -> Option<String> {
         let path = |known: &Option<Tocsin>| match known {
             None => Some(own.to_owned()),
@@ -41,7 +40,7 @@ impl Discovered {
             }
             Some(_) => None,
         };
-        self.answering.iter().filter_map(path).min_by_key(String::len)
+        self.healthy.iter().filter_map(path).min_by_key(String::len)
     }
 }
 
@@ -51,38 +50,37 @@ impl Discovered {
 pub struct QueueView {
     /// The push URL.
     pub alertmanager: String,
-    /// How many alerts are queued.
+    /// The number of queued alerts.
     pub length: usize,
-    /// How many fit.
     pub capacity: usize,
-    /// How many are in a request that is not yet answered.
+    /// The number of alerts in the current request.
     pub in_flight: usize,
-    /// Since when the oldest is queued.
+    /// When the oldest alert was queued.
     pub oldest: Option<String>,
     /// Whether more alerts wait in the store because the queue was full.
     pub behind: bool,
-    /// Whether it takes nothing now. One that refuses an alert takes others.
+    /// Whether requests are failing. Rejecting individual alerts does not count.
     pub failing: bool,
-    /// What it said last.
-    pub last_answer: Option<LastAnswer>,
-    /// When it is tried again, after a failure.
+    #[serde(rename = "lastAnswer")]
+    pub last_response: Option<LastResponse>,
+    /// When the next retry is due after a failure.
     pub back_off_until: Option<String>,
-    /// The id of the tocsin it is, if it is one.
+    /// The target's ID, if it is a tocsin.
     pub tocsin: Option<String>,
 }
 
 impl QueueView {
     pub(super) fn of(alertmanager: &Alertmanager, instant: Instant, now: Timestamp) -> Self {
-        let back_off_until = alertmanager.back_off(instant).map(|until| now + (until - instant));
+        let back_off_until = alertmanager.backoff(instant).map(|until| now + (until - instant));
         Self {
             alertmanager: alertmanager.destination.url.to_string(),
             length: alertmanager.len(),
             capacity: alertmanager.queue.capacity(),
-            in_flight: alertmanager.busy.map_or(0, |busy| busy.count),
+            in_flight: alertmanager.in_flight.map_or(0, |in_flight| in_flight.count),
             oldest: alertmanager.oldest().map(Timestamp::to_rfc3339_millis),
             behind: alertmanager.queue.is_behind(),
             failing: alertmanager.is_failing(),
-            last_answer: alertmanager.last_answer.clone(),
+            last_response: alertmanager.last_response.clone(),
             back_off_until: back_off_until.map(Timestamp::to_rfc3339_millis),
             tocsin: alertmanager.tocsin.as_ref().map(|tocsin| tocsin.id.to_string()),
         }

@@ -1,17 +1,19 @@
-//! Under which address others reach this node.
+//! Chooses the address that this node advertises to its peers.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 
 use super::GossipError;
 
-/// Addresses outside; connecting a UDP socket to one sends nothing, and shows which of our addresses would be used.
-const OUTSIDE: [IpAddr; 2] = [
+/// Documentation addresses. Connecting a UDP socket to one sends nothing, but reveals the local
+/// address of the default route.
+const ROUTE_PROBE_IPS: [IpAddr; 2] = [
     IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1)),
     IpAddr::V6(Ipv6Addr::new(0x2001, 0xdb8, 0, 0, 0, 0, 0, 1)),
 ];
 
-/// The address to tell others: `explicit` (`--cluster.advertise-address`), else the one we listen on, else, listening
-/// on all, a private one that traffic to the outside leaves from, by IPv4 or IPv6, or a public one if `allow_public`.
+/// Returns `explicit` (`--cluster.advertise-address`), or else the listen address. With a wildcard
+/// listener, returns the local address of the IPv4 or IPv6 default route, which must be private
+/// unless `allow_public`.
 pub(super) fn advertise_addr(
     explicit: Option<SocketAddr>,
     listening: SocketAddr,
@@ -24,26 +26,26 @@ pub(super) fn advertise_addr(
     if !listening.ip().is_unspecified() {
         return Ok(SocketAddr::new(listening.ip().to_canonical(), listening.port()));
     }
-    let ours: Vec<IpAddr> = OUTSIDE.into_iter().filter_map(outgoing_ip).collect();
-    let ip = chosen(&ours, allow_public).ok_or(GossipError::NoAdvertiseAddress)?;
+    let local_ips: Vec<IpAddr> = ROUTE_PROBE_IPS.into_iter().filter_map(outgoing_ip).collect();
+    let ip = choose_ip(&local_ips, allow_public).ok_or(GossipError::NoAdvertiseAddress)?;
     Ok(SocketAddr::new(ip, listening.port()))
 }
 
-fn chosen(ours: &[IpAddr], allow_public: bool) -> Option<IpAddr> {
-    let private = ours.iter().find(|ip| is_private(**ip));
-    private.or_else(|| ours.first().filter(|_any| allow_public)).copied()
+fn choose_ip(local_ips: &[IpAddr], allow_public: bool) -> Option<IpAddr> {
+    let private = local_ips.iter().find(|ip| is_private(**ip));
+    private.or_else(|| local_ips.first().filter(|_any| allow_public)).copied()
 }
 
-fn outgoing_ip(outside: IpAddr) -> Option<IpAddr> {
+fn outgoing_ip(remote: IpAddr) -> Option<IpAddr> {
     let any =
-        if outside.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
+        if remote.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
     let socket = UdpSocket::bind(SocketAddr::new(any, 0)).ok()?;
-    socket.connect((outside, 9)).ok()?;
+    socket.connect((remote, 9)).ok()?;
     let ip = socket.local_addr().ok()?.ip();
     (!ip.is_unspecified()).then_some(ip)
 }
 
-/// RFC 1918, RFC 6598 (carriers' own), and IPv6's unique local addresses.
+/// RFC 1918, RFC 6598 (carrier-grade NAT) and IPv6 unique local addresses.
 fn is_private(ip: IpAddr) -> bool {
     match ip {
         IpAddr::V4(ip) => ip.is_private() || (ip.octets()[0] == 100 && ip.octets()[1] & 0xc0 == 64),
@@ -60,7 +62,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_given_is_used() {
+    fn an_explicit_address_is_used() {
         let any = addr("0.0.0.0:9094");
         let advertised = |explicit: &str| advertise_addr(Some(addr(explicit)), any, false).unwrap();
         assert_eq!(advertised("203.0.113.7:1"), addr("203.0.113.7:1"));
@@ -73,9 +75,9 @@ mod tests {
     fn a_private_address_is_preferred() {
         let [public, private]: [IpAddr; 2] =
             ["203.0.113.7", "fd00::7"].map(|ip| ip.parse().unwrap());
-        assert_eq!(chosen(&[public, private], false), Some(private));
-        assert_eq!(chosen(&[public], false), None);
-        assert_eq!(chosen(&[public], true), Some(public));
+        assert_eq!(choose_ip(&[public, private], false), Some(private));
+        assert_eq!(choose_ip(&[public], false), None);
+        assert_eq!(choose_ip(&[public], true), Some(public));
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! The cluster's metrics, under Alertmanager's names.
+//! Cluster counters and gauges, under Alertmanager's names.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -14,8 +14,8 @@ use super::transport::TlsCounters;
 /// The buckets of `alertmanager_cluster_pings_seconds`.
 const PING_BUCKETS: [f64; 7] = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5];
 
-/// The histograms, which are observed as things happen. Counters and gauges are read from the node when metrics are
-/// asked for, see [`ClusterCollector`].
+/// Histograms that the node updates as events happen. Counters and gauges are read at scrape time
+/// by [`ClusterCollector`](super::ClusterCollector).
 #[derive(Debug, Clone)]
 pub struct Metrics {
     pings: HistogramVec,
@@ -54,7 +54,7 @@ impl Metrics {
     }
 }
 
-/// Counters and gauges of a node, read when metrics are asked for.
+/// Reads a node's counters and gauges at scrape time.
 #[derive(Debug)]
 pub struct ClusterCollector {
     peer: Peer,
@@ -62,7 +62,7 @@ pub struct ClusterCollector {
 }
 
 impl ClusterCollector {
-    /// For the node behind `peer`; to be registered.
+    /// Creates a collector for `peer`. The caller registers it.
     pub fn new(peer: Peer) -> Result<Self, prometheus::Error> {
         let help = "Number indicating current number of members in cluster.";
         let desc =
@@ -336,7 +336,7 @@ fn states(families: &mut Families, snapshot: &Snapshot) {
         (
             "tocsin_cluster_entries_refused_total",
             "Entries of peers that were refused.",
-            of(|state| state.refused),
+            of(|state| state.rejected),
         ),
     ] {
         families.by_label(name, help, "key", &values);

@@ -1,16 +1,16 @@
-//! The cluster: tocsin as a full member of an Alertmanager cluster, of other tocsins, of real Alertmanagers, or both.
+//! HA clustering: tocsin joins other tocsins, real Alertmanagers, or both, as a full peer.
 //!
-//! From the bytes up:
+//! The layers, from the bottom up:
 //!
-//! - [`wire`]: memberlist's messages, packets and streams, to the byte.
-//! - [`membership`]: who is in the cluster, as a pure state machine (SWIM with Lifeguard).
-//! - [`state`]: the shared states, silences and the notification log, and how entries merge.
-//! - [`cluster`]: Alertmanager's layer, pure as well: sharing states, reconnecting, settling, position.
-//! - [`Peer`]: sockets, clock and names around it, and the handle that everybody else has.
+//! - [`wire`]: memberlist's messages, packets and streams.
+//! - [`membership`]: failure detection (SWIM with Lifeguard), as a pure state machine.
+//! - [`state`]: the shared silences and notification log, and how their entries merge.
+//! - [`cluster`]: state replication, reconnects, settling and peer position. Also pure.
+//! - [`Peer`]: the handle to the task that adds sockets, a clock and DNS.
 //!
-//! What is shared here is a replica of its own: the engine keeps silences and log in the form in which it uses them,
-//! hands its changes to [`Channel::broadcast`], and takes those of others from [`Channel::changes`]. Both sides
-//! merge by the same rule, the last writer wins, so that they agree.
+//! This module keeps its own replica of the shared state. The engine sends its changes to
+//! [`Channel::broadcast`] and receives those of peers from [`Channel::changes`]. Both merge by
+//! last-writer-wins, so they converge.
 
 mod advertise;
 pub mod cluster;

@@ -1,14 +1,14 @@
-//! Names of nodes: ULIDs, so that by name the oldest process comes first.
+//! Peer names. They are ULIDs, so the oldest process sorts first.
 
 use crate::model::Timestamp;
 
 const ALPHABET: &[u8; 32] = b"0123456789ABCDEFGHJKMNPQRSTVWXYZ";
 const DIGITS: usize = 26;
 
-/// Sorts after every ULID: whoever has such a name waits for all others.
-const LAST: char = '~';
+/// Sorts after every ULID, so a peer with this prefix waits for all others.
+const SORTS_LAST: char = '~';
 
-/// A fresh ULID: 48 bits of milliseconds and 80 random bits, in Crockford's base 32.
+/// Generates a ULID: 48 bits of milliseconds and 80 random bits, in Crockford's base 32.
 #[must_use]
 pub fn ulid(now: Timestamp, rng: &mut fastrand::Rng) -> String {
     let millis = u128::from(now.unix_millis().max(0) as u64 & ((1 << 48) - 1));
@@ -19,11 +19,11 @@ pub fn ulid(now: Timestamp, rng: &mut fastrand::Rng) -> String {
         .collect()
 }
 
-/// `name` changed so that it sorts behind the names of all who deliver at once: a member that delivers as a fallback
-/// only, or never, must not make others wait for it.
+/// Prefixes `name` so that it sorts last. A peer that notifies only as a fallback, or never, must
+/// not make the others wait for it.
 #[must_use]
 pub fn fallback_name(name: &str) -> String {
-    format!("{LAST}{name}")
+    format!("{SORTS_LAST}{name}")
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! The `--cluster.*` flags under Alertmanager's names, and what they come to.
+//! The `--cluster.*` flags, under Alertmanager's names.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
@@ -15,16 +15,17 @@ use crate::model::{
 };
 use crate::net::PeerTls;
 
-/// How a cluster is taken part in.
+/// The `--cluster.*` flags.
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 #[command(next_help_heading = "Cluster")]
 pub struct ClusterOptions {
-    /// Where peers reach us: IP:PORT; empty for no cluster. Default: 0.0.0.0:9094 with nothing but an
-    /// alertmanager.yml or if there is a --cluster.peer, else no cluster.
+    /// IP:PORT to listen on for cluster traffic. An empty value disables clustering. Default:
+    /// 0.0.0.0:9094 in standalone mode or with --cluster.peer, otherwise disabled.
     #[arg(long = "cluster.listen-address", value_name = "ADDRESS")]
     pub listen_address: Option<String>,
 
-    /// The address by which peers reach this one: IP:PORT. Default: the one that is listened on.
+    /// IP:PORT at which peers reach this instance. Default: the listen address, or a private IP of
+    /// this host if that is a wildcard.
     #[arg(
         long = "cluster.advertise-address",
         value_name = "ADDRESS",
@@ -33,11 +34,12 @@ pub struct ClusterOptions {
     )]
     pub advertise_address: String,
 
-    /// A peer to join: HOST:PORT. May be repeated.
+    /// HOST:PORT of a peer to join. Repeatable.
     #[arg(long = "cluster.peer", value_name = "ADDRESS")]
     pub peers: Vec<String>,
 
-    /// Our name among the peers. Default: a new one with every start, which sorts behind those of older processes.
+    /// Unique name of this instance. Peers notify in order of their names. Default: a ULID
+    /// generated at startup, so the oldest instance notifies first.
     #[arg(
         long = "cluster.peer-name",
         value_name = "NAME",
@@ -46,7 +48,7 @@ pub struct ClusterOptions {
     )]
     pub peer_name: String,
 
-    /// A name of the cluster: only members with the same one meet.
+    /// Cluster name. Traffic from peers with a different label is ignored.
     #[arg(
         long = "cluster.label",
         value_name = "LABEL",
@@ -55,52 +57,53 @@ pub struct ClusterOptions {
     )]
     pub label: String,
 
-    /// How long each member waits for those before it to notify.
+    /// How long to delay a notification for each peer that is ahead of this one.
     #[arg(long = "cluster.peer-timeout", value_name = "DURATION", default_value = "15s", value_parser = parse_duration)]
     pub peer_timeout: Duration,
 
-    /// How long the names of peers may take to resolve at the start.
+    /// How long to retry DNS lookups of --cluster.peer at startup.
     #[arg(long = "cluster.peers-resolve-timeout", value_name = "DURATION", default_value = "15s",
         value_parser = parse_duration)]
     pub peers_resolve_timeout: Duration,
 
-    /// How often changes are sent to some of the members.
+    /// Interval between gossip messages, which carry changes to a few random peers.
     #[arg(long = "cluster.gossip-interval", value_name = "DURATION", default_value = "200ms", value_parser = parse_positive)]
     pub gossip_interval: Duration,
 
-    /// How often everything is exchanged with one of the members.
+    /// Interval between full state syncs with a random peer.
     #[arg(long = "cluster.pushpull-interval", value_name = "DURATION", default_value = "1m", value_parser = parse_positive)]
     pub push_pull_interval: Duration,
 
-    /// How long a connection to a member may take.
+    /// Timeout for a TCP exchange with a peer, from connecting to the response.
     #[arg(long = "cluster.tcp-timeout", value_name = "DURATION", default_value = "10s", value_parser = parse_positive)]
     pub tcp_timeout: Duration,
 
-    /// How long a member may take to answer a probe.
+    /// How long to wait for a peer to respond to a health probe.
     #[arg(long = "cluster.probe-timeout", value_name = "DURATION", default_value = "500ms", value_parser = parse_positive)]
     pub probe_timeout: Duration,
 
-    /// How often a member is probed.
+    /// Interval between health probes. Each probe checks one peer.
     #[arg(long = "cluster.probe-interval", value_name = "DURATION", default_value = "1s", value_parser = parse_positive)]
     pub probe_interval: Duration,
 
-    /// How long to wait at most for the number of members to hold still before anything is notified.
+    /// Maximum time to delay notifications at startup while the number of peers stabilizes.
     #[arg(long = "cluster.settle-timeout", value_name = "DURATION", default_value = "1m", value_parser = parse_duration)]
     pub settle_timeout: Duration,
 
-    /// How often a member that is lost is dialled.
+    /// Interval between attempts to reconnect to a failed peer.
     #[arg(long = "cluster.reconnect-interval", value_name = "DURATION", default_value = "10s", value_parser = parse_positive)]
     pub reconnect_interval: Duration,
 
-    /// For how long a member that is lost is dialled.
+    /// How long to keep trying to reconnect to a failed peer.
     #[arg(long = "cluster.reconnect-timeout", value_name = "DURATION", default_value = "6h", value_parser = parse_duration)]
     pub reconnect_timeout: Duration,
 
-    /// A file that says how members prove to each other who they are.
+    /// Config file that enables mutual TLS for all cluster traffic.
     #[arg(long = "cluster.tls-config", value_name = "FILE")]
     pub tls_config: Option<PathBuf>,
 
-    /// Tell peers a public address if there is no private one.
+    /// Advertise a public IP if this host has no private one. Without --cluster.tls-config, cluster
+    /// traffic is not authenticated.
     #[arg(long = "cluster.allow-insecure-public-advertise-address-discovery", num_args = 0..=1, require_equals = true,
         default_missing_value = "true", default_value_t = false, action = clap::ArgAction::Set, value_name = "BOOL")]
     pub allow_public_advertise: bool,
@@ -109,18 +112,18 @@ pub struct ClusterOptions {
 /// What a node needs besides its flags.
 #[derive(Clone)]
 pub struct Context {
-    /// The calendar.
+    /// The wall clock.
     pub clock: Clock,
-    /// What decides names, and whom the node probes and tells.
+    /// Seeds the generated name and the choice of peers to probe and gossip to.
     pub seed: u64,
     /// From `--cluster.tls-config`.
     pub tls: Option<PeerTls>,
     /// `--data.retention`
     pub retention: Duration,
-    /// When states were last exchanged with a peer, as the last run left it.
+    /// The time of the last push/pull in the previous run.
     pub last_contact: Option<Timestamp>,
-    /// Whether this member delivers as a fallback only (`--delivery.local=fallback`): its name then sorts last, so
-    /// that nobody waits for it.
+    /// Makes the name sort last, so that no peer waits for this one. Set with
+    /// `--delivery.local=fallback`.
     pub comes_last: bool,
 }
 
@@ -128,13 +131,13 @@ impl ClusterOptions {
     /// Alertmanager's default of `--cluster.listen-address`.
     pub const LISTEN_ADDRESS: &str = "0.0.0.0:9094";
 
-    /// Whether there is to be a cluster at all.
+    /// Whether clustering is enabled.
     #[must_use]
     pub fn is_enabled(&self) -> bool {
         self.listen_address().is_some_and(|address| !address.is_empty())
     }
 
-    /// The same, listening on Alertmanager's address if nothing is said about it.
+    /// Uses Alertmanager's default listen address if the flag is not set.
     #[must_use]
     pub fn or_by_default(mut self) -> Self {
         self.listen_address.get_or_insert_with(|| Self::LISTEN_ADDRESS.to_owned());
@@ -146,11 +149,11 @@ impl ClusterOptions {
         self.listen_address.as_deref().or(default)
     }
 
-    /// What a node is started with.
+    /// Validates the flags and converts them to [`PeerOptions`].
     ///
     /// # Errors
     ///
-    /// An address that is none, or an interval of nothing.
+    /// Fails on an invalid address or a zero interval.
     pub fn peer_options(&self, context: &Context) -> Result<PeerOptions, GossipError> {
         let listen =
             parse_addr("--cluster.listen-address", self.listen_address().unwrap_or_default())?;
@@ -170,7 +173,7 @@ impl ClusterOptions {
             ("--cluster.reconnect-interval", self.reconnect_interval),
         ] {
             if interval.is_zero() {
-                return Err(GossipError::NoInterval(flag));
+                return Err(GossipError::ZeroInterval(flag));
             }
         }
         let mut rng = fastrand::Rng::with_seed(context.seed);
@@ -209,7 +212,7 @@ impl ClusterOptions {
     }
 }
 
-/// `ip:port`, or `:port` for all addresses.
+/// Parses `ip:port`, or `:port` for all interfaces.
 fn parse_addr(flag: &'static str, text: &str) -> Result<SocketAddr, GossipError> {
     let bad = || GossipError::BadAddress { flag, text: text.to_owned() };
     if let Some(port) = text.strip_prefix(':') {
@@ -278,7 +281,7 @@ mod tests {
     }
 
     #[test]
-    fn names_are_kept_and_those_of_fallbacks_sort_last() {
+    fn explicit_names_are_used_and_fallback_names_sort_last() {
         let named = ClusterOptions { peer_name: "a".to_owned(), ..listening(":9094") };
         assert_eq!(named.peer_options(&context()).unwrap().cluster.name, "a");
         let fallback = Context { comes_last: true, ..context() };
@@ -286,23 +289,23 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_address_is_refused() {
-        let refused =
+    fn invalid_addresses_and_intervals_are_rejected() {
+        let error =
             |options: ClusterOptions| options.peer_options(&context()).unwrap_err().to_string();
         assert_eq!(
-            refused(listening("localhost:9094")),
+            error(listening("localhost:9094")),
             "--cluster.listen-address \"localhost:9094\" is not IP:PORT"
         );
         let advertise =
             ClusterOptions { advertise_address: "10.0.0.1".into(), ..listening(":9094") };
-        assert_eq!(refused(advertise), "--cluster.advertise-address \"10.0.0.1\" is not IP:PORT");
+        assert_eq!(error(advertise), "--cluster.advertise-address \"10.0.0.1\" is not IP:PORT");
         for peer in ["a", "a:", ":1", "a:b", "a:65536", "::1:9094"] {
             let options = ClusterOptions { peers: vec![peer.to_owned()], ..listening(":9094") };
-            assert_eq!(refused(options), format!("--cluster.peer {peer:?} is not host:port"));
+            assert_eq!(error(options), format!("--cluster.peer {peer:?} is not host:port"));
         }
         let peers = ["a:1", "10.0.0.1:9094", "[::1]:9094"].map(str::to_owned).to_vec();
         ClusterOptions { peers, ..listening(":9094") }.peer_options(&context()).unwrap();
         let idle = ClusterOptions { probe_interval: Duration::ZERO, ..listening(":9094") };
-        assert_eq!(refused(idle), "--cluster.probe-interval must be longer than nothing");
+        assert_eq!(error(idle), "--cluster.probe-interval must be longer than nothing");
     }
 }

@@ -1,7 +1,7 @@
-//! The node as a task: the state machine of [`super::cluster`] with sockets, a clock and names that are resolved.
+//! The task that drives [`super::cluster`] with sockets, a clock and DNS.
 //!
-//! [`Peer`] is the handle that everybody else has; the task behind it owns the state and ends when the node has left,
-//! or when the last handle is gone.
+//! [`Peer`] is its handle. The task owns the state, and ends when the node has left or the last
+//! handle is dropped.
 
 use std::collections::{BTreeMap, HashSet};
 use std::fmt;
@@ -27,28 +27,27 @@ use crate::model::Timestamp;
 use crate::model::statepb::StateError;
 use crate::net::PeerTls;
 
-/// The calendar's time, which only the daemon reads.
+/// The wall clock, supplied by the daemon.
 pub type Clock = Arc<dyn Fn() -> Timestamp + Send + Sync>;
 
-/// How to take part in a cluster.
+/// Settings for [`Peer::start`].
 pub struct PeerOptions {
-    /// Names, intervals and bounds. Its address is set from [`Self::listen`] and [`Self::advertise`].
+    /// Its advertised address is overwritten from [`Self::listen`] and [`Self::advertise`].
     pub cluster: cluster::Options,
-    /// `--cluster.listen-address`; port 0 finds a free one.
+    /// `--cluster.listen-address`. Port 0 picks a free port.
     pub listen: SocketAddr,
     /// `--cluster.advertise-address`.
     pub advertise: Option<SocketAddr>,
     /// `--cluster.allow-insecure-public-advertise-address-discovery`.
     pub allow_public_advertise: bool,
-    /// How long names of peers may take to resolve at the start (`--cluster.peers-resolve-timeout`).
+    /// `--cluster.peers-resolve-timeout`.
     pub resolve_timeout: Duration,
     /// From `--cluster.tls-config`.
     pub tls: Option<PeerTls>,
-    /// The calendar.
     pub clock: Clock,
-    /// What decides whom this node probes and tells.
+    /// Seeds the choice of peers to probe and gossip to.
     pub seed: u64,
-    /// Where durations are observed.
+    /// Latency histograms.
     pub metrics: Option<Metrics>,
 }
 
@@ -80,19 +79,19 @@ impl PeerOptions {
     }
 }
 
-/// What this node knows of the cluster, for the API and for notifications.
+/// This node's view of the cluster, for the API and the notification pipeline.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ClusterView {
     pub name: String,
-    /// Whether notifications may go out.
+    /// Whether notifications may be sent.
     pub status: Status,
-    /// How many members come before us.
+    /// The number of peers ahead of this one.
     pub position: usize,
-    /// Names and addresses of the members, by name.
+    /// The name and address of each peer, including this one, sorted by name.
     pub members: Vec<(String, SocketAddr)>,
 }
 
-/// What is counted, as it was at most a second ago.
+/// Counters and gauges, refreshed every second.
 #[derive(Debug, Clone, Default)]
 pub struct Snapshot {
     pub cluster: cluster::Counters,
@@ -126,21 +125,21 @@ enum Command {
     #[cfg(feature = "internals")]
     Entries {
         key: StateKey,
-        answer: oneshot::Sender<Vec<Entry>>,
+        response: oneshot::Sender<Vec<Entry>>,
     },
 }
 
-/// The most commands that wait; whoever gives more waits.
-const COMMANDS: usize = 64;
-/// The most outcomes of dials that wait; dials beyond wait to report.
-const REPORTS: usize = 256;
-/// Packets that are handled before timers get their turn.
-const BURST: usize = 64;
-/// A timer so late means that the process was stopped.
-const STOPPED: Duration = Duration::from_millis(100);
+/// Senders wait when the queue is full.
+const COMMAND_CAPACITY: usize = 64;
+/// Finished dials wait when the queue is full.
+const REPORT_CAPACITY: usize = 256;
+/// Packets handled before timers get a turn.
+const MAX_BURST: usize = 64;
+/// A timer this late means that the process was suspended.
+const SUSPEND_THRESHOLD: Duration = Duration::from_millis(100);
 const SNAPSHOT_INTERVAL: Duration = Duration::from_secs(1);
 
-/// A handle to this node's part in the cluster.
+/// A handle to the cluster task. Cheap to clone.
 #[derive(Clone)]
 pub struct Peer {
     commands: mpsc::Sender<Command>,
@@ -165,8 +164,8 @@ impl fmt::Debug for Peer {
 }
 
 impl Peer {
-    /// Opens the sockets and starts the node, alone as yet: first [`Self::add_state`] and [`Self::restore`], then [`Self::join`] and
-    /// [`Self::settle`].
+    /// Opens the sockets and starts the node without peers. Next, call [`Self::add_state`] and
+    /// [`Self::restore`], then [`Self::join`] and [`Self::settle`].
     pub async fn start(mut options: PeerOptions) -> Result<Self, GossipError> {
         let label = options.cluster.membership.label.clone();
         if label.len() > usize::from(u8::MAX) {
@@ -195,8 +194,8 @@ impl Peer {
         let started = Instant::now();
         let now = Now { elapsed: Duration::ZERO, wall: (options.clock)() };
         let cluster = Cluster::new(options.cluster, fastrand::Rng::with_seed(options.seed), now);
-        let (commands, command_queue) = mpsc::channel(COMMANDS);
-        let (reporter, reports) = mpsc::channel(REPORTS);
+        let (commands, command_queue) = mpsc::channel(COMMAND_CAPACITY);
+        let (reporter, reports) = mpsc::channel(REPORT_CAPACITY);
         let (viewer, view) = watch::channel(view_of(&cluster));
         let node = Node {
             cluster,
@@ -224,27 +223,27 @@ impl Peer {
         })
     }
 
-    /// Shares the state `key`. What is broadcast into the channel goes to everybody; what others send comes from it.
+    /// Returns the channel that sends and receives changes of the state `key`.
     #[must_use]
     pub fn add_state(&self, key: StateKey) -> Channel {
         Channel { key, shared: self.shared.clone() }
     }
 
-    /// Takes what is known from before; nothing is sent until [`Self::join`].
+    /// Loads entries from before startup. Nothing is sent until [`Self::join`].
     pub async fn restore(&self, entries: Vec<Entry>) -> Result<(), GossipError> {
         let (done, restored) = oneshot::channel();
         self.command(Command::Restore { entries, done }).await?;
         restored.await.or(Err(GossipError::Stopped))
     }
 
-    /// Joins the configured peers, once their names resolve. Peers that cannot be reached are tried again in the
-    /// background; that none can is no error.
+    /// Resolves and joins the configured peers. Unreachable peers are retried in the background and
+    /// are not an error.
     pub async fn join(&self) -> Result<(), GossipError> {
         let addrs = wait_for_peers(&self.peers, self.resolve_timeout).await;
         self.command(Command::Join { addrs }).await
     }
 
-    /// Waits until the number of members holds still, at most `timeout`; at once where that is zero
+    /// Waits until the number of peers is stable, for at most `timeout`
     /// (`--cluster.settle-timeout`).
     pub async fn settle(&self, timeout: Duration) -> Result<(), GossipError> {
         self.command(Command::Settle { timeout }).await?;
@@ -253,29 +252,29 @@ impl Peer {
         settled.map(|_| ()).or(Err(GossipError::Stopped))
     }
 
-    /// Tells the others that this node leaves, for at most `timeout`, and ends it.
+    /// Announces that this node is leaving, waits at most `timeout`, and stops the task.
     pub async fn leave(&self, timeout: Duration) {
         let (done, left) = oneshot::channel();
         if self.command(Command::Leave { timeout, done }).await.is_ok() {
-            // An error says that the task has ended, which is what was wanted.
+            // An error means that the task has ended already.
             left.await.ok();
         }
     }
 
-    /// How many peer timeouts a notification waits: the members whose name sorts before ours.
+    /// The number of peers whose names sort before ours.
     #[cfg(feature = "internals")]
     #[must_use]
     pub fn position(&self) -> usize {
         self.view.borrow().position
     }
 
-    /// Members, position and status, as they are now.
+    /// The current peers, position and status.
     #[must_use]
     pub fn view(&self) -> ClusterView {
         self.view.borrow().clone()
     }
 
-    /// The same, to wait for changes.
+    /// Subscribes to changes of [`Self::view`].
     #[must_use]
     pub fn watch(&self) -> watch::Receiver<ClusterView> {
         self.view.clone()
@@ -286,17 +285,17 @@ impl Peer {
         self.listening
     }
 
-    /// What is counted.
+    /// The latest counters and gauges.
     #[must_use]
     pub fn snapshot(&self) -> Snapshot {
         self.shared.snapshot.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// The entries of the state `key` as the cluster knows them.
+    /// All entries of the state `key`.
     #[cfg(feature = "internals")]
     pub async fn entries(&self, key: StateKey) -> Result<Vec<Entry>, GossipError> {
-        let (answer, entries) = oneshot::channel();
-        self.command(Command::Entries { key, answer }).await?;
+        let (response, entries) = oneshot::channel();
+        self.command(Command::Entries { key, response }).await?;
         entries.await.or(Err(GossipError::Stopped))
     }
 
@@ -305,7 +304,7 @@ impl Peer {
     }
 }
 
-/// The way of one state's changes to and from the cluster.
+/// Carries changes of one state to and from the cluster.
 #[derive(Debug, Clone)]
 pub struct Channel {
     key: StateKey,
@@ -313,14 +312,14 @@ pub struct Channel {
 }
 
 impl Channel {
-    /// Tells everybody of a change made here: the bytes of a `MeshSilence` or `MeshEntry`. Never waits; if the cluster
-    /// is slow, only the newest version of each entry is kept.
+    /// Broadcasts a local change: an encoded `MeshSilence` or `MeshEntry`. Never blocks. If the
+    /// task is behind, only the newest version of each entry is kept.
     pub fn broadcast(&self, entry: Bytes) -> Result<(), StateError> {
         self.shared.outgoing.put(Entry::decode(self.key, entry)?);
         Ok(())
     }
 
-    /// Waits for changes made elsewhere, and takes all there are: the newest version of each entry.
+    /// Waits for changes from peers. Returns the newest version of each changed entry.
     pub async fn changes(&self) -> Vec<Entry> {
         match self.shared.changes.get(&self.key) {
             Some(changes) => changes.take().await,
@@ -334,7 +333,7 @@ enum Report {
     Resolved(Vec<SocketAddr>),
 }
 
-/// What the task owns.
+/// The state of the cluster task.
 struct Node {
     cluster: Cluster,
     transport: Transport,
@@ -348,7 +347,7 @@ struct Node {
     peers: Arc<[String]>,
     leaving: Option<(Instant, oneshot::Sender<()>)>,
     snapshot_due: Duration,
-    /// Whose packets did not arrive when they were looked for: that is said once.
+    /// Peers already logged as reachable by TCP only.
     only_tcp: HashSet<Arc<str>>,
 }
 
@@ -386,7 +385,7 @@ impl Node {
             }
         }
         if let Some((_, done)) = self.leaving.take() {
-            // Whoever wanted to know may have given up waiting.
+            // The caller may have stopped waiting.
             done.send(()).ok();
         }
     }
@@ -395,13 +394,14 @@ impl Node {
         Now { elapsed: self.started.elapsed(), wall: (self.clock)() }
     }
 
-    /// Handles a burst of arrivals, lets due timers work, and does what comes out.
+    /// Handles a burst of inbound messages, runs due timers and performs the outputs.
     async fn work(&mut self, inbound: &mut mpsc::Receiver<Inbound>) {
         self.drain(inbound);
         let late = self.started.elapsed().saturating_sub(self.cluster.next_timeout());
-        if late > STOPPED {
-            // The process was stopped: the answers that wait in the sockets are read before anybody is suspected.
-            for _ in 0..BURST {
+        if late > SUSPEND_THRESHOLD {
+            // The process was suspended. Read the acks that wait in the sockets before suspecting
+            // any peer.
+            for _ in 0..MAX_BURST {
                 tokio::task::yield_now().await;
                 self.drain(inbound);
             }
@@ -419,7 +419,7 @@ impl Node {
     }
 
     fn drain(&mut self, inbound: &mut mpsc::Receiver<Inbound>) {
-        for _ in 0..BURST {
+        for _ in 0..MAX_BURST {
             let Ok(arrival) = inbound.try_recv() else { break };
             self.handle_arrival(arrival);
         }
@@ -441,10 +441,10 @@ impl Node {
                 self.leaving = Some((Instant::now() + timeout, done));
             }
             #[cfg(feature = "internals")]
-            Command::Entries { key, answer } => {
+            Command::Entries { key, response } => {
                 let entries =
                     self.cluster.state(key).into_iter().flat_map(super::state::Replica::entries);
-                answer.send(entries.cloned().collect()).ok();
+                response.send(entries.cloned().collect()).ok();
             }
         }
     }
@@ -453,9 +453,9 @@ impl Node {
         let now = self.now();
         match arrival {
             Inbound::Packet { from, packet } => self.cluster.handle_packet(now, from, &packet),
-            Inbound::Stream { from, message, answer } => {
-                // The connection may be gone by now; then nobody wants the answer.
-                answer.send(self.cluster.handle_stream(now, from, message)).ok();
+            Inbound::Stream { from, message, response } => {
+                // The connection may have closed meanwhile.
+                response.send(self.cluster.handle_stream(now, from, message)).ok();
             }
         }
     }
@@ -475,7 +475,7 @@ impl Node {
                 let (dial, reporter) =
                     (self.transport.dial(to, request, reply, timeout), self.reporter.clone());
                 self.dials.spawn(async move {
-                    // The node may have left meanwhile; then the outcome matters to nobody.
+                    // The node may have left meanwhile.
                     reporter.send(Report::Dialled(id, dial.await)).await.ok();
                 });
             }

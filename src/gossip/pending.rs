@@ -1,4 +1,4 @@
-//! Entries on their way between the engine and the cluster: the newest version of each, however many there were.
+//! A coalescing queue of entries between the engine and the cluster.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
@@ -7,8 +7,7 @@ use tokio::sync::Notify;
 
 use super::state::Entry;
 
-/// Entries that wait to be taken. A newer version takes the place of an older one, so that there are never more than
-/// there are entries in the state.
+/// Holds only the newest version of each entry, so it never outgrows the state itself.
 #[derive(Debug, Default)]
 pub(super) struct Pending {
     entries: Mutex<BTreeMap<Box<[u8]>, Entry>>,
@@ -34,7 +33,7 @@ impl Pending {
         std::mem::take(&mut *entries).into_values().collect()
     }
 
-    /// Waits until there is at least one, and takes all.
+    /// Waits until the queue is not empty, then takes all entries.
     pub(super) async fn take(&self) -> Vec<Entry> {
         loop {
             let entries = self.take_all();

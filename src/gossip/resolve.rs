@@ -1,4 +1,4 @@
-//! The addresses of configured peers.
+//! Resolves the names in `--cluster.peer`.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// The pause between two attempts to resolve peers' names at the start.
-const PAUSE: Duration = Duration::from_secs(2);
-/// The most addresses that are taken from the peers' names.
+/// Delay between attempts at startup.
+const RETRY_INTERVAL: Duration = Duration::from_secs(2);
+/// Further addresses are ignored.
 const MAX_ADDRESSES: usize = 1024;
 
-/// Every address of every name. A name that does not resolve is left out and said in the log.
+/// Returns all addresses of all names. A name that does not resolve is logged and skipped.
 pub(super) async fn resolve(peers: &[String]) -> Vec<SocketAddr> {
     let mut addrs = BTreeSet::new();
     for peer in peers {
@@ -27,14 +27,14 @@ pub(super) async fn resolve(peers: &[String]) -> Vec<SocketAddr> {
     addrs.into_iter().take(MAX_ADDRESSES).collect()
 }
 
-/// The same, tried again until there is an address or `timeout` is over.
+/// Retries [`resolve`] until it returns an address or `timeout` expires.
 pub(super) async fn wait_for_peers(peers: &[String], timeout: Duration) -> Vec<SocketAddr> {
     let deadline = Instant::now() + timeout;
     loop {
         let addrs = resolve(peers).await;
-        if !addrs.is_empty() || peers.is_empty() || Instant::now() + PAUSE > deadline {
+        if !addrs.is_empty() || peers.is_empty() || Instant::now() + RETRY_INTERVAL > deadline {
             return addrs;
         }
-        tokio::time::sleep(PAUSE).await;
+        tokio::time::sleep(RETRY_INTERVAL).await;
     }
 }

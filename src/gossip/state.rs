@@ -1,4 +1,4 @@
-//! The state that the cluster shares: silences and the notification log, as entries that the last writer wins.
+//! The shared states, silences and the notification log, as last-writer-wins maps.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -11,7 +11,7 @@ use crate::model::nflogpb::MeshEntry;
 use crate::model::silencepb::MeshSilence;
 use crate::model::statepb::{self, StateError, entry_len, push_entry, time_or_epoch};
 
-/// Which state, by the key under which Alertmanager knows it.
+/// Identifies a shared state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum StateKey {
     /// Silences, `sil`.
@@ -44,24 +44,23 @@ impl fmt::Display for StateKey {
     }
 }
 
-/// An entry of a state: what merging needs to know of it, and its bytes as its author wrote them. They are relayed
-/// as they are, so that fields of later versions survive.
+/// An entry of a state: the fields needed for merging, and the original encoding. The encoding is
+/// relayed unchanged, so that fields from later versions survive.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Entry {
-    /// Which state it belongs to.
     pub key: StateKey,
-    /// The id of the silence, or the key of the log entry.
+    /// The silence ID, or the key of the log entry.
     pub id: Box<[u8]>,
-    /// When it was written; the newer one wins.
+    /// The newer version wins a merge.
     pub updated_at: Timestamp,
-    /// When it is forgotten.
+    /// When the entry is garbage collected.
     pub expires_at: Timestamp,
-    /// The protobuf: a `MeshSilence` or a `MeshEntry`.
+    /// An encoded `MeshSilence` or `MeshEntry`.
     pub bytes: Bytes,
 }
 
 impl Entry {
-    /// Reads what merging needs from the bytes of one entry.
+    /// Decodes the fields needed for merging.
     pub fn decode(key: StateKey, bytes: Bytes) -> Result<Self, StateError> {
         let (id, updated_at, expires_at) = match key {
             StateKey::Silences => {
@@ -90,14 +89,14 @@ impl Entry {
         })
     }
 
-    /// The silence, where the entry is one.
+    /// Decodes the entry if it is a silence.
     #[cfg(feature = "internals")]
     #[must_use]
     pub fn silence(&self) -> Option<MeshSilence> {
         (self.key == StateKey::Silences).then(|| decode::<MeshSilence>(&self.bytes).ok()).flatten()
     }
 
-    /// The entry of the notification log, where it is one.
+    /// Decodes the entry if it belongs to the notification log.
     #[cfg(feature = "internals")]
     #[must_use]
     pub fn log_entry(&self) -> Option<MeshEntry> {
@@ -111,59 +110,60 @@ fn decode<M: prost::Message + Default>(bytes: &Bytes) -> Result<M, StateError> {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Merged {
-    /// It is newer than what we had.
+    /// The entry is new, or newer than the local version.
     Changed,
-    /// We have it, or something newer.
+    /// The local version is the same or newer.
     Old,
-    /// It is past its expiry.
+    /// The entry has expired.
     Expired,
-    /// There is no room.
+    /// The state has reached its size limit.
     Full,
 }
 
-/// One of the shared states, as this node holds it.
+/// This node's copy of one shared state.
 ///
-/// Bounded by bytes: beyond the bound a new entry is refused, a newer version of a known one is taken. Expired
-/// entries leave; a silence's id and time are remembered as long again as its retention, so that a node that
-/// slept cannot bring back an older version of it.
+/// At the size limit, new entries are rejected but updates are still accepted. An expired silence
+/// leaves a tombstone for one more retention period, so that a peer with stale data cannot bring
+/// back an older version.
 #[derive(Debug)]
 pub struct Replica {
     key: StateKey,
     entries: BTreeMap<Box<[u8]>, Entry>,
     expiries: BTreeSet<(Timestamp, Box<[u8]>)>,
-    forgotten: BTreeMap<Box<[u8]>, Timestamp>,
-    forgotten_until: BTreeSet<(Timestamp, Box<[u8]>)>,
+    tombstones: BTreeMap<Box<[u8]>, Timestamp>,
+    tombstone_expiries: BTreeSet<(Timestamp, Box<[u8]>)>,
     bytes: usize,
     retention: Duration,
     max_bytes: usize,
 }
 
-/// How many forgotten silences are remembered by id; beyond it those that end first are not.
-const MAX_FORGOTTEN: usize = 100_000;
+/// Beyond this limit, the tombstones that expire first are removed early.
+const MAX_TOMBSTONES: usize = 100_000;
 
 impl Replica {
-    /// An empty state; `retention` is how long silences are kept after their end (`--data.retention`), `max_bytes`
-    /// bounds the entries.
+    /// Creates an empty state. `retention` is `--data.retention`, and `max_bytes` limits the total
+    /// size of the entries.
     #[must_use]
     pub fn new(key: StateKey, retention: Duration, max_bytes: usize) -> Self {
         Self {
             key,
             entries: BTreeMap::new(),
             expiries: BTreeSet::new(),
-            forgotten: BTreeMap::new(),
-            forgotten_until: BTreeSet::new(),
+            tombstones: BTreeMap::new(),
+            tombstone_expiries: BTreeSet::new(),
             bytes: 0,
             retention,
             max_bytes,
         }
     }
 
-    /// Takes `entry` if it is newer than what is here (Alertmanager: `updated_at` or `timestamp`, strictly).
+    /// Stores `entry` if it is strictly newer than the local version.
     pub fn merge(&mut self, now: Timestamp, entry: Entry) -> Merged {
         if entry.expires_at < now {
             return Merged::Expired;
         }
-        if self.forgotten.get(&entry.id).is_some_and(|updated_at| entry.updated_at <= *updated_at) {
+        if self.tombstones.get(&entry.id).is_some_and(|updated_at| entry.updated_at <= *updated_at)
+        {
             return Merged::Old;
         }
         if let Some(known) = self.entries.get(&entry.id) {
@@ -185,18 +185,18 @@ impl Replica {
         Merged::Changed
     }
 
-    /// Takes an entry from before a restart: as [`Self::merge`], but a silence past its expiry is remembered as one
-    /// that has expired here would be.
+    /// Like [`Self::merge`], for an entry from before a restart. A silence that expired during the
+    /// downtime leaves a tombstone.
     pub fn restore(&mut self, now: Timestamp, entry: Entry) -> Merged {
         let until = entry.expires_at + self.retention;
         if self.key == StateKey::Silences && entry.expires_at < now && now < until {
-            self.forget(entry.id, entry.updated_at, until);
+            self.add_tombstone(entry.id, entry.updated_at, until);
             return Merged::Expired;
         }
         self.merge(now, entry)
     }
 
-    /// Forgets what has expired at `now`.
+    /// Removes expired entries and tombstones.
     pub fn collect_garbage(&mut self, now: Timestamp) {
         while let Some((expires_at, _)) = self.expiries.first()
             && *expires_at <= now
@@ -205,70 +205,67 @@ impl Replica {
             let Some(entry) = self.entries.remove(&id) else { continue };
             self.bytes -= entry.bytes.len();
             if self.key == StateKey::Silences {
-                self.forget(id, entry.updated_at, expires_at + self.retention);
+                self.add_tombstone(id, entry.updated_at, expires_at + self.retention);
             }
         }
-        while let Some((until, _)) = self.forgotten_until.first()
-            && (*until <= now || self.forgotten.len() > MAX_FORGOTTEN)
+        while let Some((until, _)) = self.tombstone_expiries.first()
+            && (*until <= now || self.tombstones.len() > MAX_TOMBSTONES)
         {
-            let Some((_, id)) = self.forgotten_until.pop_first() else { break };
-            self.forgotten.remove(&id);
+            let Some((_, id)) = self.tombstone_expiries.pop_first() else { break };
+            self.tombstones.remove(&id);
         }
     }
 
-    fn forget(&mut self, id: Box<[u8]>, updated_at: Timestamp, until: Timestamp) {
-        self.forgotten_until.insert((until, id.clone()));
-        self.forgotten.insert(id, updated_at);
+    fn add_tombstone(&mut self, id: Box<[u8]>, updated_at: Timestamp, until: Timestamp) {
+        self.tombstone_expiries.insert((until, id.clone()));
+        self.tombstones.insert(id, updated_at);
     }
 
-    /// The entries, by id.
+    /// The entries, sorted by ID.
     #[cfg(feature = "internals")]
     pub fn entries(&self) -> impl Iterator<Item = &Entry> {
         self.entries.values()
     }
 
-    /// The entry `id`.
     #[cfg(feature = "internals")]
     #[must_use]
     pub fn get(&self, id: &[u8]) -> Option<&Entry> {
         self.entries.get(id)
     }
 
-    /// How many entries there are.
     #[cfg(feature = "internals")]
     #[must_use]
     pub fn len(&self) -> usize {
         self.entries.len()
     }
 
-    /// Whether there is none.
     #[cfg(feature = "internals")]
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.entries.is_empty()
     }
 
-    /// The entries as runs with lengths: the first of at most `first` bytes, the others of at most `further`
-    /// (a larger entry stands alone).
+    /// Encodes the entries, length-prefixed, into chunks. The first has at most `first` bytes and
+    /// the others at most `further`. A larger entry gets a chunk of its own.
     #[must_use]
     pub fn encode(&self, first: usize, further: usize) -> Vec<Bytes> {
-        let mut runs = Vec::new();
-        let mut run = BytesMut::with_capacity(self.bytes.min(first) + self.entries.len() * 3);
+        let mut chunks = Vec::new();
+        let mut chunk = BytesMut::with_capacity(self.bytes.min(first) + self.entries.len() * 3);
         let mut limit = first;
         for entry in self.entries.values() {
-            let may_end = runs.is_empty() || !run.is_empty();
-            if may_end && run.len() + entry_len(entry.bytes.len()) > limit {
-                runs.push(std::mem::take(&mut run).freeze());
+            let may_end = chunks.is_empty() || !chunk.is_empty();
+            if may_end && chunk.len() + entry_len(entry.bytes.len()) > limit {
+                chunks.push(std::mem::take(&mut chunk).freeze());
                 limit = further;
             }
-            push_entry(&mut run, &entry.bytes);
+            push_entry(&mut chunk, &entry.bytes);
         }
-        runs.push(run.freeze());
-        runs
+        chunks.push(chunk.freeze());
+        chunks
     }
 }
 
-/// The entries of a peer's run of bytes, each read or refused alone.
+/// Decodes length-prefixed entries from a peer. An invalid entry does not affect the others.
 pub fn decode_entries(
     key: StateKey,
     data: Bytes,
@@ -282,15 +279,16 @@ pub fn decode_entries(
     })
 }
 
-/// Refuses a silence without matchers, or with a regular expression that does not compile: one of them makes
-/// Alertmanagers fail every query for silences, so it goes no further here. What a user may set is no matter here.
+/// Rejects a silence that has no matchers or an invalid regex. One such silence makes Alertmanager
+/// fail every silence query, so it must not be relayed. The API's stricter validation does not
+/// apply here.
 fn check_matchers(bytes: &Bytes) -> Result<(), StateError> {
     let (silence, _) = statepb::decode_silence(bytes)?;
-    let refused = |reason| StateError::Matchers { id: silence.id.to_string(), reason };
+    let invalid = |reason| StateError::Matchers { id: silence.id.to_string(), reason };
     if silence.matcher_sets.iter().all(Vec::is_empty) {
-        return Err(refused("it has no matchers".to_owned()));
+        return Err(invalid("it has no matchers".to_owned()));
     }
-    silence.matcher_sets.check().map_err(refused)
+    silence.matcher_sets.check().map_err(invalid)
 }
 
 #[cfg(test)]
@@ -347,7 +345,7 @@ mod tests {
         assert_eq!(replica.merge(at(101), old.clone()), Merged::Old);
         assert_eq!(replica.merge(at(101), silence("s", 11, 1_000_000)), Merged::Changed);
         replica.collect_garbage(at(101 + 3600));
-        assert_eq!(replica.forgotten.len(), 0);
+        assert_eq!(replica.tombstones.len(), 0);
     }
 
     #[test]
@@ -360,12 +358,12 @@ mod tests {
         assert_eq!(
             replica.merge(at(5000), silence("t", 9, 1_000_000)),
             Merged::Changed,
-            "an hour is over"
+            "the tombstone has expired"
         );
     }
 
     #[test]
-    fn the_bound_refuses_new_entries_and_takes_newer_versions() {
+    fn a_full_state_rejects_new_entries_but_accepts_updates() {
         let mut replica = replica();
         let count = (0..).take_while(|n| {
             replica.merge(at(0), silence(&format!("{n:036}"), 1, 9)) != Merged::Full
@@ -376,7 +374,7 @@ mod tests {
     }
 
     #[test]
-    fn a_state_is_written_in_runs_of_whole_entries() {
+    fn chunks_contain_whole_entries() {
         let mut replica = replica();
         for n in 0..10 {
             replica.merge(at(0), silence(&format!("{n}"), 1, 9));
@@ -384,21 +382,22 @@ mod tests {
         let whole = replica.encode(10_000, 10_000);
         assert_eq!(whole.len(), 1);
         for (first, further) in [(100, 60), (60, 1), (0, 1000)] {
-            let runs = replica.encode(first, further);
-            assert!(runs[0].len() <= first);
-            assert!(runs[1..].iter().all(|run| !run.is_empty()));
-            assert_eq!(runs.concat(), whole[0].to_vec());
-            let entries: usize = runs.iter().map(|run| statepb::entries(run.clone()).count()).sum();
+            let chunks = replica.encode(first, further);
+            assert!(chunks[0].len() <= first);
+            assert!(chunks[1..].iter().all(|chunk| !chunk.is_empty()));
+            assert_eq!(chunks.concat(), whole[0].to_vec());
+            let entries: usize =
+                chunks.iter().map(|chunk| statepb::entries(chunk.clone()).count()).sum();
             assert_eq!(entries, 10);
         }
     }
 
     #[test]
-    fn a_bad_entry_is_refused_alone() {
+    fn a_bad_entry_does_not_affect_the_others() {
         let mut data = BytesMut::new();
         let good = silence("good", 1, 9);
-        let receiver_less = MeshSilence::default().encode_to_vec();
-        for bytes in [&[0xff, 0xff][..], &receiver_less, &good.bytes] {
+        let empty = MeshSilence::default().encode_to_vec();
+        for bytes in [&[0xff, 0xff][..], &empty, &good.bytes] {
             push_entry(&mut data, bytes);
         }
         let found: Vec<_> = decode_entries(StateKey::Silences, data.freeze()).collect();
@@ -408,7 +407,7 @@ mod tests {
     }
 
     #[test]
-    fn only_silences_that_cannot_be_read_are_refused() {
+    fn only_silences_with_unusable_matchers_are_rejected() {
         let with = |matchers: &[(MatcherType, &str, &str)]| {
             let matchers = matchers
                 .iter()
@@ -428,9 +427,9 @@ mod tests {
         };
         use MatcherType::{Equal, NotEqual, NotRegexp, Regexp};
         assert!(with(&[(Equal, "a", "b"), (NotRegexp, "c", "d.*")]));
-        assert!(with(&[(Regexp, "a", r"\Qa.b\E|c")]), "Go reads it");
+        assert!(with(&[(Regexp, "a", r"\Qa.b\E|c")]), "valid in Go");
         assert!(with(&[(NotEqual, "a", "b")]));
-        assert!(with(&[(Regexp, "a", ".*")]), "a user may not set it, and that is not asked here");
+        assert!(with(&[(Regexp, "a", ".*")]), "only the API rejects a match-all silence");
         for bad in
             [&[][..], &[(Regexp, "a", "(")], &[(Regexp, "a", "b"), (NotRegexp, "a", "x{1001}")]]
         {
@@ -439,7 +438,7 @@ mod tests {
     }
 
     #[test]
-    fn log_entries_are_known_by_group_and_receiver() {
+    fn log_entries_are_keyed_by_group_and_receiver() {
         let mesh = MeshEntry {
             entry: Some(nflogpb::Entry {
                 group_key: b"{}:{a=\"b\"}".to_vec(),

@@ -1,25 +1,26 @@
-//! A journal that cannot be read makes way for an empty one. It is kept: whoever reads its format may want it.
+//! Quarantines an unreadable journal, so that an empty one can start. The files are kept, because
+//! another release may be able to read them.
 
 use std::io;
 use std::path::{Path, PathBuf};
 
 use super::files::{Disk, Files};
 use super::frame::FileKind;
-use super::retention::DAMAGED;
+use super::retention::DAMAGED_SUFFIX;
 
-/// The name of a set-aside directory, before its number.
-pub(super) const PREFIX: &str = "set-aside-";
+/// A set-aside directory is named with this prefix and a number.
+pub(super) const SET_ASIDE_PREFIX: &str = "set-aside-";
 
 /// The directory of a journal that was set aside.
 #[derive(Debug)]
 pub struct SetAside(PathBuf);
 
 impl SetAside {
-    /// Those in a `--storage.path` that are not marked as recovered.
+    /// The set-aside journals under `--storage.path` that are not marked as recovered.
     #[must_use]
     pub fn unrecovered(storage: &Path) -> Vec<Self> {
         let directories =
-            list(&Disk::in_storage(storage).directory, |name| name.starts_with(PREFIX));
+            list(&Disk::in_storage(storage).directory, |name| name.starts_with(SET_ASIDE_PREFIX));
         directories
             .into_iter()
             .map(Self)
@@ -44,15 +45,17 @@ impl SetAside {
     }
 }
 
-/// The journal files in a `--storage.path` that are damaged, or set aside and not recovered.
+/// The journal files under `--storage.path` that are damaged, or set aside and not recovered.
 #[must_use]
 pub fn unreadable_files(storage: &Path) -> Vec<PathBuf> {
-    let mut files = list(&Disk::in_storage(storage).directory, |name| name.ends_with(DAMAGED));
+    let mut files =
+        list(&Disk::in_storage(storage).directory, |name| name.ends_with(DAMAGED_SUFFIX));
     files.extend(SetAside::unrecovered(storage).iter().flat_map(|aside| list(&aside.0, |_| true)));
     files
 }
 
-/// A directory that cannot be listed counts as empty: the journal reports that fault itself.
+/// A directory that cannot be listed counts as empty, because the journal reports that error
+/// itself.
 fn list(directory: &Path, is_wanted: impl Fn(&str) -> bool) -> Vec<PathBuf> {
     let entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
     let wanted = entries.filter(|entry| entry.file_name().to_str().is_some_and(&is_wanted));
@@ -61,35 +64,33 @@ fn list(directory: &Path, is_wanted: impl Fn(&str) -> bool) -> Vec<PathBuf> {
     paths
 }
 
-/// Renames a damaged file, without replacing one that was kept under the same name before.
-pub(super) fn keep_damaged(files: &dyn Files, name: &str) -> io::Result<()> {
+/// Renames a damaged file, without overwriting an earlier one of the same name.
+pub(super) fn rename_damaged(files: &dyn Files, name: &str) -> io::Result<()> {
     let entries = files.list()?;
-    let (mut kept, mut number) = (format!("{name}{DAMAGED}"), 1);
+    let (mut kept, mut number) = (format!("{name}{DAMAGED_SUFFIX}"), 1);
     while entries.iter().any(|entry| entry.name == kept) {
         number += 1;
-        kept = format!("{name}.{number}{DAMAGED}");
+        kept = format!("{name}.{number}{DAMAGED_SUFFIX}");
     }
     files.rename(name, &kept)
 }
 
-/// Moves the journal's files away. Says where they are and why they could not be read; `None` if there are none.
-///
-/// # Errors
-/// What the system says.
+/// Moves the journal's files to a set-aside directory. Returns a message with the location and the
+/// reason, or `None` if there were no files.
 pub(super) fn set_aside(files: &dyn Files, reason: &str) -> io::Result<Option<String>> {
     let names = files.list()?.into_iter().map(|entry| entry.name);
     let names: Vec<String> = names.filter(|name| FileKind::parse(name).is_some()).collect();
     if names.is_empty() {
         return Ok(None);
     }
-    let place = files.set_aside(&names)?;
+    let location = files.set_aside(&names)?;
     tracing::error!(
         component = "journal",
-        kept_as = place,
+        kept_as = location,
         err = reason,
         "The journal cannot be read: it is set aside, and an empty one begins"
     );
     Ok(Some(format!(
-        "the one before could not be read ({reason}); it is kept in {place} until you delete it"
+        "the one before could not be read ({reason}); it is kept in {location} until you delete it"
     )))
 }

@@ -1,4 +1,4 @@
-//! The file layer: the few things that the journal does to a directory, so that tests can take its place.
+//! The file system operations that the journal needs, as traits that tests can replace.
 
 use std::fs::{self, DirBuilder, File, OpenOptions, TryLockError};
 use std::io::{self, Read as _, Seek as _, SeekFrom};
@@ -9,142 +9,110 @@ use std::thread;
 use std::time::{Duration, SystemTime};
 
 use super::Error;
-use super::aside::PREFIX;
+use super::aside::SET_ASIDE_PREFIX;
 
-/// How many zeros are written ahead at a time, and up to which size of a commit that pays.
-const ZEROS: usize = 256 << 10;
-const SMALL: usize = ZEROS / 32;
+/// A segment is extended with this many zeros at a time. That pays off only for small commits.
+const PREALLOCATE_BYTES: usize = 256 << 10;
+const SMALL_COMMIT_BYTES: usize = PREALLOCATE_BYTES / 32;
 
 /// A lock on the directory, held until it is dropped.
 pub type Lock = Box<dyn Locked>;
 
-/// What is locked.
+/// A held directory lock.
 pub trait Locked: Send {
-    /// Whether it still keeps others out: somebody may have deleted the directory.
-    fn holds(&self) -> bool;
+    /// Whether the lock is still effective. Deleting the directory voids it.
+    fn is_held(&self) -> bool;
 }
 
-/// Asks a disk on a thread of its own: one that hangs never lets go of whoever asks. `None` if it has not answered in
-/// time.
+/// Runs a disk operation on its own thread, because a hung disk blocks its caller indefinitely.
+/// Returns `None` if it does not finish within `limit`.
 ///
 /// # Errors
-/// The thread cannot be started.
+///
+/// Fails if the thread cannot be started.
 pub fn ask_disk<T: Send + 'static>(
     limit: Duration,
-    ask: impl FnOnce() -> T + Send + 'static,
+    operation: impl FnOnce() -> T + Send + 'static,
 ) -> io::Result<Option<T>> {
-    let (answer, answered) = mpsc::channel();
-    // Whoever asked may have given up.
-    thread::Builder::new().name("disk".to_owned()).spawn(move || drop(answer.send(ask())))?;
-    Ok(answered.recv_timeout(limit).ok())
+    let (sender, receiver) = mpsc::channel();
+    // The caller may have timed out.
+    thread::Builder::new().name("disk".to_owned()).spawn(move || drop(sender.send(operation())))?;
+    Ok(receiver.recv_timeout(limit).ok())
 }
 
-/// A file of the directory.
+/// A directory entry.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Entry {
-    /// Its name, without the directory.
+    /// The file name, without the directory.
     pub name: String,
     pub bytes: u64,
-    /// When it was last written.
     pub modified: SystemTime,
 }
 
-/// A directory of files, each known by its name. [`Disk`] is the real one.
+/// A flat directory of files. [`Disk`] is the real implementation.
 pub trait Files: Send + Sync + 'static {
-    /// The directory, for messages.
-    fn place(&self) -> String;
+    /// The directory's path, for messages.
+    fn location(&self) -> String;
 
-    /// Creates the directory unless it is there, and locks it against other processes.
+    /// Creates the directory if needed, and locks it against other processes.
     ///
     /// # Errors
+    ///
     /// [`Error::Directory`], [`Error::Locked`].
     fn lock(&self) -> Result<Lock, Error>;
 
-    /// Locks a directory that cannot be written; `None` if it cannot be read either.
+    /// Locks a read-only directory. Returns `None` if it is unreadable too.
     ///
     /// # Errors
+    ///
     /// [`Error::Locked`].
     fn lock_to_read(&self) -> Result<Option<Lock>, Error>;
 
-    /// The regular files of the directory, in any order.
-    ///
-    /// # Errors
-    /// What the system says.
+    /// Lists the regular files, in any order.
     fn list(&self) -> io::Result<Vec<Entry>>;
 
     /// Opens a file for reading.
-    ///
-    /// # Errors
-    /// What the system says.
     fn open(&self, name: &str) -> io::Result<Box<dyn Input>>;
 
-    /// Creates a file that does not exist yet. Its name is durable after [`Files::sync_dir`].
-    ///
-    /// # Errors
-    /// What the system says.
+    /// Creates a file that must not exist yet. Its name is durable after [`Files::sync_dir`].
     fn create(&self, name: &str) -> io::Result<Box<dyn Output>>;
 
-    /// Cuts a file to `bytes` and syncs it.
-    ///
-    /// # Errors
-    /// What the system says.
+    /// Truncates a file to `bytes` and syncs it.
     fn truncate(&self, name: &str, bytes: u64) -> io::Result<()>;
 
-    /// Gives a file another name, replacing the file that had it. Durable after [`Files::sync_dir`].
-    ///
-    /// # Errors
-    /// What the system says.
+    /// Renames a file, replacing `to` if it exists. Durable after [`Files::sync_dir`].
     fn rename(&self, from: &str, to: &str) -> io::Result<()>;
 
-    /// Moves files into a directory of their own inside this one, durably. Its path, for messages.
-    ///
-    /// # Errors
-    /// What the system says; some files may then have been moved.
+    /// Durably moves files into a new subdirectory, and returns its path for messages. After an
+    /// error, some files may have been moved.
     fn set_aside(&self, names: &[String]) -> io::Result<String>;
 
     /// Removes a file.
-    ///
-    /// # Errors
-    /// What the system says.
     fn remove(&self, name: &str) -> io::Result<()>;
 
-    /// Makes the names of the directory durable.
-    ///
-    /// # Errors
-    /// What the system says.
+    /// Syncs the directory, which makes its file names durable.
     fn sync_dir(&self) -> io::Result<()>;
 }
 
 /// A file open for reading.
 pub trait Input: Send {
-    /// Its length.
-    ///
-    /// # Errors
-    /// What the system says.
+    /// The file's length.
     fn bytes(&self) -> io::Result<u64>;
 
-    /// Fills `buffer` from `offset` on.
-    ///
-    /// # Errors
-    /// What the system says; `UnexpectedEof` if the file ends before.
+    /// Fills `buffer` from `offset`. Fails with `UnexpectedEof` if the file is too short.
     fn read_exact_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()>;
 }
 
-/// A file open for writing at its end.
+/// A file open for appending.
 pub trait Output: Send {
-    /// Appends `bytes`.
-    ///
-    /// # Errors
-    /// What the system says; the file may then have a part of them.
+    /// Appends `bytes`. After an error, the file may contain some of them.
     fn append(&mut self, bytes: &[u8]) -> io::Result<()>;
 
-    /// Prepares for appending `bytes`, and more of that size. Until the file is dropped it may end in zeros.
+    /// Preallocates space for appends of about `bytes`. The file may end in zeros until it is
+    /// dropped.
     fn prepare(&mut self, _bytes: usize) {}
 
-    /// Makes what was appended durable.
-    ///
-    /// # Errors
-    /// What the system says; the file must then not be used again.
+    /// Makes the appended bytes durable. After an error, the file must not be used again.
     fn sync(&mut self) -> io::Result<()>;
 }
 
@@ -155,13 +123,13 @@ pub struct Disk {
 }
 
 impl Disk {
-    /// The directory `directory`, which need not exist yet.
+    /// The directory need not exist yet.
     #[must_use]
     pub fn new(directory: impl Into<PathBuf>) -> Self {
         Self { directory: directory.into() }
     }
 
-    /// The directory of the journal in a `--storage.path`.
+    /// The journal directory under `--storage.path`.
     #[must_use]
     pub fn in_storage(storage: &Path) -> Self {
         Self::new(storage.join("journal"))
@@ -169,25 +137,25 @@ impl Disk {
 
     fn lock_with(&self, options: &OpenOptions) -> Result<Lock, Error> {
         let path = self.directory.join("lock");
-        let failed = |source| Error::Directory { place: path.display().to_string(), source };
+        let failed = |source| Error::Directory { location: path.display().to_string(), source };
         let file = options.open(&path).map_err(failed)?;
         match file.try_lock() {
             Ok(()) => Ok(Box::new(file)),
-            Err(TryLockError::WouldBlock) => Err(Error::Locked { place: self.place() }),
+            Err(TryLockError::WouldBlock) => Err(Error::Locked { location: self.location() }),
             Err(TryLockError::Error(source)) => Err(failed(source)),
         }
     }
 
-    /// Creates the directory and those above it that are missing, and makes their names durable.
+    /// Durably creates the directory and its missing parents.
     fn create_directory(&self) -> io::Result<()> {
-        let above = |path: &Path| match path.parent() {
+        let parent_of = |path: &Path| match path.parent() {
             Some(parent) if parent.as_os_str().is_empty() => Some(PathBuf::from(".")),
             parent => parent.map(Path::to_path_buf),
         };
         let mut missing = Vec::new();
         let mut path = self.directory.clone();
         while !path.is_dir() {
-            let Some(parent) = above(&path) else { break };
+            let Some(parent) = parent_of(&path) else { break };
             missing.push(parent.clone());
             path = parent;
         }
@@ -200,13 +168,13 @@ impl Disk {
 }
 
 impl Files for Disk {
-    fn place(&self) -> String {
+    fn location(&self) -> String {
         self.directory.display().to_string()
     }
 
     fn lock(&self) -> Result<Lock, Error> {
         self.create_directory()
-            .map_err(|source| Error::Directory { place: self.place(), source })?;
+            .map_err(|source| Error::Directory { location: self.location(), source })?;
         self.lock_with(OpenOptions::new().create(true).truncate(false).write(true).mode(0o600))
     }
 
@@ -259,7 +227,7 @@ impl Files for Disk {
     fn set_aside(&self, names: &[String]) -> io::Result<String> {
         let mut number = 1;
         let aside = loop {
-            let aside = self.directory.join(format!("{PREFIX}{number}"));
+            let aside = self.directory.join(format!("{SET_ASIDE_PREFIX}{number}"));
             match DirBuilder::new().mode(0o700).create(&aside) {
                 Err(err) if err.kind() == io::ErrorKind::AlreadyExists => number += 1,
                 created => break created.map(|()| aside)?,
@@ -295,7 +263,7 @@ impl Input for File {
 /// A file that is being written.
 struct NewFile {
     file: File,
-    /// Where what was appended ends, and the zeros behind it.
+    /// The end of the data, and the end of the preallocated zeros after it.
     end: u64,
     zeros_end: u64,
 }
@@ -307,20 +275,20 @@ impl Output for NewFile {
         Ok(())
     }
 
-    /// Small commits overwrite zeros. The sync of a file that has grown writes its length and its blocks' places too, and takes
-    /// twice as long.
+    /// Small commits overwrite preallocated zeros. Syncing a file that has grown also writes its
+    /// metadata, and takes twice as long.
     fn prepare(&mut self, bytes: usize) {
-        if bytes <= SMALL && self.end + bytes as u64 > self.zeros_end {
-            self.zeros_end = self.end + ZEROS as u64;
-            // The commit may find room where they do not.
-            drop(self.file.write_all_at(&vec![0; ZEROS], self.end));
+        if bytes <= SMALL_COMMIT_BYTES && self.end + bytes as u64 > self.zeros_end {
+            self.zeros_end = self.end + PREALLOCATE_BYTES as u64;
+            // Ignore errors: the commit may fit even if the zeros do not.
+            drop(self.file.write_all_at(&vec![0; PREALLOCATE_BYTES], self.end));
         }
     }
 
     fn sync(&mut self) -> io::Result<()> {
         self.file.sync_data()?;
-        // The kernel goes on writing a file that nobody will find again.
-        if self.file.holds() {
+        // Writes to a deleted file succeed, but the data cannot be recovered.
+        if self.file.is_held() {
             Ok(())
         } else {
             Err(io::Error::new(io::ErrorKind::NotFound, "somebody has deleted it"))
@@ -331,14 +299,14 @@ impl Output for NewFile {
 impl Drop for NewFile {
     fn drop(&mut self) {
         if self.zeros_end > self.end {
-            // Whoever reads passes over zeros.
+            // Ignore errors: recovery skips trailing zeros.
             drop(self.file.set_len(self.end));
         }
     }
 }
 
 impl Locked for File {
-    fn holds(&self) -> bool {
+    fn is_held(&self) -> bool {
         self.metadata().is_ok_and(|metadata| metadata.nlink() > 0)
     }
 }

@@ -1,21 +1,18 @@
-//! The bytes of headers and frames; the format is described in the room's documentation.
+//! Encoding of file headers and frames. The [module documentation](super) describes the format.
 
 use xxhash_rust::xxh64::xxh64;
 
-/// The version of the format that is written, and the newest that is read.
+/// The format version that is written, and the newest that can be read.
 pub(super) const VERSION: u32 = 1;
-/// Length of a file's header.
-pub(super) const FILE_HEADER: usize = 32;
-/// Length of a frame's header.
-pub(super) const FRAME_HEADER: usize = 24;
-/// The longest payload that is written, and that is believed when read.
-pub(super) const MAX_PAYLOAD: usize = 256 << 20;
-/// Greater positions are not believed: counting from any believed one never overflows.
-const POSITION_LIMIT: u64 = u64::MAX / 2;
-/// What every frame begins with.
+pub(super) const FILE_HEADER_BYTES: usize = 32;
+pub(super) const FRAME_HEADER_BYTES: usize = 24;
+/// Payload limit for writing and reading.
+pub(super) const MAX_PAYLOAD_BYTES: usize = 256 << 20;
+/// Larger positions are treated as corrupt, so that counting on from a valid one cannot overflow.
+const MAX_POSITION: u64 = u64::MAX / 2;
+/// The first bytes of every frame.
 pub(super) const MARK: [u8; 3] = [0xF5, 0x54, 0xFA];
 
-/// What a file holds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum FileKind {
     Log,
@@ -37,12 +34,12 @@ impl FileKind {
         }
     }
 
-    /// The name of the file of this kind for `position`.
+    /// The file name for `position`.
     pub(super) fn name(self, position: u64) -> String {
         format!("{position:020}.{}", self.extension())
     }
 
-    /// The kind and position of the file named `name`; `None` for names that are not of the journal.
+    /// Parses a file name into its kind and position. Returns `None` for unrelated files.
     pub(super) fn parse(name: &str) -> Option<(Self, u64)> {
         let (digits, extension) = name.split_once('.')?;
         if digits.len() != 20 || !digits.bytes().all(|b| b.is_ascii_digit()) {
@@ -50,7 +47,7 @@ impl FileKind {
         }
         let kind =
             [Self::Log, Self::Snapshot].into_iter().find(|kind| kind.extension() == extension)?;
-        let position = digits.parse().ok().filter(|position| *position <= POSITION_LIMIT)?;
+        let position = digits.parse().ok().filter(|position| *position <= MAX_POSITION)?;
         Some((kind, position))
     }
 }
@@ -58,14 +55,14 @@ impl FileKind {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum FileHeader {
     Good,
-    /// A good header of a newer version.
+    /// A valid header with a newer format version.
     Newer(u32),
     Damaged,
 }
 
-/// The header of the file of `kind` for `position`.
-pub(super) fn file_header(kind: FileKind, position: u64) -> [u8; FILE_HEADER] {
-    let mut header = [0; FILE_HEADER];
+/// Encodes a file header.
+pub(super) fn file_header(kind: FileKind, position: u64) -> [u8; FILE_HEADER_BYTES] {
+    let mut header = [0; FILE_HEADER_BYTES];
     header[..8].copy_from_slice(kind.magic());
     header[8..12].copy_from_slice(&VERSION.to_le_bytes());
     header[16..24].copy_from_slice(&position.to_le_bytes());
@@ -74,9 +71,9 @@ pub(super) fn file_header(kind: FileKind, position: u64) -> [u8; FILE_HEADER] {
     header
 }
 
-/// Reads the header of the file that is named as of `kind` for `position`.
+/// Checks a file header against the `kind` and `position` from the file's name.
 pub(super) fn read_file_header(
-    bytes: &[u8; FILE_HEADER],
+    bytes: &[u8; FILE_HEADER_BYTES],
     kind: FileKind,
     position: u64,
 ) -> FileHeader {
@@ -94,10 +91,9 @@ pub(super) fn read_file_header(
     }
 }
 
-/// What a frame holds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum FrameKind {
-    /// A record, the first of its commit.
+    /// The first record of a commit.
     Commit,
     Record,
     /// A part of a snapshot.
@@ -133,15 +129,16 @@ pub(super) struct FrameHeader {
     pub(super) length: usize,
     pub(super) position: u64,
     checksum: u64,
-    /// The checksum of what stands before the checksum, the seed of the payload's.
+    /// The hash of the preceding header fields. It seeds the payload's checksum.
     seed: u64,
 }
 
 impl FrameHeader {
-    /// Reads a header; `None` if it cannot be one. Only [`Self::matches`] proves that it is.
-    pub(super) fn read(bytes: &[u8; FRAME_HEADER], file: u64) -> Option<Self> {
+    /// Parses a header, or returns `None` if it is implausible. Only [`Self::matches`] proves it
+    /// valid.
+    pub(super) fn read(bytes: &[u8; FRAME_HEADER_BYTES], file: u64) -> Option<Self> {
         let (length, position) = (u32_at(bytes, 4) as usize, u64_at(bytes, 8));
-        if bytes[..3] != MARK || length > MAX_PAYLOAD || position > POSITION_LIMIT {
+        if bytes[..3] != MARK || length > MAX_PAYLOAD_BYTES || position > MAX_POSITION {
             return None;
         }
         Some(Self {
@@ -153,15 +150,14 @@ impl FrameHeader {
         })
     }
 
-    /// Whether `payload` is what was written with this header.
+    /// Verifies the checksum of the header and `payload`.
     pub(super) fn matches(&self, payload: &[u8]) -> bool {
         xxh64(payload, self.seed) == self.checksum
     }
 }
 
-/// Appends a frame to `buffer`, for the file whose name has the position `file`.
-///
-/// `payload` has at most [`MAX_PAYLOAD`] bytes.
+/// Appends a frame to `buffer`. `file` is the position in the file's name. `payload` must not
+/// exceed [`MAX_PAYLOAD_BYTES`].
 pub(super) fn push_frame(
     buffer: &mut Vec<u8>,
     file: u64,
@@ -169,15 +165,15 @@ pub(super) fn push_frame(
     position: u64,
     payload: &[u8],
 ) {
-    debug_assert!(payload.len() <= MAX_PAYLOAD, "the caller keeps longer records out");
-    let mut header = [0; FRAME_HEADER];
+    debug_assert!(payload.len() <= MAX_PAYLOAD_BYTES, "the caller discards larger records");
+    let mut header = [0; FRAME_HEADER_BYTES];
     header[..3].copy_from_slice(&MARK);
     header[3] = kind.byte();
     header[4..8].copy_from_slice(&(payload.len() as u32).to_le_bytes());
     header[8..16].copy_from_slice(&position.to_le_bytes());
     let checksum = xxh64(payload, xxh64(&header[..16], file));
     header[16..].copy_from_slice(&checksum.to_le_bytes());
-    buffer.reserve(FRAME_HEADER + payload.len());
+    buffer.reserve(FRAME_HEADER_BYTES + payload.len());
     buffer.extend_from_slice(&header);
     buffer.extend_from_slice(payload);
 }

@@ -1,4 +1,4 @@
-//! The journal as its owner sees it.
+//! The journal's public handle.
 
 use std::future::Future;
 use std::sync::Arc;
@@ -9,18 +9,18 @@ use tokio::sync::watch;
 
 use super::shared::Shared;
 use super::snapshot::WriteSnapshot;
-use super::state::Start;
+use super::state::InitialState;
 use super::writer::Writer;
 use super::{Durability, Error, Position, Stats, Status};
 
-/// An append-only log of opaque records; see the [room](crate::journal). Clones are the same journal. When the
-/// last is dropped, what waits is written and the threads end.
+/// An append-only log of opaque records; see the [module documentation](crate::journal). Clones
+/// share one journal. Dropping the last one writes the queued records and stops the threads.
 #[derive(Clone)]
 pub struct Journal {
     owner: Arc<Owner>,
 }
 
-/// Ends the writer with the last handle: the threads hold [`Shared`] themselves.
+/// Stops the writer when the last handle is dropped. The threads hold [`Shared`] directly.
 struct Owner {
     shared: Arc<Shared>,
 }
@@ -32,7 +32,7 @@ impl Drop for Owner {
 }
 
 impl Journal {
-    pub(super) fn start(start: Start) -> Result<Self, Error> {
+    pub(super) fn start(start: InitialState) -> Result<Self, Error> {
         Ok(Self { owner: Arc::new(Owner { shared: Writer::start(start)? }) })
     }
 
@@ -40,23 +40,23 @@ impl Journal {
         &self.owner.shared
     }
 
-    /// Appends a record that somebody waits for: it is written at once, with whatever else waits.
+    /// Appends a record and commits it immediately, together with any queued records.
     ///
-    /// Never blocks on the disk and never fails. While the journal is not durable the record is not kept, nor
-    /// if [`Options::buffer_bytes`](super::Options::buffer_bytes) of records wait already; the snapshot that
-    /// follows covers it.
+    /// Never blocks on the disk and never fails. The record is discarded if the journal is not
+    /// durable or [`Options::buffer_bytes`](super::Options::buffer_bytes) are already queued. The
+    /// next snapshot then covers it.
     pub fn append(&self, record: Vec<u8>) -> Position {
         Position(self.shared().append(record, true))
     }
 
-    /// Appends a record that nobody waits for: it rides on the next commit, at most
-    /// [`Options::commit_delay`](super::Options::commit_delay) later. Otherwise as [`Journal::append`].
+    /// Like [`Journal::append`], but the record waits for the next commit, for at most
+    /// [`Options::commit_delay`](super::Options::commit_delay).
     pub fn append_later(&self, record: Vec<u8>) -> Position {
         Position(self.shared().append(record, false))
     }
 
-    /// Waits until the record at `position` is on disk: [`Durability::Synced`]. Gives [`Durability::Memory`]
-    /// at once while the journal is not durable, and after
+    /// Waits until the record at `position` is on disk. Returns [`Durability::Memory`] immediately
+    /// while the journal is not durable, or after
     /// [`Options::commit_limit`](super::Options::commit_limit) at the latest.
     pub fn durable(&self, position: Position) -> impl Future<Output = Durability> + Send + use<> {
         let mut progress = self.shared().progress.subscribe();
@@ -72,13 +72,13 @@ impl Journal {
         }
     }
 
-    /// Waits, as [`Journal::durable`], for all that was appended before. None of it waits for company any longer.
+    /// Commits all queued records immediately, and waits for them like [`Journal::durable`].
     pub fn all_durable(&self) -> impl Future<Output = Durability> + Send + use<> {
-        self.durable(Position(self.shared().hurry()))
+        self.durable(Position(self.shared().commit_now()))
     }
 
-    /// Waits until a snapshot is wanted: the log has grown, the disk works again after a failure, or recovery
-    /// found damage. [`Journal::snapshot`] answers it. Can be cancelled.
+    /// Waits until a snapshot is needed: the log has grown, the disk has recovered from a failure,
+    /// or recovery found damage. The owner then calls [`Journal::snapshot`]. Cancel safe.
     pub async fn snapshot_wanted(&self) {
         let mut wanted = self.shared().wanted.subscribe();
         if wanted.wait_for(|wanted| *wanted).await.is_err() {
@@ -86,20 +86,23 @@ impl Journal {
         }
     }
 
-    /// Wakes [`Journal::snapshot_wanted`], for state that the log alone does not describe in the current format.
+    /// Wakes [`Journal::snapshot_wanted`], for state that the log alone does not describe in the
+    /// current format.
     pub fn want_snapshot(&self) {
         self.shared().want_snapshot();
     }
 
-    /// Has a snapshot written that covers every record appended before this call. `write` gets the state as it
-    /// is now, runs on a thread of the journal, and may fail. While another snapshot is being written, or the
-    /// disk does not work, it is dropped; the snapshot is wanted again when it helps.
+    /// Writes a snapshot that covers every record appended before this call. `write` must have
+    /// captured the current state; it runs on a journal thread and may fail. The request is ignored
+    /// while another snapshot is being written or the disk is failing. The journal asks again when
+    /// needed.
     pub fn snapshot(&self, write: WriteSnapshot) {
         self.shared().request_snapshot(write, false);
     }
 
-    /// Writes what waits and a last snapshot, and ends. [`Durability::Memory`] says that neither reached the
-    /// disk. A disk that hangs holds this up for as long as it hangs: the caller sets the deadline.
+    /// Writes the queued records and a final snapshot, then stops. Returns [`Durability::Memory`]
+    /// if neither reached the disk. A hung disk blocks this indefinitely, so the caller must set a
+    /// deadline.
     pub async fn close(&self, write: WriteSnapshot) -> Durability {
         let mut progress = self.shared().progress.subscribe();
         let position = self.shared().request_snapshot(write, true);
@@ -109,15 +112,15 @@ impl Journal {
         }
     }
 
-    /// Deletes old segments and snapshots that are older than
-    /// [`Options::retention_age`](super::Options::retention_age) at `now`. To be called now and then; what is
-    /// beyond [`Options::retention_bytes`](super::Options::retention_bytes) goes by itself.
+    /// Deletes segments and snapshots older than
+    /// [`Options::retention_age`](super::Options::retention_age). Call it periodically.
+    /// [`Options::retention_bytes`](super::Options::retention_bytes) is enforced automatically.
     pub fn expire(&self, now: SystemTime) {
         self.shared().expire(now);
     }
 
-    /// Whether the journal is durable, and why not. A copy: whoever held on to the value itself and asked for
-    /// [`Journal::stats`] meanwhile could stop the writer, and with it everything that appends.
+    /// Whether the journal is durable, and if not, why. Returns a copy, because holding the watch
+    /// guard while calling [`Journal::stats`] could deadlock the writer and all appends.
     #[must_use]
     pub fn status(&self) -> Status {
         self.shared().status.borrow().clone()

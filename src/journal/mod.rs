@@ -1,43 +1,45 @@
-//! What survives a crash: an append-only log of opaque records with group commit, snapshots and recovery.
+//! The write-ahead log: opaque records with group commit, snapshots and crash recovery.
 //!
-//! The owner (one task) appends records; one thread writes what waits and syncs once for all of it. Nobody
-//! ever waits for the disk but those who ask [`Journal::durable`], and they wait for
-//! [`Options::commit_limit`] at most. The room knows nothing of what is in a record or a snapshot.
+//! One task, the *owner*, appends records. One thread writes the queued records and syncs once per
+//! batch. Only callers of [`Journal::durable`] wait for the disk, for at most
+//! [`Options::commit_limit`].
 //!
-//! # What holds
+//! # Guarantees
 //!
-//! - A position for which [`Durability::Synced`] was answered is recovered after a power cut.
-//! - The log has no holes behind a snapshot: when a record could not be kept (the disk failed, hung or was
-//!   full, the buffer was full), none is kept until a snapshot that covers it is on disk. Until then
-//!   [`Status`] says that nothing is durable, and why; the owner goes on in memory.
-//! - A file whose write or sync failed is never written again: the kernel may have dropped the pages and
-//!   would call the next sync of that file a success. A new start, too, begins a new file.
-//! - Damage costs the records it covers and never prevents a start. Nor does a directory that cannot be written or
-//!   made, or a disk that hangs: what can be read of it is recovered, and the journal is durable once the disk works.
-//! - A journal that cannot be read at all, such as one of a newer version, is set aside and never deleted.
-//! - Everything is bounded: what waits ([`Options::buffer_bytes`]), what is kept on disk
-//!   ([`Options::retention_bytes`], [`Options::retention_age`]), the time that a commit may take.
+//! - A position reported as [`Durability::Synced`] survives a power loss.
+//! - The log has no gaps after a snapshot. Once a record is discarded (the disk failed, hung or was
+//!   full, or the buffer was full), all records are discarded until a snapshot covers them.
+//!   Meanwhile [`Status`] reports why the journal is not durable, and the owner continues in
+//!   memory.
+//! - A file is never written again after a failed write or sync: the kernel may have dropped its
+//!   dirty pages and would report the next sync as successful. Each startup also begins a new file.
+//! - Corruption loses only the affected records and never prevents startup. Neither does an
+//!   unwritable directory or a hung disk: whatever is readable is recovered, and the journal
+//!   becomes durable once the disk works.
+//! - A wholly unreadable journal, such as one from a newer version, is set aside and never deleted.
+//! - The queue ([`Options::buffer_bytes`]), disk usage ([`Options::retention_bytes`],
+//!   [`Options::retention_age`]) and commit time are bounded.
 //!
-//! # What is in the directory
+//! # Files
 //!
-//! | name | what it is |
+//! | name | contents |
 //! |---|---|
 //! | `lock` | locked by the process that owns the directory |
 //! | `00000000000000000042.log` | a segment: the records from position 42 on |
 //! | `00000000000000000041.snapshot` | a snapshot that covers every record up to position 41 |
-//! | `….tmp` | being written, or left by a crash: removed at the next start |
+//! | `….tmp` | incomplete; removed at the next startup |
 //! | `set-aside-1`, … | a journal that could not be read; never deleted |
-//! | `set-aside-1/recovered` | marks one whose state was merged into the current journal |
-//! | `….damaged` | a file in which damage was found, never deleted |
+//! | `set-aside-1/recovered` | marks it as merged into the current journal |
+//! | `….damaged` | a damaged file; never deleted |
 //!
-//! Positions count records from 1. A record that was not kept has a position too; the snapshot that follows
-//! covers it.
+//! Positions number the records from 1. A discarded record has a position too, and the next
+//! snapshot covers it.
 //!
 //! # Format, version 1
 //!
 //! Integers are little-endian. Checksums are XXH64. Every file begins with a header of 32 bytes:
 //!
-//! | bytes | what |
+//! | bytes | contents |
 //! |---|---|
 //! | 0–7 | `tocsin\0L` for a segment, `tocsin\0S` for a snapshot |
 //! | 8–11 | version of the format: 1 |
@@ -45,21 +47,25 @@
 //! | 16–23 | the position in the file's name |
 //! | 24–31 | checksum of bytes 0–23, seed 0 |
 //!
-//! and goes on with frames:
+//! Frames follow the header:
 //!
-//! | bytes | what |
+//! | bytes | contents |
 //! |---|---|
-//! | 0–2 | the mark `F5 54 FA`, which no UTF-8 text contains: where reading goes on behind damage |
-//! | 3 | kind: 0 a record that begins a commit, 1 a record, 2 a block of a snapshot, 3 a snapshot's end |
+//! | 0–2 | the mark `F5 54 FA` |
+//! | 3 | kind: 0 first record of a commit, 1 other record, 2 snapshot block, 3 snapshot end |
 //! | 4–7 | length of the payload |
-//! | 8–15 | a record's position; a block's number from 0; at the end the number of blocks |
-//! | 16–23 | checksum of the payload, whose seed is the checksum of bytes 0–15, whose seed is the position in the file's name |
+//! | 8–15 | record: its position; block: its index; snapshot end: the number of blocks |
+//! | 16–23 | checksum of the payload |
 //! | 24– | the payload |
 //!
-//! A commit is what one sync made durable. Bytes of a commit reach the file only after the commit before it
-//! was synced, so broken bytes behind which no commit begins are the torn end of an unfinished commit, and
-//! are cut; broken bytes with a commit behind them are damage. The segment that is being written
-//! may end in zeros, which are cut in the same way.
+//! The mark cannot occur in UTF-8, so a reader can search for it after damage. The payload's
+//! checksum is seeded with the checksum of bytes 0–15, which is seeded with the position in the
+//! file's name.
+//!
+//! A *commit* is what one sync made durable. A commit is written only after the previous one was
+//! synced. So invalid bytes with no later commit are a torn write, and are truncated, while invalid
+//! bytes before a commit are damage. The active segment may end in preallocated zeros, which are
+//! truncated the same way.
 
 mod aside;
 mod error;

@@ -1,34 +1,34 @@
-//! The limits of a journal.
+//! Journal limits and timeouts.
 
 use std::time::Duration;
 
 use crate::backoff::Backoff;
 
-/// The limits of a journal. The defaults are those of the daemon.
+/// The defaults are the daemon's.
 #[derive(Debug, Clone)]
 pub struct Options {
-    /// How long the disk may take to answer at the start. After that the journal begins in memory.
+    /// How long to wait for the disk at startup. After that, the journal starts in memory.
     pub start_limit: Duration,
-    /// How long a record may wait for its sync until the journal counts as not durable. A little under two
-    /// seconds by default, so that a push is answered within two.
+    /// How long a record may wait for its sync before the journal counts as not durable. The
+    /// default is just under 2s, so that a push gets a response within 2s.
     pub commit_limit: Duration,
-    /// How long a record given to [`Journal::append_later`](super::Journal::append_later) may wait for
-    /// company before it is written on its own.
+    /// How long a record from [`Journal::append_later`](super::Journal::append_later) may wait to
+    /// share a commit.
     pub commit_delay: Duration,
-    /// Bytes of records that may wait to be written. One more, and records are not kept until a snapshot
-    /// covers them.
+    /// Size limit of the write queue. On overflow, records are discarded until a snapshot covers
+    /// them.
     pub buffer_bytes: usize,
-    /// Bytes after which a segment is closed and the next begun.
+    /// The size at which a new segment is started.
     pub segment_bytes: u64,
-    /// A snapshot is wanted when the log since the last one has this many bytes, and twice the bytes of that
-    /// snapshot.
+    /// A snapshot is requested once the log since the last one reaches both this size and twice
+    /// that snapshot's size.
     pub snapshot_log_bytes: u64,
-    /// Bytes on disk up to which old segments and snapshots are kept. The last two snapshots and the log since
-    /// the older of them are kept in any case.
+    /// Disk usage above which old segments and snapshots are deleted. The last two snapshots and
+    /// the log since the older of them are always kept.
     pub retention_bytes: u64,
-    /// Age up to which old segments and snapshots are kept, by the time of their last write.
+    /// Old segments and snapshots are deleted this long after their last write.
     pub retention_age: Duration,
-    /// How long the journal waits before it tries a disk that failed.
+    /// Backoff between probes of a failed disk.
     pub probe: Backoff,
 }
 

@@ -1,19 +1,19 @@
-//! Reading the frames of one file, past what is broken, in bounded memory.
+//! Reads the frames of one file in bounded memory, skipping damage.
 
 use std::io;
 use std::ops::Range;
 
 use super::files::Input;
 use super::frame::{
-    FILE_HEADER, FRAME_HEADER, FileHeader, FileKind, FrameHeader, FrameKind, MARK, read_file_header,
+    FILE_HEADER_BYTES, FRAME_HEADER_BYTES, FileHeader, FileKind, FrameHeader, FrameKind, MARK,
+    read_file_header,
 };
 
-/// Bytes read at a time.
-const CHUNK: usize = 1 << 20;
-/// Where reading goes on behind bytes that the disk cannot read.
-const UNREADABLE: usize = 4096;
-/// After so many places that the disk cannot read, the rest of the file is given up.
-const READ_ERRORS: u32 = 16;
+const READ_CHUNK_BYTES: usize = 1 << 20;
+/// How far to skip after an I/O error.
+const ERROR_SKIP_BYTES: usize = 4096;
+/// After this many I/O errors, the rest of the file is skipped.
+const MAX_READ_ERRORS: u32 = 16;
 
 /// Reads the frames of one file in order.
 pub(super) struct Reader {
@@ -27,53 +27,50 @@ pub(super) struct Reader {
     read_errors: u32,
 }
 
-/// What comes next in a file.
+/// The next item in a file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Step {
-    /// A good frame; its payload is [`Reader::payload`] of the range until the next step.
+    /// A valid frame. Pass the range to [`Reader::payload`] before the next step.
     Frame { kind: FrameKind, position: u64, payload: Range<usize> },
-    /// Bytes that are no frame, with a good frame behind them.
+    /// Invalid bytes, followed by a valid frame at `next`.
     Broken { at: u64, next: u64 },
-    /// Bytes that are no frame, up to the end of the file.
+    /// Invalid bytes up to the end of the file.
     BrokenEnd { at: u64 },
     /// The end of the file.
     End,
 }
 
 impl Reader {
-    /// Opens a file and reads its header. A file with a broken header is read for its frames all the same.
-    ///
-    /// # Errors
-    /// What the system says.
+    /// Reads the file header. If it is damaged, the frames can still be read.
     pub(super) fn new(
         input: Box<dyn Input>,
         kind: FileKind,
         file: u64,
     ) -> io::Result<(Self, FileHeader)> {
         let end = input.bytes()?;
-        let mut bytes = [0; FILE_HEADER];
-        let header = if end < FILE_HEADER as u64 {
+        let mut bytes = [0; FILE_HEADER_BYTES];
+        let header = if end < FILE_HEADER_BYTES as u64 {
             FileHeader::Damaged
         } else {
             input.read_exact_at(&mut bytes, 0)?;
             read_file_header(&bytes, kind, file)
         };
-        let at = if header == FileHeader::Damaged { 0 } else { FILE_HEADER as u64 };
+        let at = if header == FileHeader::Damaged { 0 } else { FILE_HEADER_BYTES as u64 };
         let window = Vec::new();
         Ok((Self { input, file, end, at, window, window_at: 0, read_errors: 0 }, header))
     }
 
-    /// Length of the file.
+    /// The file's length.
     pub(super) const fn end(&self) -> u64 {
         self.end
     }
 
-    /// Where the next frame is looked for.
+    /// The offset of the next step.
     pub(super) const fn at(&self) -> u64 {
         self.at
     }
 
-    /// The payload of the frame that the last step gave.
+    /// The payload of the frame from the last step.
     pub(super) fn payload(&self, range: Range<usize>) -> &[u8] {
         self.window.get(range).unwrap_or_default()
     }
@@ -84,7 +81,7 @@ impl Reader {
             return Step::End;
         }
         if let Some((header, payload)) = self.frame(at) {
-            self.at = at + (FRAME_HEADER + header.length) as u64;
+            self.at = at + (FRAME_HEADER_BYTES + header.length) as u64;
             return Step::Frame { kind: header.kind, position: header.position, payload };
         }
         match self.find_frame(at + 1) {
@@ -99,7 +96,7 @@ impl Reader {
         }
     }
 
-    /// Whether a commit begins at or behind the place reached. Reading goes on from where it was.
+    /// Whether a commit starts at or after the current offset. Does not advance the reader.
     pub(super) fn commit_follows(&mut self) -> bool {
         let at = self.at;
         let found = loop {
@@ -113,27 +110,27 @@ impl Reader {
         found
     }
 
-    /// The good frame at `at`, if there is one.
+    /// The valid frame at offset `at`, if any.
     fn frame(&mut self, at: u64) -> Option<(FrameHeader, Range<usize>)> {
-        let range = self.readable(at, FRAME_HEADER)?;
-        let mut bytes = [0; FRAME_HEADER];
+        let range = self.readable(at, FRAME_HEADER_BYTES)?;
+        let mut bytes = [0; FRAME_HEADER_BYTES];
         bytes.copy_from_slice(&self.window[range]);
         let header = FrameHeader::read(&bytes, self.file)?;
-        let payload = self.readable(at, FRAME_HEADER + header.length)?;
-        let payload = payload.start + FRAME_HEADER..payload.end;
+        let payload = self.readable(at, FRAME_HEADER_BYTES + header.length)?;
+        let payload = payload.start + FRAME_HEADER_BYTES..payload.end;
         header.matches(&self.window[payload.clone()]).then_some((header, payload))
     }
 
-    /// The place of the first good frame at or behind `from`.
+    /// The offset of the first valid frame at or after `from`.
     fn find_frame(&mut self, from: u64) -> Option<u64> {
         let mut at = from;
-        while at < self.end && self.read_errors < READ_ERRORS {
+        while at < self.end && self.read_errors < MAX_READ_ERRORS {
             let rest = usize::try_from(self.end - at).unwrap_or(usize::MAX);
-            // Once something could not be read, small steps find what can be.
-            let size = if self.read_errors == 0 { CHUNK } else { UNREADABLE };
+            // After an I/O error, use small reads to find the readable parts.
+            let size = if self.read_errors == 0 { READ_CHUNK_BYTES } else { ERROR_SKIP_BYTES };
             let Ok(Some(range)) = self.bytes(at, rest.min(size)) else {
-                if size == UNREADABLE {
-                    at += UNREADABLE as u64;
+                if size == ERROR_SKIP_BYTES {
+                    at += ERROR_SKIP_BYTES as u64;
                 }
                 self.read_errors += 1;
                 continue;
@@ -148,19 +145,20 @@ impl Reader {
                     at += 1;
                 }
                 None if length == rest => return None,
-                // The mark may begin in the last bytes of this chunk.
+                // The mark may straddle the end of this chunk.
                 None => at += (length + 1 - MARK.len()) as u64,
             }
         }
         None
     }
 
-    /// The place in the window of `length` bytes at `at`; `None` if the file ends before or cannot be read.
+    /// Like [`Self::bytes`], but returns `None` on an I/O error too.
     fn readable(&mut self, at: u64, length: usize) -> Option<Range<usize>> {
         self.bytes(at, length).unwrap_or(None)
     }
 
-    /// The place in the window of `length` bytes at `at`; `None` if the file ends before.
+    /// Loads `length` bytes at offset `at`, and returns their range in the window. Returns `None`
+    /// if the file is too short.
     fn bytes(&mut self, at: u64, length: usize) -> io::Result<Option<Range<usize>>> {
         let rest = self.end.saturating_sub(at);
         if length as u64 > rest {
@@ -173,12 +171,12 @@ impl Reader {
         if let Some(start) = in_window {
             return Ok(Some(start..start + length));
         }
-        let size = usize::try_from(rest).unwrap_or(usize::MAX).min(length.max(CHUNK));
+        let size = usize::try_from(rest).unwrap_or(usize::MAX).min(length.max(READ_CHUNK_BYTES));
         self.window.clear();
         self.window.resize(size, 0);
         self.window_at = at;
         if let Err(err) = self.input.read_exact_at(&mut self.window, at) {
-            // Something in what was read ahead may be what the disk cannot read.
+            // The error may be in the read-ahead, so retry without it.
             self.window.truncate(length);
             if size == length || self.input.read_exact_at(&mut self.window, at).is_err() {
                 self.window.clear();

@@ -1,4 +1,4 @@
-//! Recovery: the last good snapshot, then the records after it, past whatever is damaged.
+//! Recovery: loads the last valid snapshot and the records after it, skipping damage.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -11,31 +11,31 @@ use super::files::{Entry, Files, Lock, ask_disk};
 use super::frame::{FileHeader, FileKind, FrameKind, VERSION};
 use super::reader::{Reader, Step};
 use super::snapshot::{self, SnapshotReader};
-use super::state::Start;
+use super::state::InitialState;
 use super::{Error, Journal, Options, Position};
 
-/// A journal that is being recovered: first [`Recovery::snapshot`], then [`Recovery::next_record`] until it
-/// gives nothing, then [`Recovery::finish`], which gives the journal. So nothing can be appended before
-/// everything is replayed.
+/// A journal being recovered. Call [`Recovery::snapshot`], then [`Recovery::next_record`] until it
+/// returns `None`, then [`Recovery::finish`]. Only that returns the journal, so nothing can be
+/// appended before the replay is complete.
 pub struct Recovery {
     files: Arc<dyn Files>,
     options: Options,
     lock: Option<Lock>,
-    /// Why nothing can be written.
-    fault: Option<String>,
-    /// Why what is in the directory is not read.
-    unread: Option<String>,
+    /// Why the directory cannot be written.
+    write_error: Option<String>,
+    /// Why the directory's contents were not read.
+    unread_reason: Option<String>,
     set_aside: Option<String>,
-    /// Positions of the snapshots that may be good, ascending.
+    /// Positions of the snapshots not yet found invalid, ascending.
     snapshots: Vec<u64>,
     /// First positions of the segments, ascending.
     segments: Vec<u64>,
     /// Index of the next segment to read.
     next: usize,
     current: Option<(u64, Reader)>,
-    /// The segment that was read before, if it ended in broken bytes.
+    /// The previous segment, if it ended in invalid bytes.
     broken_end: Option<u64>,
-    /// The last position recovered, or passed as missing.
+    /// The last position that was recovered or counted as missing.
     last: u64,
     damaged: BTreeSet<String>,
     report: Recovered,
@@ -44,34 +44,35 @@ pub struct Recovery {
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Recovered {
-    /// Where the snapshot stands from which recovery began.
+    /// The position of the snapshot that recovery started from.
     pub snapshot: Option<Position>,
-    /// Records given after it.
+    /// The number of records returned after that snapshot.
     pub records: u64,
-    /// The last position that was ever given, as far as the files tell.
+    /// The highest position ever assigned, as far as the files show.
     pub last: Position,
-    /// Records that are missing, as their neighbours tell.
+    /// The number of records missing from the sequence of positions.
     pub missing: u64,
-    /// Bytes cut from the end of the newest segment: a commit that was never finished.
+    /// Bytes of an unfinished commit that were truncated from the newest segment.
     pub cut_bytes: u64,
-    /// Names of the files in which damage was found. They get the ending `.damaged` when the next snapshot is
-    /// written.
+    /// Names of the damaged files. They get the suffix `.damaged` after the next snapshot.
     pub damaged: Vec<String>,
 }
 
 impl Journal {
-    /// Locks the directory and finds what there is to recover. Where the disk does not work, that is less, or nothing.
+    /// Locks the directory and starts recovery. With a failing disk, it recovers less or nothing.
     ///
     /// # Errors
+    ///
     /// [`Error::Locked`], [`Error::Thread`].
     pub fn recover(files: impl Files, options: Options) -> Result<Recovery, Error> {
         let files: Arc<dyn Files> = Arc::new(files);
-        let Directory { lock, entries, fault, unread } = look(&files, options.start_limit)?;
+        let Directory { lock, entries, write_error, unread_reason } =
+            open_directory(&files, options.start_limit)?;
         let mut recovery = Recovery {
             options,
             lock,
-            fault,
-            unread,
+            write_error,
+            unread_reason,
             set_aside: None,
             snapshots: Vec::new(),
             segments: Vec::new(),
@@ -98,7 +99,7 @@ impl Journal {
         }
         recovery.segments.sort_unstable();
         recovery.snapshots.sort_unstable();
-        match recovery.newer() {
+        match recovery.find_newer_format() {
             Some(reason) => recovery.give_up(&reason),
             None => recovery.choose_snapshot(),
         }
@@ -106,52 +107,68 @@ impl Journal {
     }
 }
 
-/// What a start finds.
+/// The journal directory as found at startup.
 struct Directory {
     lock: Option<Lock>,
     entries: Vec<Entry>,
-    /// Why nothing can be written.
-    fault: Option<String>,
-    /// Why what is there is not read.
-    unread: Option<String>,
+    /// Why it cannot be written.
+    write_error: Option<String>,
+    /// Why its contents were not read.
+    unread_reason: Option<String>,
 }
 
-/// Looks into the directory, if the disk answers in time.
-fn look(files: &Arc<dyn Files>, limit: Duration) -> Result<Directory, Error> {
-    let asked = Arc::clone(files);
-    let opened = ask_disk(limit, move || Directory::open(&*asked)).map_err(Error::Thread)?;
+/// Locks and lists the directory, unless the disk hangs for longer than `limit`.
+fn open_directory(files: &Arc<dyn Files>, limit: Duration) -> Result<Directory, Error> {
+    let shared = Arc::clone(files);
+    let opened = ask_disk(limit, move || Directory::open(&*shared)).map_err(Error::Thread)?;
     opened.unwrap_or_else(|| {
-        let reason = Some(format!("{} has not answered within {limit:?}", files.place()));
-        Ok(Directory { lock: None, entries: Vec::new(), fault: reason.clone(), unread: reason })
+        let reason = Some(format!("{} has not answered within {limit:?}", files.location()));
+        Ok(Directory {
+            lock: None,
+            entries: Vec::new(),
+            write_error: reason.clone(),
+            unread_reason: reason,
+        })
     })
 }
 
 impl Directory {
     fn open(files: &dyn Files) -> Result<Self, Error> {
-        // A disk that hangs shows here, before anything is locked. The names may be in memory: the files are not all.
+        // Detect a hung disk before taking the lock. The listing may be cached, so read from each
+        // file too.
         for entry in files.list().unwrap_or_default() {
             let _ = files.open(&entry.name).and_then(|file| file.read_exact_at(&mut [0], 0));
         }
-        let (lock, fault) = match files.lock() {
+        let (lock, write_error) = match files.lock() {
             Ok(lock) => (Some(lock), None),
             Err(err @ Error::Directory { .. }) => (files.lock_to_read()?, Some(err.to_string())),
             Err(err) => return Err(err),
         };
         if lock.is_none() {
-            return Ok(Self { lock, entries: Vec::new(), unread: fault.clone(), fault });
+            return Ok(Self {
+                lock,
+                entries: Vec::new(),
+                unread_reason: write_error.clone(),
+                write_error,
+            });
         }
         match files.list() {
-            Ok(entries) => Ok(Self { lock, entries, fault, unread: None }),
+            Ok(entries) => Ok(Self { lock, entries, write_error, unread_reason: None }),
             Err(err) => {
-                let reason = Some(format!("cannot list {}: {err}", files.place()));
-                Ok(Self { lock, entries: Vec::new(), fault: reason.clone(), unread: reason })
+                let reason = Some(format!("cannot list {}: {err}", files.location()));
+                Ok(Self {
+                    lock,
+                    entries: Vec::new(),
+                    write_error: reason.clone(),
+                    unread_reason: reason,
+                })
             }
         }
     }
 }
 
 impl Recovery {
-    /// The last good snapshot, as its owner wrote it; `None` if there is none.
+    /// Opens the last valid snapshot, if any.
     pub fn snapshot(&mut self) -> Option<SnapshotReader> {
         loop {
             let position = *self.snapshots.last()?;
@@ -162,8 +179,8 @@ impl Recovery {
         }
     }
 
-    /// Falls back to the snapshot before, because the owner cannot use this one. To be called before
-    /// [`Recovery::next_record`]; then [`Recovery::snapshot`] gives the one before.
+    /// Falls back to the previous snapshot, because the owner cannot decode this one. Call it
+    /// before [`Recovery::next_record`], then call [`Recovery::snapshot`] again.
     pub fn reject_snapshot(&mut self, reason: &str) {
         if let Some(&position) = self.snapshots.last() {
             self.reject(position, reason);
@@ -171,12 +188,12 @@ impl Recovery {
         }
     }
 
-    /// Keeps the segment of the last record as damaged, because the owner cannot read that record.
+    /// Marks the current segment as damaged, because the owner cannot decode its last record.
     pub fn reject_record(&mut self) {
         self.damaged.extend(self.current.as_ref().map(|(first, _)| FileKind::Log.name(*first)));
     }
 
-    /// Sets everything aside, because the owner cannot read it: the journal begins empty.
+    /// Sets all files aside, because the owner cannot decode them. The journal starts empty.
     pub fn give_up(&mut self, reason: &str) {
         (self.snapshots, self.segments, self.current) = (Vec::new(), Vec::new(), None);
         (self.next, self.last, self.log_bytes, self.broken_end) = (0, 0, 0, None);
@@ -184,36 +201,37 @@ impl Recovery {
         match set_aside(&*self.files, reason) {
             Ok(aside) => self.set_aside = aside,
             Err(err) => {
-                let place = self.files.place();
-                self.fault = Some(format!(
-                    "cannot set aside {place}, which cannot be read ({reason}): {err}"
+                let location = self.files.location();
+                self.write_error = Some(format!(
+                    "cannot set aside {location}, which cannot be read ({reason}): {err}"
                 ));
-                self.unread = Some(reason.to_owned());
+                self.unread_reason = Some(reason.to_owned());
             }
         }
     }
 
-    /// The next record after the snapshot, in the order appended; `None` at the end.
+    /// Returns the next record after the snapshot, in append order.
     pub fn next_record(&mut self) -> Option<(Position, &[u8])> {
         let (position, payload) = self.advance()?;
         let (_, reader) = self.current.as_ref()?;
         Some((Position(position), reader.payload(payload)))
     }
 
-    /// Reads what was not read yet, and starts the journal.
+    /// Skips any remaining records and starts the journal.
     ///
     /// # Errors
+    ///
     /// [`Error::Thread`].
     pub fn finish(mut self) -> Result<(Journal, Recovered), Error> {
         while self.advance().is_some() {}
-        // A file that cannot be read tells at least that the positions up to its own were given.
-        let given = self
+        // Even an unreadable file shows, by its name, that positions up to its own were assigned.
+        let assigned = self
             .damaged
             .iter()
             .filter_map(|name| FileKind::parse(name))
             .map(|(_, position)| position)
             .max();
-        self.report.last = Position(self.last.max(given.unwrap_or(0)));
+        self.report.last = Position(self.last.max(assigned.unwrap_or(0)));
         self.report.damaged = self.damaged.iter().cloned().collect();
         if !self.damaged.is_empty() || self.report.missing > 0 {
             tracing::error!(
@@ -223,12 +241,12 @@ impl Recovery {
                 "The journal is damaged; what could be read is recovered and the files are kept with the ending .damaged"
             );
         }
-        let start = Start {
+        let start = InitialState {
             files: self.files,
             options: self.options,
             lock: self.lock,
-            fault: self.fault,
-            unread: self.unread,
+            write_error: self.write_error,
+            unread_reason: self.unread_reason,
             set_aside: self.set_aside,
             last: self.report.last.get(),
             log_bytes: self.log_bytes,
@@ -238,8 +256,9 @@ impl Recovery {
         Ok((Journal::start(start)?, self.report))
     }
 
-    /// Names a file of a newer format. That is not damage: what holds without it may not hold with it.
-    fn newer(&self) -> Option<String> {
+    /// Returns a message if any file has a newer format. Such a file cannot be skipped like a
+    /// damaged one, because it may supersede what the others contain.
+    fn find_newer_format(&self) -> Option<String> {
         let logs = self.segments.iter().map(|&position| (FileKind::Log, position));
         let snapshots = self.snapshots.iter().map(|&position| (FileKind::Snapshot, position));
         logs.chain(snapshots).find_map(|(kind, position)| {
@@ -252,7 +271,7 @@ impl Recovery {
         })
     }
 
-    /// Goes back to the newest snapshot of which every byte is good, and to the segments after it.
+    /// Selects the newest fully valid snapshot, and the segments after it.
     fn choose_snapshot(&mut self) {
         while let Some(&position) = self.snapshots.last() {
             match snapshot::check(&*self.files, position) {
@@ -262,7 +281,7 @@ impl Recovery {
         }
         self.last = self.snapshots.last().copied().unwrap_or(0);
         self.report.snapshot = self.snapshots.last().map(|&position| Position(position));
-        // The last segment that begins at or before the first record wanted, and those behind it.
+        // Start with the last segment that begins at or before the first record needed.
         self.next =
             self.segments.partition_point(|&first| first <= self.last + 1).saturating_sub(1);
         self.current = None;
@@ -281,7 +300,7 @@ impl Recovery {
         self.last = self.snapshots.last().copied().unwrap_or(0);
     }
 
-    /// The place of the next record in the current segment.
+    /// Finds the next record. Returns its position and its range in the current reader.
     fn advance(&mut self) -> Option<(u64, Range<usize>)> {
         loop {
             let Some((first, reader)) = &mut self.current else {
@@ -326,12 +345,12 @@ impl Recovery {
         }
     }
 
-    /// Opens the next segment; `None` when there is no other.
+    /// Opens the next segment. Returns `None` if there is none.
     fn open_next(&mut self) -> Option<()> {
         let first = *self.segments.get(self.next)?;
         self.next += 1;
         let name = FileKind::Log.name(first);
-        // What a segment is named after was given, so what lies between is missing.
+        // A segment is named after its first position, so any gap before that is missing records.
         let broken = self.broken_end.take();
         if first > self.last + 1 {
             self.skip_to(first, broken);
@@ -341,9 +360,9 @@ impl Recovery {
             self.files.open(&name).and_then(|input| Reader::new(input, FileKind::Log, first));
         match opened {
             Ok((reader, header)) => {
-                // A header that was never synced is the torn end of a segment that never had a record.
+                // An invalid header in an otherwise empty last segment is a torn write, not damage.
                 let never_used = self.next == self.segments.len()
-                    && reader.end() <= super::frame::FILE_HEADER as u64;
+                    && reader.end() <= super::frame::FILE_HEADER_BYTES as u64;
                 if header == FileHeader::Damaged && !never_used {
                     self.damaged.insert(name);
                 }
@@ -357,7 +376,7 @@ impl Recovery {
         Some(())
     }
 
-    /// Counts the records between the last and `position` as missing; `damaged` is the segment that had them.
+    /// Counts the records before `position` as missing. `damaged` is the segment that held them.
     fn skip_to(&mut self, position: u64, damaged: Option<u64>) {
         let missing = position - self.last - 1;
         if missing > 0 {
@@ -368,7 +387,7 @@ impl Recovery {
         }
     }
 
-    /// Cuts the newest segment at `at`: what is behind was never finished. Nothing is lost if that fails.
+    /// Truncates an unfinished commit from the newest segment. Nothing is lost if that fails.
     fn cut(&mut self, first: u64, at: u64) {
         let name = FileKind::Log.name(first);
         let bytes = self.current.take().map_or(0, |(_, reader)| reader.end() - at);

@@ -1,4 +1,4 @@
-//! What may be deleted: files that no recovery needs, when there are too many bytes of them or they are too old.
+//! Retention: selects the files that recovery no longer needs for deletion, by size and age.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, SystemTime};
@@ -6,49 +6,53 @@ use std::time::{Duration, SystemTime};
 use super::files::Entry;
 use super::frame::FileKind;
 
-/// The ending of the name of a file in which damage was found.
-pub(super) const DAMAGED: &str = ".damaged";
+/// The name suffix of a damaged file.
+pub(super) const DAMAGED_SUFFIX: &str = ".damaged";
 
-/// How much is kept of what no recovery needs.
+/// Limits on the files that recovery no longer needs.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Keep {
-    /// Bytes of all files together, those that recovery needs included.
+pub(super) struct Retention {
+    /// The total size of all files, including those that recovery needs.
     pub(super) bytes: u64,
-    /// Files that were last written before this are not kept.
+    /// Files last written before this time are deleted.
     pub(super) since: Option<SystemTime>,
 }
 
-impl Keep {
-    /// Keeps `bytes`, and nothing older than `age` at `now`.
+impl Retention {
+    /// Without `now`, only the size limit applies.
     pub(super) fn new(bytes: u64, age: Duration, now: Option<SystemTime>) -> Self {
         Self { bytes, since: now.and_then(|now| now.checked_sub(age)) }
     }
 }
 
-/// The names of the files to delete, oldest first. `damaged` are names of files that recovery cannot rely on.
-pub(super) fn surplus(entries: &[Entry], damaged: &BTreeSet<String>, keep: Keep) -> Vec<String> {
+/// Returns the names of the files to delete, oldest first. `damaged` names the files that recovery
+/// cannot rely on.
+pub(super) fn deletable(
+    entries: &[Entry],
+    damaged: &BTreeSet<String>,
+    retention: Retention,
+) -> Vec<String> {
     let mut total: u64 = entries.iter().map(|entry| entry.bytes).sum();
-    let mut surplus = Vec::new();
-    for entry in history(entries, damaged) {
-        let too_old = keep.since.is_some_and(|since| entry.modified < since);
-        if total > keep.bytes || too_old {
+    let mut deletable = Vec::new();
+    for entry in obsolete(entries, damaged) {
+        let too_old = retention.since.is_some_and(|since| entry.modified < since);
+        if total > retention.bytes || too_old {
             total -= entry.bytes;
-            surplus.push(entry.name.clone());
+            deletable.push(entry.name.clone());
         }
     }
-    surplus
+    deletable
 }
 
-/// The files that no recovery needs, oldest first: those before the last good snapshot but one. Damaged files are
-/// never among them.
-fn history<'a>(entries: &'a [Entry], damaged: &BTreeSet<String>) -> Vec<&'a Entry> {
-    let place = |entry: &Entry| {
-        FileKind::parse(entry.name.strip_suffix(DAMAGED).unwrap_or(&entry.name))
+/// The files before the second-newest valid snapshot, oldest first. Excludes damaged files.
+fn obsolete<'a>(entries: &'a [Entry], damaged: &BTreeSet<String>) -> Vec<&'a Entry> {
+    let sort_key = |entry: &Entry| {
+        FileKind::parse(entry.name.strip_suffix(DAMAGED_SUFFIX).unwrap_or(&entry.name))
             .map(|(kind, position)| (position, kind))
     };
     let mut files: Vec<((u64, FileKind), &Entry)> =
-        entries.iter().filter_map(|entry| Some((place(entry)?, entry))).collect();
-    files.sort_by_key(|(place, _)| *place);
+        entries.iter().filter_map(|entry| Some((sort_key(entry)?, entry))).collect();
+    files.sort_by_key(|(sort_key, _)| *sort_key);
     let snapshots: Vec<u64> = files
         .iter()
         .filter(|((_, kind), entry)| *kind == FileKind::Snapshot && is_good(entry, damaged))
@@ -60,11 +64,12 @@ fn history<'a>(entries: &'a [Entry], damaged: &BTreeSet<String>) -> Vec<&'a Entr
         .filter(|((_, kind), _)| *kind == FileKind::Log)
         .map(|((first, _), _)| *first)
         .collect();
-    let is_history = |(position, kind): (u64, FileKind), entry: &Entry| {
+    let is_obsolete = |(position, kind): (u64, FileKind), entry: &Entry| {
         is_good(entry, damaged)
             && needed_from.is_some_and(|&from| match kind {
                 FileKind::Snapshot => position < from,
-                // All of its records are covered if the next segment begins at or before the first that is not.
+                // The snapshot covers a segment if the next one starts no later than the first
+                // uncovered record.
                 FileKind::Log => {
                     segments.iter().any(|&first| first > position && first <= from + 1)
                 }
@@ -72,13 +77,13 @@ fn history<'a>(entries: &'a [Entry], damaged: &BTreeSet<String>) -> Vec<&'a Entr
     };
     files
         .into_iter()
-        .filter(|(place, entry)| is_history(*place, entry))
+        .filter(|(sort_key, entry)| is_obsolete(*sort_key, entry))
         .map(|(_, entry)| entry)
         .collect()
 }
 
 fn is_good(entry: &Entry, damaged: &BTreeSet<String>) -> bool {
-    !entry.name.ends_with(DAMAGED) && !damaged.contains(&entry.name)
+    !entry.name.ends_with(DAMAGED_SUFFIX) && !damaged.contains(&entry.name)
 }
 
 #[cfg(test)]
@@ -94,7 +99,7 @@ mod tests {
         names.iter().enumerate().map(entry).collect()
     }
 
-    fn shop() -> Vec<Entry> {
+    fn sample_files() -> Vec<Entry> {
         entries(&[
             ("00000000000000000001.log", 100),
             ("00000000000000000010.snapshot", 50),
@@ -109,10 +114,11 @@ mod tests {
     }
 
     #[test]
-    fn the_last_two_snapshots_and_their_log_always_stay() {
-        let gone = surplus(&shop(), &BTreeSet::new(), Keep { bytes: 0, since: None });
+    fn the_last_two_snapshots_and_their_log_are_kept() {
+        let deleted =
+            deletable(&sample_files(), &BTreeSet::new(), Retention { bytes: 0, since: None });
         assert_eq!(
-            gone,
+            deleted,
             [
                 "00000000000000000001.log",
                 "00000000000000000010.snapshot",
@@ -122,31 +128,36 @@ mod tests {
     }
 
     #[test]
-    fn the_oldest_go_first_and_only_as_many_as_needed() {
-        let gone = surplus(&shop(), &BTreeSet::new(), Keep { bytes: 600, since: None });
-        assert_eq!(gone, ["00000000000000000001.log"]);
+    fn only_as_many_of_the_oldest_files_as_needed_are_deleted() {
+        let deleted =
+            deletable(&sample_files(), &BTreeSet::new(), Retention { bytes: 600, since: None });
+        assert_eq!(deleted, ["00000000000000000001.log"]);
     }
 
     #[test]
     fn age_counts_from_the_last_write() {
         let since = SystemTime::UNIX_EPOCH + Duration::from_secs(1_002);
-        let gone = surplus(&shop(), &BTreeSet::new(), Keep { bytes: u64::MAX, since: Some(since) });
-        assert_eq!(gone, ["00000000000000000001.log", "00000000000000000010.snapshot"]);
+        let deleted = deletable(
+            &sample_files(),
+            &BTreeSet::new(),
+            Retention { bytes: u64::MAX, since: Some(since) },
+        );
+        assert_eq!(deleted, ["00000000000000000001.log", "00000000000000000010.snapshot"]);
     }
 
     #[test]
-    fn a_damaged_snapshot_does_not_count_as_one_to_fall_back_to() {
+    fn a_damaged_snapshot_is_not_one_of_the_last_two() {
         let damaged = BTreeSet::from(["00000000000000000030.snapshot".to_owned()]);
-        let gone = surplus(&shop(), &damaged, Keep { bytes: 0, since: None });
-        assert_eq!(gone, ["00000000000000000001.log"]);
+        let deleted = deletable(&sample_files(), &damaged, Retention { bytes: 0, since: None });
+        assert_eq!(deleted, ["00000000000000000001.log"]);
     }
 
     #[test]
     fn damaged_files_are_never_deleted() {
-        let mut files = shop();
-        files[0].name.push_str(DAMAGED);
+        let mut files = sample_files();
+        files[0].name.push_str(DAMAGED_SUFFIX);
         let not_yet_renamed = BTreeSet::from(["00000000000000000011.log".to_owned()]);
-        let gone = surplus(&files, &not_yet_renamed, Keep { bytes: 0, since: None });
-        assert_eq!(gone, ["00000000000000000010.snapshot"]);
+        let deleted = deletable(&files, &not_yet_renamed, Retention { bytes: 0, since: None });
+        assert_eq!(deleted, ["00000000000000000010.snapshot"]);
     }
 }

@@ -1,6 +1,6 @@
-//! What the journal's handle, its writer and its watchdog share, and who tells whom.
+//! The state and signals shared by the journal's handle, writer and watchdog.
 //!
-//! One mutex, held for the length of a few assignments and never across a file operation or an `await`.
+//! There is one mutex. It is held briefly, and never across a file operation or an `await`.
 
 use std::io;
 use std::mem;
@@ -11,7 +11,7 @@ use tokio::sync::watch;
 
 use super::files::Files;
 use super::snapshot::WriteSnapshot;
-use super::state::{Instant, Phase, Record, Request, Start, State, Task};
+use super::state::{InitialState, Instant, Phase, Record, SnapshotRequest, State, Task};
 use super::{Options, Stats, Status};
 
 pub(super) struct Shared {
@@ -20,24 +20,24 @@ pub(super) struct Shared {
     state: Mutex<State>,
     /// Wakes the writer.
     work: Condvar,
-    /// Wakes the watchdog when something begins to wait.
+    /// Wakes the watchdog when a record is queued.
     watchdog: Condvar,
     pub(super) progress: watch::Sender<Progress>,
     pub(super) status: watch::Sender<Status>,
     pub(super) wanted: watch::Sender<bool>,
 }
 
-/// What those who wait for a sync wait for.
+/// What callers of `Journal::durable` watch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Progress {
-    /// Everything up to here is on disk.
+    /// All records up to this position are on disk.
     pub(super) synced: u64,
     pub(super) durable: bool,
     pub(super) closed: bool,
 }
 
 impl Shared {
-    pub(super) fn new(start: &Start) -> Self {
+    pub(super) fn new(start: &InitialState) -> Self {
         Self {
             files: Arc::clone(&start.files),
             options: start.options.clone(),
@@ -58,24 +58,25 @@ impl Shared {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    // === what the owner does ===
+    // Called by the owner.
 
     pub(super) fn append(&self, payload: Vec<u8>, urgent: bool) -> u64 {
         let mut state = self.lock();
         state.last += 1;
         state.stats.appended += 1;
         let position = state.last;
-        let keeps = matches!(state.phase, Phase::Keeping | Phase::Repairing) && !state.closing;
-        if !keeps {
+        let is_writable =
+            matches!(state.phase, Phase::Writing | Phase::Repairing) && !state.closing;
+        if !is_writable {
             state.stats.not_kept += 1;
             return position;
         }
         let bytes = state.queued_bytes.saturating_add(payload.len());
-        if bytes > self.options.buffer_bytes || payload.len() > super::frame::MAX_PAYLOAD {
+        if bytes > self.options.buffer_bytes || payload.len() > super::frame::MAX_PAYLOAD_BYTES {
             state.stats.not_kept += 1;
             let reason =
                 format!("more than {} bytes wait to be written", self.options.buffer_bytes);
-            self.break_off(&mut state, reason);
+            self.mark_not_durable(&mut state, reason);
             return position;
         }
         let first = state.queue.is_empty();
@@ -96,8 +97,8 @@ impl Shared {
         position
     }
 
-    /// Has what waits written at once. Gives the position of the last record.
-    pub(super) fn hurry(&self) -> u64 {
+    /// Commits the queued records immediately. Returns the position of the last record.
+    pub(super) fn commit_now(&self) -> u64 {
         let mut state = self.lock();
         if !state.queue.is_empty() && !mem::replace(&mut state.urgent, true) {
             self.work.notify_one();
@@ -109,19 +110,19 @@ impl Shared {
         let mut state = self.lock();
         let position = state.last;
         self.wanted.send_if_modified(mem::take);
-        let taken = match state.phase {
+        let accepted = match state.phase {
             Phase::Closed => false,
-            Phase::Keeping => close || !state.snapshot_runs && state.request.is_none(),
+            Phase::Writing => close || !state.snapshot_running && state.request.is_none(),
             Phase::AwaitingSnapshot => true,
-            // It will be wanted again when it can be written; at the end it is tried all the same.
+            // The snapshot is requested again once the disk works. On close, try regardless.
             Phase::Broken | Phase::Repairing => close,
         } && !state.closing;
-        if taken {
-            if state.phase != Phase::Keeping {
+        if accepted {
+            if state.phase != Phase::Writing {
                 state.phase = Phase::Repairing;
                 state.repaired_at = position;
             }
-            state.request = Some(Request { position, write });
+            state.request = Some(SnapshotRequest { position, write });
         }
         state.closing |= close;
         drop(state);
@@ -135,7 +136,7 @@ impl Shared {
     }
 
     pub(super) fn expire(&self, now: SystemTime) {
-        self.lock().chores.expire = Some(now);
+        self.lock().pending_work.expire = Some(now);
         self.work.notify_one();
     }
 
@@ -145,13 +146,14 @@ impl Shared {
         Stats { queued, queued_bytes: state.queued_bytes as u64, ..state.stats.clone() }
     }
 
-    // === what the writer does ===
+    // Called by the writer.
 
-    /// Waits for something to do.
+    /// Blocks until there is a task.
     pub(super) fn next_task(&self) -> Task {
         let mut state = self.lock();
-        // After a commit more may follow. It looks by itself then, and is not woken for what nobody waits for.
-        let mut next_look = Some(self.options.commit_delay);
+        // More records often follow a commit. Wake by timeout once, so that `append_later` need not
+        // signal.
+        let mut idle_timeout = Some(self.options.commit_delay);
         loop {
             if state.phase == Phase::Broken && !state.closing {
                 return Task::Probe;
@@ -163,7 +165,7 @@ impl Shared {
             if state.closing {
                 return Task::Stop;
             }
-            let wait = wait.or_else(|| next_look.take());
+            let wait = wait.or_else(|| idle_timeout.take());
             state.writer_sleeps = wait.is_none();
             state = match wait {
                 None => self.work.wait(state).unwrap_or_else(PoisonError::into_inner),
@@ -174,13 +176,13 @@ impl Shared {
         }
     }
 
-    /// Waits for `pause`, or until the journal is closed.
+    /// Sleeps for `pause`, or until the journal is closing.
     pub(super) fn pause(&self, pause: Duration) {
         let state = self.lock();
         drop(self.work.wait_timeout_while(state, pause, |state| !state.closing));
     }
 
-    /// The records up to `last` are on disk.
+    /// Records that everything up to `last` is on disk.
     pub(super) fn committed(&self, last: u64, records: u64, bytes: u64) {
         let mut state = self.lock();
         state.in_flight_since = None;
@@ -188,8 +190,8 @@ impl Shared {
         state.stats.commits += 1;
         state.stats.written_bytes += bytes;
         state.stats.log_bytes += bytes;
-        let wanted = state.phase == Phase::Keeping
-            && !state.snapshot_runs
+        let wanted = state.phase == Phase::Writing
+            && !state.snapshot_running
             && state.request.is_none()
             && state.stats.log_bytes >= state.wanted_at;
         self.progress.send_modify(|progress| progress.synced = progress.synced.max(last));
@@ -198,15 +200,16 @@ impl Shared {
         }
     }
 
-    /// Something failed, and with it `lost` records were not kept: nothing is kept until a snapshot.
+    /// Records a failure that discarded `lost` records. Further records are discarded until a
+    /// snapshot.
     pub(super) fn fail(&self, reason: String, lost: u64) {
         let mut state = self.lock();
         state.in_flight_since = None;
         state.stats.not_kept += lost;
-        self.break_off(&mut state, reason);
+        self.mark_not_durable(&mut state, reason);
     }
 
-    /// The disk works again.
+    /// Records that the disk works again, and requests a snapshot.
     pub(super) fn probed(&self) {
         let mut state = self.lock();
         if state.phase == Phase::Broken {
@@ -215,15 +218,14 @@ impl Shared {
         }
     }
 
-    /// A snapshot is begun beside the log. Returns the bytes of log that it replaces.
+    /// Records the start of a snapshot. Returns the bytes of log that it will replace.
     pub(super) fn snapshot_begins(&self) -> u64 {
         let mut state = self.lock();
-        state.snapshot_runs = true;
+        state.snapshot_running = true;
         state.stats.log_bytes
     }
 
-    /// The snapshot that covers every record up to `position` and `replaced` bytes of log is written, or
-    /// failed.
+    /// Records the result of the snapshot up to `position`, which replaces `replaced` bytes of log.
     pub(super) fn snapshot_ends(
         &self,
         position: u64,
@@ -232,7 +234,7 @@ impl Shared {
         written: &io::Result<u64>,
     ) {
         let mut state = self.lock();
-        state.snapshot_runs = false;
+        state.snapshot_running = false;
         match *written {
             Ok(bytes) => {
                 state.stats.snapshots += 1;
@@ -240,7 +242,7 @@ impl Shared {
                 state.stats.snapshot_duration = duration;
                 state.stats.log_bytes = state.stats.log_bytes.saturating_sub(replaced);
                 state.wanted_at = self.options.snapshot_log_bytes.max(bytes.saturating_mul(2));
-                state.chores.snapshot_written = true;
+                state.pending_work.snapshot_written = true;
                 self.progress
                     .send_modify(|progress| progress.synced = progress.synced.max(position));
                 if state.phase == Phase::Repairing && position >= state.repaired_at {
@@ -257,17 +259,17 @@ impl Shared {
         self.work.notify_one();
     }
 
-    /// What was in the directory is set aside.
+    /// Records that the directory's previous contents were set aside.
     pub(super) fn set_aside(&self, aside: String) {
         self.lock().stats.set_aside = Some(aside);
     }
 
-    /// Notes what the directory holds.
-    pub(super) fn listed(&self, bytes: u64) {
+    /// Records the total size of the directory.
+    pub(super) fn set_disk_bytes(&self, bytes: u64) {
         self.lock().stats.disk_bytes = bytes;
     }
 
-    /// Notes the length of the snapshot from which recovery began.
+    /// Records the size of the snapshot that recovery started from.
     pub(super) fn recovered_snapshot(&self, bytes: u64) {
         let mut state = self.lock();
         state.stats.snapshot_bytes = bytes;
@@ -277,11 +279,11 @@ impl Shared {
         }
     }
 
-    /// The writer has ended.
+    /// Records that the writer has stopped.
     pub(super) fn closed(&self) {
         let mut state = self.lock();
         state.phase = Phase::Closed;
-        state.forget_queue();
+        state.discard_queue();
         self.status.send_replace(Status::Closed);
         self.progress.send_modify(|progress| {
             progress.durable = false;
@@ -291,14 +293,15 @@ impl Shared {
         self.watchdog.notify_one();
     }
 
-    // === what the watchdog does ===
+    // Called by the watchdog.
 
-    /// Waits until a record has waited for too long, breaks off, and goes on; ends when the journal is closed.
+    /// Marks the journal as not durable whenever a record waits longer than `commit_limit`. Returns
+    /// when the journal is closed.
     pub(super) fn watch(&self) {
         let mut state = self.lock();
         while state.phase != Phase::Closed {
             let waiting = state.in_flight_since.or(state.queued_since);
-            let Some(since) = waiting.filter(|_| state.phase == Phase::Keeping) else {
+            let Some(since) = waiting.filter(|_| state.phase == Phase::Writing) else {
                 state.watchdog_sleeps = true;
                 state = self.watchdog.wait(state).unwrap_or_else(PoisonError::into_inner);
                 continue;
@@ -309,7 +312,7 @@ impl Shared {
             else {
                 let reason =
                     format!("a commit has not ended after {:?}", self.options.commit_limit);
-                self.break_off(&mut state, reason);
+                self.mark_not_durable(&mut state, reason);
                 continue;
             };
             state =
@@ -317,12 +320,12 @@ impl Shared {
         }
     }
 
-    fn break_off(&self, state: &mut State, reason: String) {
+    fn mark_not_durable(&self, state: &mut State, reason: String) {
         state.stats.failures += 1;
         if state.phase == Phase::Closed {
             return;
         }
-        let dropped = state.forget_queue();
+        let dropped = state.discard_queue();
         state.stats.not_kept += dropped;
         if !state.closing {
             state.request = None;
@@ -333,7 +336,7 @@ impl Shared {
             Status::Durable | Status::Closed => {
                 tracing::error!(
                     component = "journal",
-                    directory = self.files.place(),
+                    directory = self.files.location(),
                     err = reason,
                     "Accepted alerts are kept in memory only, until the disk works again"
                 );
@@ -346,14 +349,14 @@ impl Shared {
     }
 
     fn repaired(&self, state: &mut State) {
-        state.phase = Phase::Keeping;
+        state.phase = Phase::Writing;
         if state.queued_since.is_some() {
             state.queued_since = Some(Instant::now());
         }
         if mem::take(&mut state.watchdog_sleeps) {
             self.watchdog.notify_one();
         }
-        // Whoever sees the status can rely on the answers that follow.
+        // Update the progress first, so that a caller who sees the new status gets durable results.
         self.progress.send_modify(|progress| progress.durable = true);
         let before = self.status.send_replace(Status::Durable);
         if let Status::NotDurable { since, .. } = before {

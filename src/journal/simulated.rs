@@ -1,4 +1,4 @@
-//! A disk in memory that fails as disks fail, for tests of the journal and of whoever owns one.
+//! An in-memory disk with fault injection, for tests of the journal and its owners.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -8,11 +8,10 @@ use std::time::{Duration, SystemTime};
 use super::Error;
 use super::files::{Entry, Files, Input, Lock, Locked, Output};
 
-/// A directory in memory. What was not synced is forgotten by [`SimulatedDisk::power_cut`]; writes and syncs
-/// can be made to fail or to hang. Clones are the same disk.
+/// An in-memory directory. [`SimulatedDisk::power_cut`] loses unsynced data, and writes and syncs
+/// can be made to fail or hang. Clones share one disk.
 ///
-/// As on Linux, what a failed sync did not write is never written: the next sync of that file succeeds and
-/// means nothing.
+/// As on Linux, the data of a failed sync is lost: later syncs of that file succeed without effect.
 #[derive(Clone, Default)]
 pub struct SimulatedDisk {
     inner: Arc<Inner>,
@@ -26,80 +25,81 @@ struct Inner {
 
 #[derive(Clone, Default)]
 struct State {
-    /// The files that exist, whether or not their names are durable.
+    /// All files, whether or not their names are durable.
     files: BTreeMap<u64, Content>,
     names: BTreeMap<String, u64>,
     durable_names: BTreeMap<String, u64>,
     next_file: u64,
     locked: bool,
     operations: u64,
-    /// The power fails before the operation of this number.
+    /// The power fails before the operation with this number.
     cut_before: Option<u64>,
     write_error: Option<io::ErrorKind>,
     sync_error: Option<io::ErrorKind>,
     sync_hangs: bool,
     sync_lies: bool,
-    /// Seconds since 1970 at which writes happen.
+    /// The modification time for writes, in Unix seconds.
     now: u64,
 }
 
 #[derive(Clone, Default)]
 struct Content {
     bytes: Vec<u8>,
-    /// Bytes that survive a power cut.
+    /// The number of bytes that survive a power loss.
     durable: usize,
-    /// A sync failed: later ones mean nothing.
-    spoilt: bool,
+    /// A sync failed, so later ones have no effect.
+    sync_failed: bool,
     modified: u64,
 }
 
 impl SimulatedDisk {
-    /// An empty disk that works.
+    /// Creates an empty, working disk.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Lets every write and creation fail with `error`, or work again. `StorageFull` is ENOSPC; with
-    /// `ReadOnlyFilesystem` the directory can be locked for reading only.
+    /// Makes every write and creation fail with `error`, or succeed again with `None`.
+    /// `StorageFull` is ENOSPC. With `ReadOnlyFilesystem`, the directory can only be locked for
+    /// reading.
     pub fn fail_writes(&self, error: Option<io::ErrorKind>) {
         self.state().write_error = error;
     }
 
-    /// Lets every sync fail with `error`, or work again.
+    /// Makes every sync fail with `error`, or succeed again with `None`.
     pub fn fail_syncs(&self, error: Option<io::ErrorKind>) {
         self.state().sync_error = error;
     }
 
-    /// Lets every sync, and every look at the directory, hang, or go on.
+    /// Makes syncs and directory listings hang, or resumes them.
     pub fn hang_syncs(&self, hang: bool) {
         self.state().sync_hangs = hang;
         self.inner.resumed.notify_all();
     }
 
-    /// Lets every sync say that it succeeded and do nothing: what a journal without syncs would get.
+    /// Makes every sync succeed without effect, which simulates a journal that never syncs.
     pub fn lie_about_syncs(&self) {
         self.state().sync_lies = true;
     }
 
-    /// Sets the time of later writes, in seconds since 1970.
+    /// Sets the modification time for later writes, in Unix seconds.
     pub fn set_time(&self, seconds: u64) {
         self.state().now = seconds;
     }
 
-    /// Operations that changed something or synced, so far.
+    /// The number of mutations and syncs so far.
     #[must_use]
     pub fn operations(&self) -> u64 {
         self.state().operations
     }
 
-    /// Lets the power fail before operation `number`: that one and all later ones fail.
+    /// Makes operation `number` and all later ones fail, as after a power loss.
     pub fn cut_before(&self, number: u64) {
         self.state().cut_before = Some(number);
     }
 
-    /// The disk as it is found after a power cut now: names and bytes that were not synced are gone, except
-    /// `torn` bytes of each file (or as many as there are) which had reached the disk by themselves.
+    /// Returns the disk as a power loss now would leave it. Unsynced names and bytes are lost,
+    /// except for up to `torn` bytes per file that the kernel had already written back.
     #[must_use]
     pub fn power_cut(&self, torn: usize) -> Self {
         let mut state = self.state().clone();
@@ -109,9 +109,9 @@ impl SimulatedDisk {
         for content in state.files.values_mut() {
             content.bytes.truncate(content.durable.saturating_add(torn));
             content.durable = content.bytes.len();
-            content.spoilt = false;
+            content.sync_failed = false;
         }
-        let works = State {
+        let restarted = State {
             files: state.files,
             durable_names: state.names.clone(),
             names: state.names,
@@ -119,31 +119,31 @@ impl SimulatedDisk {
             now: state.now,
             ..State::default()
         };
-        Self { inner: Arc::new(Inner { state: Mutex::new(works), resumed: Condvar::new() }) }
+        Self { inner: Arc::new(Inner { state: Mutex::new(restarted), resumed: Condvar::new() }) }
     }
 
-    /// The most bytes of one file that a power cut now would lose.
+    /// The largest number of unsynced bytes in any file.
     #[must_use]
     pub fn unsynced(&self) -> usize {
         let state = self.state();
         state.files.values().map(|content| content.bytes.len() - content.durable).max().unwrap_or(0)
     }
 
-    /// The bytes of a file.
+    /// Returns a file's contents.
     #[must_use]
     pub fn read(&self, name: &str) -> Option<Vec<u8>> {
         let state = self.state();
         Some(state.files.get(state.names.get(name)?)?.bytes.clone())
     }
 
-    /// Puts `bytes` in the place of a file, durably: damage, or a file from elsewhere.
+    /// Durably creates or overwrites a file, for example to corrupt it.
     pub fn replace(&self, name: &str, bytes: Vec<u8>) {
         let mut state = self.state();
         let file = state.create(name);
         state.durable_names.insert(name.to_owned(), file);
         let durable = bytes.len();
         let modified = state.now;
-        state.files.insert(file, Content { bytes, durable, spoilt: false, modified });
+        state.files.insert(file, Content { bytes, durable, sync_failed: false, modified });
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -156,14 +156,14 @@ impl SimulatedDisk {
         change(&mut state)
     }
 
-    /// The state, once nothing hangs.
-    fn answering(&self) -> MutexGuard<'_, State> {
+    /// Locks the state, blocking while the disk hangs.
+    fn wait_until_responsive(&self) -> MutexGuard<'_, State> {
         let state = self.state();
         let waited = self.inner.resumed.wait_while(state, |state| state.sync_hangs);
         waited.unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Waits while syncs hang, then says how they end.
+    /// Blocks while the disk hangs, then calls `sync` with the injected result.
     fn sync<T>(
         &self,
         sync: impl FnOnce(&mut State, io::Result<()>) -> io::Result<T>,
@@ -201,26 +201,26 @@ impl State {
 }
 
 impl Files for SimulatedDisk {
-    fn place(&self) -> String {
+    fn location(&self) -> String {
         "memory".to_owned()
     }
 
     fn lock(&self) -> Result<Lock, Error> {
         if let Some(kind @ io::ErrorKind::ReadOnlyFilesystem) = self.state().write_error {
-            return Err(Error::Directory { place: self.place(), source: kind.into() });
+            return Err(Error::Directory { location: self.location(), source: kind.into() });
         }
-        self.lock_to_read()?.ok_or_else(|| Error::Locked { place: self.place() })
+        self.lock_to_read()?.ok_or_else(|| Error::Locked { location: self.location() })
     }
 
     fn lock_to_read(&self) -> Result<Option<Lock>, Error> {
         if std::mem::replace(&mut self.state().locked, true) {
-            return Err(Error::Locked { place: self.place() });
+            return Err(Error::Locked { location: self.location() });
         }
         Ok(Some(Box::new(Unlock { disk: self.clone() })))
     }
 
     fn list(&self) -> io::Result<Vec<Entry>> {
-        let state = self.answering();
+        let state = self.wait_until_responsive();
         let entry = |(name, file): (&String, &u64)| {
             let content = state.files.get(file)?;
             let modified = SystemTime::UNIX_EPOCH + Duration::from_secs(content.modified);
@@ -300,7 +300,7 @@ impl Output for OpenFile {
             let content = state.files.get_mut(&self.file).ok_or(io::ErrorKind::NotFound)?;
             content.modified = now;
             if let Some(kind) = state.write_error {
-                // A full disk takes what still fits.
+                // A full disk causes a partial write.
                 content.bytes.extend_from_slice(&bytes[..bytes.len() / 2]);
                 return Err(kind.into());
             }
@@ -313,9 +313,9 @@ impl Output for OpenFile {
         self.disk.sync(|state, outcome| {
             let lies = state.sync_lies;
             let content = state.files.get_mut(&self.file).ok_or(io::ErrorKind::NotFound)?;
-            content.spoilt |= outcome.is_err();
+            content.sync_failed |= outcome.is_err();
             outcome?;
-            if !content.spoilt && !lies {
+            if !content.sync_failed && !lies {
                 content.durable = content.bytes.len();
             }
             Ok(())
@@ -328,7 +328,7 @@ struct Unlock {
 }
 
 impl Locked for Unlock {
-    fn holds(&self) -> bool {
+    fn is_held(&self) -> bool {
         true
     }
 }

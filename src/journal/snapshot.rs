@@ -1,42 +1,43 @@
-//! Snapshot files: written aside, synced, renamed; read only when every byte of them is good.
+//! Snapshot files. They are written to a temporary file, synced and renamed, and are used only if
+//! every block is valid.
 
 use std::io::{self, Read, Write};
 use std::ops::Range;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use super::files::{Files, Output};
-use super::frame::{FILE_HEADER, FileHeader, FileKind, FrameKind, file_header, push_frame};
+use super::frame::{FILE_HEADER_BYTES, FileHeader, FileKind, FrameKind, file_header, push_frame};
 use super::reader::{Reader, Step};
 
-/// Writes the owner's state. Called once, on a thread of the journal, with the state as it was when
-/// [`Journal::snapshot`](super::Journal::snapshot) was called.
+/// Serializes the owner's state as of the call to [`Journal::snapshot`](super::Journal::snapshot).
+/// Runs once, on a journal thread.
 pub type WriteSnapshot = Box<dyn FnOnce(&mut dyn Write) -> io::Result<()> + Send>;
 
-/// Bytes of a block.
-const BLOCK: usize = 256 << 10;
-/// Bytes after which a snapshot is synced on its way, so that commits beside it never wait for all of it.
-const SYNC: u64 = 8 << 20;
+const BLOCK_BYTES: usize = 256 << 10;
+/// A snapshot is synced in steps of this size, so that concurrent commits never wait for all of it.
+const SYNC_INTERVAL_BYTES: u64 = 8 << 20;
 
-/// Writes the snapshot that covers every record up to `position`, and returns its length.
+/// Writes the snapshot that covers every record up to `position`, and returns its size.
 ///
 /// # Errors
-/// What the system or the owner says. No snapshot of that name appears then.
+///
+/// Fails on an I/O error or if `write` fails. No partial snapshot appears under the final name.
 pub(super) fn write(files: &dyn Files, position: u64, write: WriteSnapshot) -> io::Result<u64> {
     let name = FileKind::Snapshot.name(position);
-    let aside = format!("{name}.tmp");
-    let written = write_aside(files, &aside, position, write).and_then(|bytes| {
-        files.rename(&aside, &name)?;
+    let temporary = format!("{name}.tmp");
+    let written = write_temporary(files, &temporary, position, write).and_then(|bytes| {
+        files.rename(&temporary, &name)?;
         files.sync_dir()?;
         Ok(bytes)
     });
     if written.is_err() {
-        // It may not exist, and the next start removes it if it does.
-        let _ = files.remove(&aside);
+        // Ignore errors: the file may not exist, and the next startup removes it anyway.
+        let _ = files.remove(&temporary);
     }
     written
 }
 
-fn write_aside(
+fn write_temporary(
     files: &dyn Files,
     name: &str,
     position: u64,
@@ -47,7 +48,7 @@ fn write_aside(
         file: files.create(name)?,
         position,
         buffer: file_header(FileKind::Snapshot, position).to_vec(),
-        block: Vec::with_capacity(BLOCK),
+        block: Vec::with_capacity(BLOCK_BYTES),
         number: 0,
         written: 0,
         unsynced: 0,
@@ -57,7 +58,7 @@ fn write_aside(
     blocks.finish()
 }
 
-/// Cuts what is written into checksummed blocks.
+/// Splits its input into checksummed blocks.
 struct Blocks {
     file: Box<dyn Output>,
     position: u64,
@@ -77,7 +78,7 @@ impl Blocks {
         self.number += 1;
         self.buffer.clear();
         self.block.clear();
-        if self.unsynced >= SYNC {
+        if self.unsynced >= SYNC_INTERVAL_BYTES {
             self.file.sync()?;
             self.unsynced = 0;
         }
@@ -96,9 +97,9 @@ impl Blocks {
 
 impl Write for Blocks {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        let taken = bytes.len().min(BLOCK - self.block.len());
+        let taken = bytes.len().min(BLOCK_BYTES - self.block.len());
         self.block.extend_from_slice(&bytes[..taken]);
-        if self.block.len() == BLOCK {
+        if self.block.len() == BLOCK_BYTES {
             self.put_block(FrameKind::Block)?;
         }
         Ok(taken)
@@ -109,16 +110,13 @@ impl Write for Blocks {
     }
 }
 
-/// Reads a whole snapshot and says whether it is good.
-///
-/// # Errors
-/// What the system says, or what is wrong with the file.
+/// Verifies every block of a snapshot.
 pub(super) fn check(files: &dyn Files, position: u64) -> io::Result<()> {
     let mut reader = SnapshotReader::open(files, position)?;
     io::copy(&mut reader, &mut io::sink()).map(|_| ())
 }
 
-/// Reads the bytes that the owner wrote into a snapshot. They were found good before.
+/// Reads a snapshot's contents, and verifies each block.
 pub struct SnapshotReader {
     reader: Reader,
     number: u64,
@@ -135,14 +133,14 @@ impl SnapshotReader {
             FileHeader::Newer(version) => {
                 Err(damaged(&format!("format {version} is newer than this program")))
             }
-            FileHeader::Damaged if reader.end() < FILE_HEADER as u64 => {
+            FileHeader::Damaged if reader.end() < FILE_HEADER_BYTES as u64 => {
                 Err(damaged("its header is cut off"))
             }
             FileHeader::Damaged => Err(damaged("its header is broken")),
         }
     }
 
-    /// Goes on to the next block; false at the end.
+    /// Advances to the next block. Returns false at the end.
     fn next_block(&mut self) -> io::Result<bool> {
         let at = self.reader.at();
         match self.reader.step() {

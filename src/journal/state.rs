@@ -1,5 +1,5 @@
-//! What waits to be written, what is wanted, and whether records are kept at all: the state behind the mutex
-//! of [`Shared`](super::shared::Shared). Nothing here waits, wakes or touches a file.
+//! The state behind the mutex of [`Shared`](super::shared::Shared): the write queue, snapshot
+//! requests and the phase. Nothing here blocks, signals or does I/O.
 
 use std::collections::BTreeSet;
 use std::mem;
@@ -10,21 +10,21 @@ use super::files::{Files, Lock};
 use super::snapshot::WriteSnapshot;
 use super::{Options, Stats};
 
-/// A disk's time is real, also where a test makes tokio's time virtual.
-#[expect(clippy::disallowed_types, reason = "a disk knows no virtual time")]
+/// Disk timeouts use real time, even in tests that pause tokio's clock.
+#[expect(clippy::disallowed_types, reason = "disk timeouts need real time")]
 pub(super) type Instant = std::time::Instant;
 
-/// What recovery hands to a journal.
-pub(super) struct Start {
+/// The initial state that recovery passes to the journal.
+pub(super) struct InitialState {
     pub(super) files: Arc<dyn Files>,
     pub(super) options: Options,
     /// `None` if the directory could not be locked, and so was not read.
     pub(super) lock: Option<Lock>,
-    /// Why nothing can be written at the start.
-    pub(super) fault: Option<String>,
-    /// Why what is in the directory was not read: it is set aside before anything is written.
-    pub(super) unread: Option<String>,
-    /// Where the journal is that could not be read, and why.
+    /// Why the directory cannot be written at startup.
+    pub(super) write_error: Option<String>,
+    /// Why the directory's contents were not read. They are set aside before the first write.
+    pub(super) unread_reason: Option<String>,
+    /// The location of the journal that was set aside, and the reason.
     pub(super) set_aside: Option<String>,
     pub(super) last: u64,
     pub(super) log_bytes: u64,
@@ -32,18 +32,18 @@ pub(super) struct Start {
     pub(super) missing: u64,
 }
 
-/// Whether records are kept.
+/// Determines whether appended records are written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Phase {
-    /// Yes: they go to the log.
-    Keeping,
-    /// No. The writer tries the disk until it works.
+    /// Records are written to the log.
+    Writing,
+    /// Records are discarded. The writer probes the disk until it works.
     Broken,
-    /// No, but the disk works: a snapshot is wanted.
+    /// Records are discarded. The disk works, and a snapshot has been requested.
     AwaitingSnapshot,
-    /// The snapshot that covers what was not kept is written; records wait behind it.
+    /// A snapshot that covers the discarded records is being written. New records queue behind it.
     Repairing,
-    /// No, and never again.
+    /// Records are discarded permanently.
     Closed,
 }
 
@@ -52,61 +52,61 @@ pub(super) struct State {
     pub(super) phase: Phase,
     pub(super) queue: Vec<Record>,
     pub(super) queued_bytes: usize,
-    /// Somebody waits for what is queued, so that it is not held back for company.
+    /// A caller is waiting for a queued record, so `commit_delay` does not apply.
     pub(super) urgent: bool,
-    /// Since when the oldest queued record waits.
+    /// When the oldest queued record was appended.
     pub(super) queued_since: Option<Instant>,
-    /// Since when the oldest record that is being written waits.
+    /// When the oldest record of the running commit was appended.
     pub(super) in_flight_since: Option<Instant>,
     pub(super) writer_sleeps: bool,
     pub(super) watchdog_sleeps: bool,
-    pub(super) request: Option<Request>,
-    /// While repairing: a snapshot up to here covers what was not kept. An older one may still be written.
+    pub(super) request: Option<SnapshotRequest>,
+    /// While repairing, the position that a snapshot must reach to cover the discarded records. An
+    /// older snapshot may still be in progress.
     pub(super) repaired_at: u64,
-    pub(super) snapshot_runs: bool,
-    /// Log bytes at which a snapshot is wanted.
+    pub(super) snapshot_running: bool,
+    /// The log size at which to request a snapshot.
     pub(super) wanted_at: u64,
-    pub(super) chores: Chores,
+    pub(super) pending_work: PendingWork,
     pub(super) closing: bool,
     pub(super) stats: Stats,
 }
 
-/// A record that waits to be written.
 pub(super) struct Record {
     pub(super) position: u64,
     pub(super) payload: Vec<u8>,
 }
 
 /// A snapshot to write: it covers every record up to `position`.
-pub(super) struct Request {
+pub(super) struct SnapshotRequest {
     pub(super) position: u64,
     pub(super) write: WriteSnapshot,
 }
 
-/// Work on the directory beside the log.
+/// Pending retention work.
 #[derive(Default)]
-pub(super) struct Chores {
-    /// A snapshot was written: files that it replaces may go.
+pub(super) struct PendingWork {
+    /// A snapshot was written, so the files that it replaces can be deleted.
     pub(super) snapshot_written: bool,
-    /// The time at which files that are too old may go.
+    /// The current time, if deletion by age was requested.
     pub(super) expire: Option<SystemTime>,
 }
 
-/// What the writer does next.
+/// The writer's next task.
 pub(super) enum Task {
     Write {
         records: Vec<Record>,
-        request: Option<Request>,
-        alone: bool,
-        chores: Chores,
+        request: Option<SnapshotRequest>,
+        exclusive: bool,
+        pending_work: PendingWork,
     },
-    /// See whether the disk works again.
+    /// Check whether the disk works again.
     Probe,
     Stop,
 }
 
 impl State {
-    pub(super) fn new(start: &Start) -> Self {
+    pub(super) fn new(start: &InitialState) -> Self {
         let stats = Stats {
             set_aside: start.set_aside.clone(),
             log_bytes: start.log_bytes,
@@ -116,7 +116,7 @@ impl State {
         };
         Self {
             last: start.last,
-            phase: Phase::Keeping,
+            phase: Phase::Writing,
             queue: Vec::new(),
             queued_bytes: 0,
             urgent: false,
@@ -126,18 +126,18 @@ impl State {
             watchdog_sleeps: false,
             request: None,
             repaired_at: 0,
-            snapshot_runs: false,
+            snapshot_running: false,
             wanted_at: start.options.snapshot_log_bytes,
-            chores: Chores::default(),
+            pending_work: PendingWork::default(),
             closing: false,
             stats,
         }
     }
 
-    /// How long the writer may wait before it takes what is there; `None` if there is nothing.
+    /// How long the writer may wait before its next task. `None` if there is no work.
     pub(super) fn wait(&self, delay: Duration) -> Option<Duration> {
-        let chores = self.chores.snapshot_written || self.chores.expire.is_some();
-        if self.request.is_some() || chores {
+        let pending_work = self.pending_work.snapshot_written || self.pending_work.expire.is_some();
+        if self.request.is_some() || pending_work {
             return Some(Duration::ZERO);
         }
         let since = self.queued_since.filter(|_| !self.queue.is_empty())?;
@@ -147,7 +147,8 @@ impl State {
         Some(delay.saturating_sub(Instant::now().saturating_duration_since(since)))
     }
 
-    /// The records before a requested snapshot and that snapshot; without one, all records.
+    /// Takes the requested snapshot and the records before it, or all records if there is no
+    /// request.
     pub(super) fn take(&mut self) -> Task {
         let request = self.request.take();
         let before = match &request {
@@ -166,12 +167,12 @@ impl State {
             self.queued_since = None;
             self.urgent = false;
         }
-        let alone = self.phase != Phase::Keeping || self.closing;
-        Task::Write { records, request, alone, chores: mem::take(&mut self.chores) }
+        let exclusive = self.phase != Phase::Writing || self.closing;
+        Task::Write { records, request, exclusive, pending_work: mem::take(&mut self.pending_work) }
     }
 
-    /// Drops what waits to be written, and says how many records that were.
-    pub(super) fn forget_queue(&mut self) -> u64 {
+    /// Discards the queued records and returns their number.
+    pub(super) fn discard_queue(&mut self) -> u64 {
         let dropped = mem::take(&mut self.queue).len() as u64;
         self.queued_bytes = 0;
         self.queued_since = None;

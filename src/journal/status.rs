@@ -1,16 +1,15 @@
-//! What a journal says about itself: positions, durability, status and counters.
+//! Positions, durability, status and statistics.
 
 use std::fmt;
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// A record's place in the order of records: 1 for the first ever, never reused while the process lives.
+/// A record's sequence number. It starts at 1 and is never reused while the process runs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Position(pub(super) u64);
 
 impl Position {
-    /// The position as a number.
     #[must_use]
     pub const fn get(self) -> u64 {
         self.0
@@ -23,23 +22,23 @@ impl fmt::Display for Position {
     }
 }
 
-/// Where a record is once nobody waits for it any longer.
+/// The result of waiting for a record's commit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Durability {
-    /// On disk: it will be recovered.
+    /// The record is on disk and will be recovered.
     Synced,
-    /// In memory only. A kill before the next snapshot would lose it; [`Status`] says why.
+    /// The record is in memory only, and a crash before the next snapshot loses it. [`Status`] has
+    /// the reason.
     Memory,
 }
 
 /// Whether appended records reach the disk.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Status {
-    /// They do.
     Durable,
-    /// They do not. The owner goes on in memory; a snapshot will cover what was not kept.
+    /// The owner continues in memory. A later snapshot covers the discarded records.
     NotDurable {
-        /// What happened, for the operator.
+        /// A message for the operator.
         reason: String,
         since: Instant,
     },
@@ -48,44 +47,43 @@ pub enum Status {
 }
 
 impl Status {
-    /// Whether appended records reach the disk.
     #[must_use]
     pub const fn is_durable(&self) -> bool {
         matches!(self, Self::Durable)
     }
 }
 
-/// Counters and sizes of a journal, since the start unless said otherwise.
+/// Counters since startup, and current sizes.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Stats {
-    /// What was set aside because it could not be read: where it is, and why.
+    /// The location of an unreadable journal that was set aside, and the reason.
     pub set_aside: Option<String>,
     pub appended: u64,
-    /// Records that were not kept, because the journal was not durable or its buffer was full.
+    /// Records discarded because the journal was not durable or its buffer was full.
     pub not_kept: u64,
     pub synced: u64,
     /// Bytes written to segments.
     pub written_bytes: u64,
-    /// Commits: one write and one sync each.
+    /// Each commit is one write and one sync.
     pub commits: u64,
-    /// Writes, syncs or other file operations that failed, and commits that took too long.
+    /// Failed file operations and commit timeouts.
     pub failures: u64,
-    /// Records that wait to be written, now.
+    /// Records in the write queue.
     pub queued: u64,
-    /// Bytes of the records that wait to be written, now.
+    /// Bytes in the write queue.
     pub queued_bytes: u64,
-    /// Bytes of the log since the last snapshot, now.
+    /// Bytes of log since the last snapshot.
     pub log_bytes: u64,
-    /// Bytes of all files of the journal, when they were last listed.
+    /// The total size of the journal's files at the last listing.
     pub disk_bytes: u64,
-    /// Bytes of the last snapshot, now.
+    /// The size of the last snapshot.
     pub snapshot_bytes: u64,
     pub snapshots: u64,
     pub snapshot_failures: u64,
     /// How long the last snapshot took to write.
     pub snapshot_duration: Duration,
-    /// Records that recovery missed at the start.
+    /// Records that were missing at recovery.
     pub damaged_records: u64,
-    /// Files in which recovery found damage at the start.
+    /// Files in which recovery found damage.
     pub damaged_files: u64,
 }

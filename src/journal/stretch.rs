@@ -1,4 +1,4 @@
-//! All that is kept of a journal, for reading beside its owner: nothing is locked, cut or renamed.
+//! Read-only access to a journal that may be in use. Nothing is locked, truncated or renamed.
 
 use std::io;
 use std::time::SystemTime;
@@ -8,7 +8,7 @@ use super::frame::{FileHeader, FileKind};
 use super::reader::{Reader, Step};
 use super::snapshot::SnapshotReader;
 
-/// A snapshot, and the records from there to the next one. The first stretch begins without a snapshot.
+/// An *epoch*: a snapshot and the records up to the next snapshot. The first epoch has no snapshot.
 pub struct Stretch<'a> {
     files: &'a dyn Files,
     /// The position of the snapshot.
@@ -20,15 +20,15 @@ pub struct Stretch<'a> {
 }
 
 impl<'a> Stretch<'a> {
-    /// Those that have records, the oldest first.
+    /// All epochs that have records, oldest first.
     pub fn all(files: &'a dyn Files) -> io::Result<Vec<Self>> {
         let (mut all, newest) = Self::split(files)?;
         all.push(newest);
-        all.retain(|stretch| !stretch.segments.is_empty());
+        all.retain(|epoch| !epoch.segments.is_empty());
         Ok(all)
     }
 
-    /// The one that leads to the latest state. It has no records after a clean stop.
+    /// The epoch that leads to the latest state. It has no records after a clean shutdown.
     pub fn newest(files: &'a dyn Files) -> io::Result<Self> {
         Ok(Self::split(files)?.1)
     }
@@ -64,8 +64,8 @@ impl<'a> Stretch<'a> {
         (self.after > 0).then(|| SnapshotReader::open(self.files, self.after)).transpose()
     }
 
-    /// Passes each record to `take` until it returns false. A missing or damaged record is an error; an unfinished commit
-    /// at the end of a segment is not.
+    /// Passes each record to `take` until it returns false. A missing or damaged record is an
+    /// error; an unfinished commit at the end of a segment is not.
     pub fn records(&self, mut take: impl FnMut(&[u8]) -> bool) -> io::Result<()> {
         let mut last = self.after;
         for first in &self.segments {

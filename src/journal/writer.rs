@@ -1,4 +1,4 @@
-//! The journal's thread: writes what waits, syncs once, and mends the journal after a failure.
+//! The writer thread: group commit, snapshots, retention and repair after a failure.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -7,17 +7,17 @@ use std::thread::{self, JoinHandle};
 use std::time::{Duration, SystemTime};
 
 use super::Error;
-use super::aside::{keep_damaged, set_aside};
+use super::aside::{rename_damaged, set_aside};
 use super::files::{Lock, Output};
 use super::frame::{FileKind, FrameKind, file_header, push_frame};
-use super::retention::{Keep, surplus};
+use super::retention::{Retention, deletable};
 use super::shared::Shared;
 use super::snapshot;
-use super::state::{Chores, Instant, Record, Request, Start, Task};
+use super::state::{InitialState, Instant, PendingWork, Record, SnapshotRequest, Task};
 
-/// The buffer of a larger commit is given back.
-const BUFFER: usize = 1 << 20;
-/// What is written to see whether a disk works.
+/// The commit buffer is freed if it grows beyond this size.
+const MAX_IDLE_BUFFER_BYTES: usize = 1 << 20;
+/// Written to check whether a failed disk works again.
 static PROBE: [u8; 64 << 10] = [0; 64 << 10];
 const PROBE_NAME: &str = "probe.tmp";
 
@@ -25,19 +25,19 @@ pub(super) struct Writer {
     shared: Arc<Shared>,
     segment: Option<Segment>,
     buffer: Vec<u8>,
-    /// The snapshot that is written beside the log.
-    beside: Option<JoinHandle<()>>,
-    /// Names of files in which recovery found damage: set aside once a snapshot makes them needless.
+    /// The thread that is writing a snapshot in the background.
+    snapshot_thread: Option<JoinHandle<()>>,
+    /// Files in which recovery found damage. They are renamed once a snapshot replaces them.
     damaged: BTreeSet<String>,
-    /// Tries of a disk since it last worked.
+    /// Probes since the disk last worked.
     probes: u32,
-    /// Held for as long as the thread may write; `None` while the directory cannot be locked.
+    /// Held while the thread may write. `None` while the directory cannot be locked.
     lock: Option<Lock>,
-    /// Why what is in the directory was not read.
-    unread: Option<String>,
+    /// Why the directory's contents were not read.
+    unread_reason: Option<String>,
 }
 
-/// The segment that is written.
+/// The active segment.
 struct Segment {
     first: u64,
     bytes: u64,
@@ -45,23 +45,24 @@ struct Segment {
 }
 
 impl Writer {
-    /// Starts the writer and the watchdog.
+    /// Starts the writer and watchdog threads.
     ///
     /// # Errors
+    ///
     /// [`Error::Thread`].
-    pub(super) fn start(start: Start) -> Result<Arc<Shared>, Error> {
+    pub(super) fn start(start: InitialState) -> Result<Arc<Shared>, Error> {
         let shared = Arc::new(Shared::new(&start));
         let writer = Self {
             shared: Arc::clone(&shared),
             segment: None,
             buffer: Vec::new(),
-            beside: None,
+            snapshot_thread: None,
             damaged: start.damaged,
             probes: 0,
             lock: start.lock,
-            unread: start.unread,
+            unread_reason: start.unread_reason,
         };
-        if let Some(reason) = start.fault {
+        if let Some(reason) = start.write_error {
             shared.fail(reason, 0);
         }
         let watched = Arc::clone(&shared);
@@ -78,12 +79,12 @@ impl Writer {
     }
 
     fn run(mut self) {
-        self.note_directory();
+        self.record_sizes();
         loop {
             match self.shared.next_task() {
-                Task::Write { records, request, alone, chores } => {
-                    self.write(&records, request, alone);
-                    self.do_chores(&chores);
+                Task::Write { records, request, exclusive, pending_work } => {
+                    self.write(&records, request, exclusive);
+                    self.do_pending_work(&pending_work);
                 }
                 Task::Probe => self.probe(),
                 Task::Stop => break,
@@ -91,20 +92,21 @@ impl Writer {
         }
         self.join_snapshot();
         let shared = Arc::clone(&self.shared);
-        // The directory is free for the next owner before anybody hears that the journal is closed.
+        // Release the directory lock before reporting that the journal is closed.
         drop(self);
         shared.closed();
     }
 
-    /// Commits the records, then writes or begins the snapshot.
-    fn write(&mut self, records: &[Record], request: Option<Request>, alone: bool) {
+    /// Commits the records, then writes the snapshot: inline if `exclusive`, else in the
+    /// background.
+    fn write(&mut self, records: &[Record], request: Option<SnapshotRequest>, exclusive: bool) {
         let committed = self.commit(records);
         if let Err(reason) = &committed {
             self.segment = None;
             self.shared.fail(reason.clone(), records.len() as u64);
         }
         match request {
-            Some(request) if alone => self.write_snapshot(request),
+            Some(request) if exclusive => self.write_snapshot(request),
             Some(request) if committed.is_ok() => self.begin_snapshot(request),
             Some(_) | None => {}
         }
@@ -131,48 +133,49 @@ impl Writer {
         }
         let name = FileKind::Log.name(segment.first);
         segment.file.prepare(self.buffer.len());
-        self.attempt("write", &name, segment.file.append(&self.buffer))?;
-        self.attempt("sync", &name, segment.file.sync())?;
+        self.check_io("write", &name, segment.file.append(&self.buffer))?;
+        self.check_io("sync", &name, segment.file.sync())?;
         let bytes = self.buffer.len() as u64;
         segment.bytes += bytes;
         self.segment = Some(segment);
-        if self.buffer.capacity() > BUFFER {
+        if self.buffer.capacity() > MAX_IDLE_BUFFER_BYTES {
             self.buffer = Vec::new();
         }
         self.shared.committed(last.position, records.len() as u64, bytes);
         Ok(())
     }
 
-    /// Begins the segment whose first record is `first`.
+    /// Creates the segment whose first record is `first`.
     fn begin_segment(&self, first: u64) -> Result<Segment, String> {
         let name = FileKind::Log.name(first);
-        self.make_room(None);
-        // Left by a start after which nothing was appended, or by a failure before the first record.
+        self.apply_retention(None);
+        // An empty segment of this name may remain from an earlier run or a failed commit.
         let _ = self.shared.files.remove(&name);
         let file = self.shared.files.create(&name);
-        let mut file = self.attempt("create", &name, file)?;
+        let mut file = self.check_io("create", &name, file)?;
         let header = file_header(FileKind::Log, first);
-        self.attempt("write", &name, file.append(&header))?;
-        self.attempt("sync", &name, file.sync())?;
-        self.attempt("sync the directory of", &name, self.shared.files.sync_dir())?;
+        self.check_io("write", &name, file.append(&header))?;
+        self.check_io("sync", &name, file.sync())?;
+        self.check_io("sync the directory of", &name, self.shared.files.sync_dir())?;
         Ok(Segment { first, bytes: header.len() as u64, file })
     }
 
-    /// Turns an error into a reason for the operator; a full disk gives up history.
-    fn attempt<T>(&self, what: &str, file: &str, result: io::Result<T>) -> Result<T, String> {
+    /// Turns an I/O error into a message for the operator. If the disk is full, also deletes all
+    /// files that recovery does not need.
+    fn check_io<T>(&self, what: &str, file: &str, result: io::Result<T>) -> Result<T, String> {
         result.map_err(|err| {
             if matches!(err.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded) {
-                self.delete(Keep { bytes: 0, since: None });
+                self.delete(Retention { bytes: 0, since: None });
             }
-            format!("cannot {what} {}/{file}: {err}", self.shared.files.place())
+            format!("cannot {what} {}/{file}: {err}", self.shared.files.location())
         })
     }
 
-    /// Writes a snapshot while the log waits.
-    fn write_snapshot(&mut self, request: Request) {
+    /// Writes a snapshot on this thread, which blocks commits.
+    fn write_snapshot(&mut self, request: SnapshotRequest) {
         self.join_snapshot();
         self.segment = None;
-        if let Err(reason) = self.own_directory() {
+        if let Err(reason) = self.acquire_directory() {
             self.shared.fail(reason, 0);
             return;
         }
@@ -185,13 +188,13 @@ impl Writer {
         }
         self.shared.snapshot_ends(position, replaced, begun.elapsed(), &written);
         let name = FileKind::Snapshot.name(position);
-        if let Err(reason) = self.attempt("write", &name, written) {
+        if let Err(reason) = self.check_io("write", &name, written) {
             self.shared.fail(reason, 0);
         }
     }
 
-    /// Writes a snapshot beside the log, which goes on in a new segment.
-    fn begin_snapshot(&mut self, request: Request) {
+    /// Writes a snapshot in the background. The log continues in a new segment.
+    fn begin_snapshot(&mut self, request: SnapshotRequest) {
         self.join_snapshot();
         self.segment = None;
         let replaced = self.shared.snapshot_begins();
@@ -207,26 +210,26 @@ impl Writer {
             shared.snapshot_ends(position, replaced, begun.elapsed(), &written);
         };
         match thread::Builder::new().name("journal-snapshot".to_owned()).spawn(write) {
-            Ok(thread) => self.beside = Some(thread),
+            Ok(thread) => self.snapshot_thread = Some(thread),
             Err(err) => self.shared.snapshot_ends(position, replaced, Duration::ZERO, &Err(err)),
         }
     }
 
     fn join_snapshot(&mut self) {
-        if let Some(thread) = self.beside.take() {
-            // A panic in it was the owner's, and is caught and reported there.
+        if let Some(thread) = self.snapshot_thread.take() {
+            // A panic in the owner's callback is caught and reported on that thread.
             let _ = thread.join();
         }
     }
 
-    /// Waits, then tries the disk; when it works, a snapshot is wanted.
+    /// Backs off, then probes the disk. Requests a snapshot if it works.
     fn probe(&mut self) {
-        // Whatever it was, this file is not written again.
+        // Never write to a segment again after any failure.
         self.segment = None;
         self.shared.pause(self.shared.options.probe.pause(self.probes, fastrand::f64()));
         self.probes = self.probes.saturating_add(1);
         let begun = Instant::now();
-        let probed = self.own_directory().and_then(|()| self.write_probe());
+        let probed = self.acquire_directory().and_then(|()| self.write_probe());
         let elapsed = begun.elapsed();
         let limit = self.shared.options.commit_limit;
         match probed {
@@ -239,64 +242,65 @@ impl Writer {
     fn write_probe(&self) -> Result<(), String> {
         let files = &self.shared.files;
         let _ = files.remove(PROBE_NAME);
-        let mut file = self.attempt("create", PROBE_NAME, files.create(PROBE_NAME))?;
-        let written = self.attempt("write", PROBE_NAME, file.append(&PROBE));
-        let written = written.and_then(|()| self.attempt("sync", PROBE_NAME, file.sync()));
+        let mut file = self.check_io("create", PROBE_NAME, files.create(PROBE_NAME))?;
+        let written = self.check_io("write", PROBE_NAME, file.append(&PROBE));
+        let written = written.and_then(|()| self.check_io("sync", PROBE_NAME, file.sync()));
         let _ = files.remove(PROBE_NAME);
         written
     }
 
-    /// Locks the directory, if it could not be locked before or was deleted, and sets aside what could not be read there.
-    fn own_directory(&mut self) -> Result<(), String> {
+    /// Locks the directory if the lock is missing or void, and sets aside any unread contents.
+    fn acquire_directory(&mut self) -> Result<(), String> {
         let files = &self.shared.files;
-        self.lock.take_if(|lock| !lock.holds());
+        self.lock.take_if(|lock| !lock.is_held());
         if self.lock.is_none() {
             self.lock = Some(files.lock().map_err(|err| err.to_string())?);
         }
-        if let Some(reason) = &self.unread {
+        if let Some(reason) = &self.unread_reason {
             let aside = set_aside(&**files, reason);
             let aside =
-                aside.map_err(|err| format!("cannot set aside {}: {err}", files.place()))?;
+                aside.map_err(|err| format!("cannot set aside {}: {err}", files.location()))?;
             aside.into_iter().for_each(|aside| self.shared.set_aside(aside));
-            self.unread = None;
+            self.unread_reason = None;
         }
         Ok(())
     }
 
-    fn do_chores(&mut self, chores: &Chores) {
-        if chores.snapshot_written {
+    fn do_pending_work(&mut self, pending_work: &PendingWork) {
+        if pending_work.snapshot_written {
             // A file that cannot be renamed stays in the set, which protects it from retention.
             self.damaged.retain(|name| {
-                let kept = keep_damaged(&*self.shared.files, name).inspect_err(|err| {
+                let kept = rename_damaged(&*self.shared.files, name).inspect_err(|err| {
                     tracing::warn!(component = "journal", file = name, %err, "Cannot set a damaged file aside");
                 });
                 kept.is_err_and(|err| err.kind() != io::ErrorKind::NotFound)
             });
         }
-        if chores.snapshot_written || chores.expire.is_some() {
-            self.make_room(chores.expire);
+        if pending_work.snapshot_written || pending_work.expire.is_some() {
+            self.apply_retention(pending_work.expire);
         }
     }
 
-    /// Deletes history that is too much, so that a segment and a snapshot more fit in, or too old at `now`.
-    fn make_room(&self, now: Option<SystemTime>) {
+    /// Deletes files older than the retention at `now`, and enough others that one more segment and
+    /// snapshot fit.
+    fn apply_retention(&self, now: Option<SystemTime>) {
         let stats = self.shared.stats();
         let options = &self.shared.options;
-        let room = options.segment_bytes.saturating_add(stats.snapshot_bytes);
-        self.delete(Keep::new(
-            options.retention_bytes.saturating_sub(room),
+        let headroom = options.segment_bytes.saturating_add(stats.snapshot_bytes);
+        self.delete(Retention::new(
+            options.retention_bytes.saturating_sub(headroom),
             options.retention_age,
             now,
         ));
     }
 
-    fn delete(&self, keep: Keep) {
-        if self.lock.is_none() || self.unread.is_some() {
+    fn delete(&self, retention: Retention) {
+        if self.lock.is_none() || self.unread_reason.is_some() {
             return;
         }
         let Ok(entries) = self.shared.files.list() else { return };
         let mut bytes: u64 = entries.iter().map(|entry| entry.bytes).sum();
-        for name in surplus(&entries, &self.damaged, keep) {
+        for name in deletable(&entries, &self.damaged, retention) {
             match self.shared.files.remove(&name) {
                 Ok(()) => {
                     let freed = entries
@@ -310,13 +314,13 @@ impl Writer {
                 }
             }
         }
-        self.shared.listed(bytes);
+        self.shared.set_disk_bytes(bytes);
     }
 
-    /// Notes the sizes of what recovery left.
-    fn note_directory(&self) {
+    /// Records the sizes of the files found at startup.
+    fn record_sizes(&self) {
         let Ok(entries) = self.shared.files.list() else { return };
-        self.shared.listed(entries.iter().map(|entry| entry.bytes).sum());
+        self.shared.set_disk_bytes(entries.iter().map(|entry| entry.bytes).sum());
         let snapshots = entries.iter().filter(|entry| !self.damaged.contains(&entry.name));
         let snapshots = snapshots.filter_map(|entry| match FileKind::parse(&entry.name) {
             Some((FileKind::Snapshot, position)) => Some((position, entry.bytes)),

@@ -22,10 +22,10 @@ const META_SRV_PORT: &str = "__meta_dns_srv_record_port";
 const META_MX_TARGET: &str = "__meta_dns_mx_record_target";
 const META_NS_TARGET: &str = "__meta_dns_ns_record_target";
 
-/// Where the name servers and the search list come from.
+/// Returns the name servers and the search list. Tests replace it.
 type ReadConfig = dyn Fn() -> Result<(ResolverConfig, ResolverOpts), NetError> + Send + Sync;
 
-/// Targets from DNS records.
+/// Discovers targets from DNS records (`dns_sd_configs`).
 #[derive(Clone)]
 pub(in crate::discovery) struct DnsDiscovery {
     config: Arc<DnsSdConfig>,
@@ -40,7 +40,7 @@ impl fmt::Debug for DnsDiscovery {
 }
 
 impl DnsDiscovery {
-    /// Asks the servers of `/etc/resolv.conf`, which is read again for each refresh.
+    /// Uses the servers in `/etc/resolv.conf`, which is reread on every refresh.
     pub(in crate::discovery) fn new(config: &DnsSdConfig, metrics: Metrics) -> Self {
         Self::with_servers(
             config,
@@ -62,7 +62,7 @@ impl DnsDiscovery {
             .await;
     }
 
-    /// Looks all names up at once. A name that cannot be looked up is left out, so that it keeps its targets.
+    /// Looks up all names concurrently. A failed name is omitted, so it keeps its previous targets.
     pub(in crate::discovery) async fn refresh(&self) -> Vec<TargetGroup> {
         let mut lookups = tokio::task::JoinSet::new();
         for (index, name) in self.config.names.iter().enumerate() {
@@ -91,7 +91,7 @@ impl DnsDiscovery {
         }
     }
 
-    /// The records of the first candidate that exists; none if every server says that none exists.
+    /// Returns the records of the first candidate name that exists, or none if all are NXDOMAIN.
     async fn lookup(&self, name: &str) -> Result<Vec<Record>, String> {
         let (servers, mut options) =
             (self.read_config)().map_err(|error| format!("resolv.conf: {error}"))?;
@@ -134,7 +134,8 @@ fn record_type(kind: DnsRecordType) -> RecordType {
     }
 }
 
-/// The names to try in turn (resolv.conf(5)): a name with enough dots first as it is, any other last.
+/// The names to try, in resolv.conf(5) order: the name itself comes before the search domains if it
+/// has at least `ndots` dots, and after them otherwise.
 fn candidates(name: &str, search: &[Name], ndots: usize) -> Result<Vec<Name>, String> {
     let bad =
         |error: hickory_resolver::proto::ProtoError| format!("{name:?} is not a DNS name: {error}");
@@ -184,7 +185,7 @@ fn group(config: &DnsSdConfig, name: &str, records: &[Record]) -> TargetGroup {
     TargetGroup { source: name.to_owned(), targets, labels: LabelSet::default() }
 }
 
-/// `host:port` with a name's last dot left out.
+/// Formats `host:port` without the host's trailing dot.
 fn address(host: &str, port: u16) -> String {
     join_host_port(host.strip_suffix('.').unwrap_or(host), port)
 }

@@ -10,12 +10,12 @@ use crate::config::{
 };
 use crate::net::{ClientOptions, HttpClient, NetError};
 
-/// What a cluster gives to each of its pods.
+/// The credentials that Kubernetes provides to a pod.
 #[derive(Debug, Clone)]
 pub(in crate::discovery) struct ServiceAccount {
-    /// `host:port` of the API server, from the environment; `None` outside of a cluster.
+    /// `host:port` of the API server, from the environment. `None` outside a cluster.
     pub(in crate::discovery) server: Option<String>,
-    /// The directory with the files token, ca.crt and namespace.
+    /// Contains the files `token`, `ca.crt` and `namespace`.
     pub(in crate::discovery) directory: PathBuf,
 }
 
@@ -30,7 +30,7 @@ impl Default for ServiceAccount {
     }
 }
 
-/// An API server, and a client that it lets in.
+/// An API server's URL, and a client that authenticates to it.
 #[derive(Debug, Clone)]
 pub(super) struct Access {
     pub(super) server: Url,
@@ -56,7 +56,7 @@ impl Access {
     }
 }
 
-/// The namespaces to look at; `None` stands for all.
+/// The namespaces to watch. `None` means all.
 pub(super) fn namespaces(
     config: &KubernetesSdConfig,
     account: &ServiceAccount,
@@ -89,7 +89,7 @@ fn in_cluster(
     let server = Url::parse(&format!("https://{server}"))
         .map_err(|error| setup(format!("{server}: {error}")))?;
     let token = account.directory.join("token");
-    // It is read again for each request; without it there will be none.
+    // The client rereads the token for each request. Fail early if it is missing.
     std::fs::File::open(&token)
         .map_err(|source| unreadable("the pod's token", &token, source, position))?;
     let http_client = HttpClientConfig {
@@ -99,7 +99,7 @@ fn in_cluster(
             position: position.clone(),
             ..TlsConfig::default()
         },
-        proxy: Some(environment()),
+        proxy: Some(proxy_from_environment()),
         position: position.clone(),
         ..HttpClientConfig::default()
     };
@@ -127,7 +127,7 @@ pub(super) fn bearer(
     })
 }
 
-/// What every client of Kubernetes takes without being asked to.
-pub(super) fn environment() -> Proxy {
+/// Kubernetes clients use the proxy environment variables by default.
+pub(super) fn proxy_from_environment() -> Proxy {
     Proxy { address: ProxyAddress::Environment, connect_header: BTreeMap::new() }
 }

@@ -10,62 +10,63 @@ use super::{endpoints, ingress, node, pod, service};
 use crate::config::AttachMetadata;
 use crate::discovery::target_group::TargetGroup;
 
-/// What is known of a cluster, or of one of its namespaces, and the targets that come of it. No I/O and no time.
+/// A cache of the objects in a cluster or namespace, and the target groups built from them. Pure:
+/// no I/O and no clock.
 #[derive(Debug)]
 pub(super) struct Cluster {
-    /// The objects that become targets.
+    /// The kind of object that becomes targets.
     kind: Kind,
     pub(super) attach: AttachMetadata,
-    /// By kind, once they are listed.
+    /// Objects by kind and key. `None` until that kind has been listed.
     objects: BTreeMap<Kind, Option<BTreeMap<String, Object>>>,
-    /// Those of them that came, went or changed since the last look at the targets.
+    /// Keys of the objects of `kind` that changed since the last update.
     changed: BTreeSet<String>,
-    /// The same of the other kinds.
-    others: HashSet<Mark>,
-    groups: BTreeMap<String, Made>,
-    /// What the group that is being made has looked at.
-    read: RefCell<Vec<Mark>>,
+    /// Objects of other kinds that changed since the last update.
+    changed_dependencies: HashSet<ObjectHash>,
+    groups: BTreeMap<String, BuiltGroup>,
+    /// The objects looked up so far for the group being built.
+    dependencies: RefCell<Vec<ObjectHash>>,
 }
 
-/// Stands for an object. Two that share one only cause a group to be made again in vain.
-type Mark = u64;
+/// A hash of an object's kind and key. A collision only causes a needless rebuild.
+type ObjectHash = u64;
 
-/// A group with what it was made of.
+/// A group and the objects that it depends on.
 #[derive(Debug)]
-struct Made {
+struct BuiltGroup {
     group: TargetGroup,
-    read: Vec<Mark>,
+    dependencies: Vec<ObjectHash>,
 }
 
-/// What the API server says.
+/// A change reported by the API server.
 #[derive(Debug)]
 pub(super) enum Change {
-    /// These are all objects of the kind.
+    /// The complete list of objects of a kind.
     Listed(Vec<Object>),
-    /// The object came or changed.
+    /// An object was added or modified.
     Set(Box<Object>),
-    /// The object is no more.
+    /// The object with this key was deleted.
     Gone(String),
 }
 
-/// What a change did to an object, as Prometheus counts it.
+/// The `event` label of `prometheus_sd_kubernetes_events_total`.
 pub(super) type Event = &'static str;
 
 impl Cluster {
-    /// One of which nothing is known; the first of `kinds` becomes targets.
+    /// Creates an empty cache. Objects of the first of `kinds` become targets.
     pub(super) fn new(kinds: &[Kind], attach: AttachMetadata) -> Self {
         Self {
             kind: kinds.first().copied().unwrap_or(Kind::Pod),
             attach,
             objects: kinds.iter().map(|kind| (*kind, None)).collect(),
             changed: BTreeSet::new(),
-            others: HashSet::new(),
+            changed_dependencies: HashSet::new(),
             groups: BTreeMap::new(),
-            read: RefCell::default(),
+            dependencies: RefCell::default(),
         }
     }
 
-    /// Takes a change over and calls `count` for each object that it changed.
+    /// Applies a change, and calls `count` for each affected object.
     pub(super) fn apply(&mut self, kind: Kind, change: Change, mut count: impl FnMut(Event)) {
         let known = self.objects.entry(kind).or_default().get_or_insert_default();
         let mut changed = |key: String, event| {
@@ -73,7 +74,7 @@ impl Cluster {
             if kind == self.kind {
                 self.changed.insert(key);
             } else {
-                self.others.insert(mark(kind, &key));
+                self.changed_dependencies.insert(object_hash(kind, &key));
             }
         };
         match change {
@@ -102,19 +103,21 @@ impl Cluster {
         }
     }
 
-    /// The groups that are others than at the last call; none before everything is listed, since targets without their
-    /// labels would be taken for others.
+    /// Returns the groups that changed since the last call. Returns nothing until every kind has
+    /// been listed, because relabeling would misjudge targets with incomplete labels.
     pub(super) fn update(&mut self) -> Vec<TargetGroup> {
         if self.objects.values().any(Option::is_none) {
             return Vec::new();
         }
         let mut keys = std::mem::take(&mut self.changed);
-        let others = std::mem::take(&mut self.others);
-        if !others.is_empty() {
-            let touched = self
-                .groups
-                .iter()
-                .filter(|(_, made)| made.read.iter().any(|mark| others.contains(mark)));
+        let changed_dependencies = std::mem::take(&mut self.changed_dependencies);
+        if !changed_dependencies.is_empty() {
+            let touched = self.groups.iter().filter(|(_, built)| {
+                built
+                    .dependencies
+                    .iter()
+                    .any(|object_hash| changed_dependencies.contains(object_hash))
+            });
             keys.extend(touched.map(|(key, _)| key.clone()));
         }
         let mut updates = Vec::new();
@@ -122,13 +125,13 @@ impl Cluster {
             let object = self.objects.get(&self.kind).and_then(|known| known.as_ref()?.get(&key));
             let Some(object) = object else {
                 updates.extend(
-                    self.groups.remove(&key).map(|made| TargetGroup::gone(made.group.source)),
+                    self.groups.remove(&key).map(|built| TargetGroup::gone(built.group.source)),
                 );
                 continue;
             };
             let group = self.group(&key, object);
-            let made = Made { group: group.clone(), read: self.read.take() };
-            let old = self.groups.insert(key, made);
+            let built = BuiltGroup { group: group.clone(), dependencies: self.dependencies.take() };
+            let old = self.groups.insert(key, built);
             if old.is_none_or(|old| old.group != group) {
                 updates.push(group);
             }
@@ -153,20 +156,20 @@ impl Cluster {
             Body::Service(service) => ("svc", service::targets(metadata, service, &mut labels)),
             Body::Node(node) => ("node", node::targets(metadata, node, &mut labels)),
             Body::Ingress(ingress) => ("ingress", ingress::targets(metadata, ingress, &mut labels)),
-            Body::Plain => ("", Vec::new()),
+            Body::MetadataOnly => ("", Vec::new()),
         };
         if self.attach.namespace
             && let Some(namespace) = self.find(Kind::Namespace, &metadata.namespace)
         {
-            labels.marks("namespace", &namespace.metadata);
+            labels.labels_and_annotations("namespace", &namespace.metadata);
         }
         let targets = targets.into_iter().map(Labels::build).collect();
         TargetGroup { source: format!("{prefix}/{key}"), targets, labels: labels.build() }
     }
 
-    /// Looks an object up for the group that is being made, which is made again when the object changes.
+    /// Looks up an object and records it as a dependency of the group being built.
     pub(super) fn find(&self, kind: Kind, key: &str) -> Option<&Object> {
-        self.read.borrow_mut().push(mark(kind, key));
+        self.dependencies.borrow_mut().push(object_hash(kind, key));
         self.objects.get(&kind)?.as_ref()?.get(key)
     }
 
@@ -182,7 +185,7 @@ impl Cluster {
         Some((object, service))
     }
 
-    /// Adds the labels of a node, if they are wanted; `false` if there is no such node.
+    /// Adds the labels of a node. Returns false if the node is unknown.
     pub(super) fn add_node(&self, name: &str, labels: &mut Labels) -> bool {
         let node = self.find(Kind::Node, name);
         if let Some(node) = node {
@@ -199,7 +202,7 @@ fn is_same(old: &Object, new: &Object) -> bool {
         && old.resource_version == new.resource_version
 }
 
-fn mark(kind: Kind, key: &str) -> Mark {
+fn object_hash(kind: Kind, key: &str) -> ObjectHash {
     let mut hasher = DefaultHasher::new();
     (kind, key).hash(&mut hasher);
     hasher.finish()

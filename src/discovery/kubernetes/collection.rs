@@ -2,7 +2,7 @@ use url::Url;
 
 use crate::config::{KubernetesRole, KubernetesSdConfig};
 
-/// The kinds of objects that are looked at.
+/// The kinds of objects that are watched.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) enum Kind {
     Pod,
@@ -17,7 +17,7 @@ pub(super) enum Kind {
 }
 
 impl Kind {
-    /// The objects that become targets of a role.
+    /// The kind whose objects become the targets of `role`.
     pub(super) fn of_role(role: KubernetesRole) -> Self {
         match role {
             KubernetesRole::Node => Self::Node,
@@ -29,7 +29,7 @@ impl Kind {
         }
     }
 
-    /// The role whose selector chooses among the objects.
+    /// The role whose selector applies to this kind.
     fn role(self) -> Option<KubernetesRole> {
         match self {
             Self::Pod => Some(KubernetesRole::Pod),
@@ -42,7 +42,7 @@ impl Kind {
         }
     }
 
-    /// The API's group with its version, and the name of the collection in it.
+    /// The API group path and the resource name.
     fn path(self) -> (&'static str, &'static str) {
         match self {
             Self::Pod => ("api/v1", "pods"),
@@ -57,13 +57,13 @@ impl Kind {
         }
     }
 
-    /// The name for messages and metrics: that of the role, or of the collection.
+    /// The name in logs and metrics: the role, or else the resource name.
     pub(super) fn name(self) -> &'static str {
         self.role().map_or_else(|| self.path().1, KubernetesRole::name)
     }
 }
 
-/// The objects of a kind that one list gives.
+/// The objects of one kind, as one list or watch URL returns them.
 #[derive(Debug, Clone)]
 pub(super) struct Collection {
     pub(super) kind: Kind,
@@ -71,8 +71,8 @@ pub(super) struct Collection {
 }
 
 impl Collection {
-    /// All that the role needs to know of a namespace, or of all of them. The first one becomes targets, the others
-    /// labels.
+    /// The collections that the role needs in one namespace, or in all. The first provides the
+    /// targets, and the others add labels.
     pub(super) fn all(
         config: &KubernetesSdConfig,
         server: &Url,
@@ -96,7 +96,7 @@ impl Collection {
         kinds.map(|kind| Self { kind, url: url(config, server, namespace, kind) }).collect()
     }
 
-    /// Where it is asked for, with further parameters.
+    /// The collection's URL with extra query parameters.
     pub(super) fn url(&self, parameters: &[(&str, &str)]) -> Url {
         let mut url = self.url.clone();
         url.query_pairs_mut().extend_pairs(parameters);

@@ -1,4 +1,4 @@
-//! Endpoints of services, from the old collection and from the slices that replaced it.
+//! Targets of the `endpoints` and `endpointslice` roles.
 
 use super::cluster::Cluster;
 use super::labels::Labels;
@@ -7,10 +7,11 @@ use super::object::{
 };
 use super::{pod, service};
 
-/// The label of a slice that names its service.
+/// The EndpointSlice label that names its service.
 const SERVICE_NAME: &str = "kubernetes.io/service-name";
 
-/// A target for each port of each address, ready or not, and for the other ports of the pods behind them.
+/// Returns a target for each port of each address, ready or not, and for each remaining port of the
+/// backing pods.
 pub(super) fn targets(
     cluster: &Cluster,
     metadata: &Metadata,
@@ -21,7 +22,7 @@ pub(super) fn targets(
         service::add(group, &object.metadata, service);
     }
     group.object("endpoints", metadata);
-    let mut found = Found::default();
+    let mut collector = TargetCollector::default();
     for subset in &endpoints.subsets {
         for port in &subset.ports {
             for (addresses, ready) in
@@ -29,7 +30,7 @@ pub(super) fn targets(
             {
                 for address in addresses {
                     let target = address_labels(address, port, ready);
-                    found.add(
+                    collector.add(
                         cluster,
                         port,
                         target,
@@ -40,7 +41,7 @@ pub(super) fn targets(
             }
         }
     }
-    found.finish(cluster)
+    collector.finish(cluster)
 }
 
 fn address_labels(address: &Address, port: &Port, ready: bool) -> Labels {
@@ -64,7 +65,8 @@ fn address_labels(address: &Address, port: &Port, ready: bool) -> Labels {
     target
 }
 
-/// The same for a slice. Of a service with two families of addresses only the first one's slices have targets.
+/// Like [`targets`], for an EndpointSlice. Of a dual-stack service, only slices of the primary IP
+/// family have targets.
 pub(super) fn slice_targets(
     cluster: &Cluster,
     metadata: &Metadata,
@@ -78,24 +80,24 @@ pub(super) fn slice_targets(
         name.and_then(|name| cluster.find_service(&metadata.namespace, name))
     {
         service::add(group, &object.metadata, service);
-        if is_second_family(service, slice) {
+        if is_secondary_family(service, slice) {
             return Vec::new();
         }
     }
-    let mut found = Found::default();
+    let mut collector = TargetCollector::default();
     for endpoint in &slice.endpoints {
         for port in &slice.ports {
             for address in &endpoint.addresses {
                 let target = endpoint_labels(address, endpoint, port);
                 let node = endpoint.node_name.as_deref();
-                found.add(cluster, port, target, endpoint.target_ref.as_ref(), node);
+                collector.add(cluster, port, target, endpoint.target_ref.as_ref(), node);
             }
         }
     }
-    found.finish(cluster)
+    collector.finish(cluster)
 }
 
-fn is_second_family(service: &Service, slice: &EndpointSlice) -> bool {
+fn is_secondary_family(service: &Service, slice: &EndpointSlice) -> bool {
     let is_dual =
         ["PreferDualStack", "RequireDualStack"].contains(&service.spec.ip_family_policy.as_str());
     is_dual && service.spec.ip_families.first().is_some_and(|first| *first != slice.address_type)
@@ -126,22 +128,22 @@ fn endpoint_labels(address: &str, endpoint: &Endpoint, port: &Port) -> Labels {
     target
 }
 
-/// Targets so far, and the pods behind them.
+/// Collects targets and their backing pods.
 #[derive(Default)]
-struct Found<'a> {
+struct TargetCollector<'a> {
     targets: Vec<Labels>,
-    pods: Vec<Behind<'a>>,
+    pods: Vec<BackingPod<'a>>,
 }
 
-/// A pod with those of its ports that are targets already.
-struct Behind<'a> {
+/// A backing pod, and those of its ports that are targets already.
+struct BackingPod<'a> {
     metadata: &'a Metadata,
     pod: &'a Pod,
     ports: Vec<u16>,
 }
 
-impl<'a> Found<'a> {
-    /// Adds a target with the labels of its node and of its pod.
+impl<'a> TargetCollector<'a> {
+    /// Adds a target with the labels of its node and pod.
     fn add(
         &mut self,
         cluster: &'a Cluster,
@@ -165,21 +167,21 @@ impl<'a> Found<'a> {
                     pod::add_container(&mut target, container, is_init, own);
                 }
             }
-            let behind = self.pods.iter_mut().find(|behind| std::ptr::eq(behind.pod, pod));
-            match behind {
-                Some(behind) => behind.ports.extend(port.port),
+            let backing = self.pods.iter_mut().find(|backing| std::ptr::eq(backing.pod, pod));
+            match backing {
+                Some(backing) => backing.ports.extend(port.port),
                 None => {
                     let ports = port.port.into_iter().collect();
-                    self.pods.push(Behind { metadata: &object.metadata, pod, ports });
+                    self.pods.push(BackingPod { metadata: &object.metadata, pod, ports });
                 }
             }
         }
         self.targets.push(target);
     }
 
-    /// All targets, with those for the other ports of the pods.
+    /// Adds targets for the remaining ports of the backing pods, and returns all targets.
     fn finish(mut self, cluster: &Cluster) -> Vec<Labels> {
-        for Behind { metadata, pod, ports } in self.pods {
+        for BackingPod { metadata, pod, ports } in self.pods {
             if pod.status.pod_ip.is_empty() {
                 continue;
             }

@@ -1,7 +1,7 @@
 use super::labels::Labels;
 use super::object::{Ingress, Metadata};
 
-/// A target for each path of each host.
+/// Returns a target for each path of each host.
 pub(super) fn targets(metadata: &Metadata, ingress: &Ingress, group: &mut Labels) -> Vec<Labels> {
     group.meta_if("ingress_class_name", ingress.spec.ingress_class_name.as_deref());
     group.object("ingress", metadata);
@@ -9,7 +9,7 @@ pub(super) fn targets(metadata: &Metadata, ingress: &Ingress, group: &mut Labels
     for rule in &ingress.spec.rules {
         let mut hosts = ingress.spec.tls.iter().flat_map(|tls| &tls.hosts);
         let scheme =
-            if hosts.any(|pattern| covers(pattern, &rule.host)) { "https" } else { "http" };
+            if hosts.any(|pattern| host_matches(pattern, &rule.host)) { "https" } else { "http" };
         let paths = rule
             .http
             .as_ref()
@@ -25,8 +25,8 @@ pub(super) fn targets(metadata: &Metadata, ingress: &Ingress, group: &mut Labels
     targets
 }
 
-/// Whether a name, or one with `*` for its first part, stands for a host.
-fn covers(pattern: &str, host: &str) -> bool {
+/// Whether `host` matches a TLS host name, whose first label may be `*`.
+fn host_matches(pattern: &str, host: &str) -> bool {
     let parent = host.split_once('.').map(|(_, parent)| parent);
     pattern == host || pattern.strip_prefix("*.").is_some_and(|pattern| Some(pattern) == parent)
 }

@@ -1,4 +1,4 @@
-//! Files that say how `kubectl` and others reach a cluster.
+//! Reads kubeconfig files.
 
 use std::path::{Path, PathBuf};
 
@@ -6,7 +6,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use url::Url;
 
-use super::access::{bearer, environment};
+use super::access::{bearer, proxy_from_environment};
 use crate::config::yaml::{self, Decode, Fields};
 use crate::config::{
     Authentication, BasicAuth, ClientCertificate, HttpClientConfig, Position, ProxyAddress, Secret,
@@ -14,10 +14,9 @@ use crate::config::{
 };
 use crate::net::NetError;
 
-/// The largest file that is read.
-const MAX_FILE: u64 = 4 << 20;
+const MAX_FILE_BYTES: u64 = 4 << 20;
 
-/// The API server of the current context, and how it lets its user in.
+/// Returns the API server and the client settings of the current context.
 pub(super) fn read(path: &Path, position: &Position) -> Result<(Url, HttpClientConfig), NetError> {
     let setup = |message: String| NetError::Setup { position: position.clone(), message };
     let unreadable = |source| NetError::File {
@@ -27,11 +26,11 @@ pub(super) fn read(path: &Path, position: &Position) -> Result<(Url, HttpClientC
         source,
     };
     let size = std::fs::metadata(path).map_err(unreadable)?.len();
-    if size > MAX_FILE {
+    if size > MAX_FILE_BYTES {
         return Err(setup(format!(
             "kubeconfig {}: larger than {} MiB",
             path.display(),
-            MAX_FILE >> 20
+            MAX_FILE_BYTES >> 20
         )));
     }
     let text = std::fs::read_to_string(path).map_err(unreadable)?;
@@ -68,7 +67,7 @@ fn current(fields: &mut Fields<'_>, position: &Position) -> Option<(Url, HttpCli
             position: position.clone(),
             ..TlsConfig::default()
         };
-        let mut proxy = environment();
+        let mut proxy = proxy_from_environment();
         if let Some(proxy_url) = fields.get_if_set("proxy-url") {
             proxy.address = ProxyAddress::Url { proxy_url, no_proxy: String::new() };
         }
@@ -87,7 +86,7 @@ fn current(fields: &mut Fields<'_>, position: &Position) -> Option<(Url, HttpCli
     Some((server, http_client))
 }
 
-/// The element of a list that has this name.
+/// Decodes the field `key` of the element of `list` that is called `name`.
 fn entry<T>(
     fields: &mut Fields<'_>,
     list: &'static str,
@@ -106,7 +105,7 @@ fn entry<T>(
     found?.1.fields(decode)
 }
 
-/// How a user is known: by a header, by a certificate, or by both.
+/// Decodes a user's `Authorization` header and client certificate. Both are optional.
 fn credentials(
     fields: &mut Fields<'_>,
     position: &Position,
@@ -136,7 +135,7 @@ fn credentials(
     (token.map(|token| bearer(token, position)).or(basic), certificate)
 }
 
-/// A text in base64, or the file that holds it.
+/// Reads a setting that is either inline in base64 (`data`) or a path (`file`).
 fn data_or_file(
     fields: &mut Fields<'_>,
     data: &'static str,

@@ -2,12 +2,12 @@ use super::object::Metadata;
 use crate::discovery::target_group::{ADDRESS, join_host_port};
 use crate::model::{LabelSet, to_legacy_label_name};
 
-/// Labels of a target or a group while they are put together; a later one replaces an earlier one of its name.
+/// A builder for the labels of a target or group. For duplicate names, the last value wins.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Labels(Vec<(String, String)>);
 
 impl Labels {
-    /// Those of a target at `host` and, if there is one, `port`.
+    /// Starts a target's labels with its `__address__`.
     pub(super) fn of_target(host: &str, port: Option<u16>) -> Self {
         let address = port.map_or_else(|| host.to_owned(), |port| join_host_port(host, port));
         Self(vec![(ADDRESS.to_owned(), address)])
@@ -25,24 +25,26 @@ impl Labels {
         }
     }
 
-    /// Adds a label of any name.
+    /// Adds a label without the `__meta_kubernetes_` prefix.
     pub(super) fn plain(&mut self, name: &str, value: &str) {
         self.0.push((name.to_owned(), value.to_owned()));
     }
 
-    /// Adds name, labels and annotations of an object.
+    /// Adds an object's name, labels and annotations.
     pub(super) fn object(&mut self, kind: &str, metadata: &Metadata) {
         self.meta(&format!("{kind}_name"), metadata.name.as_str());
-        self.marks(kind, metadata);
+        self.labels_and_annotations(kind, metadata);
     }
 
-    /// Adds labels and annotations of an object.
-    pub(super) fn marks(&mut self, kind: &str, metadata: &Metadata) {
-        for (mark, values) in [("label", &metadata.labels), ("annotation", &metadata.annotations)] {
+    /// Adds an object's labels and annotations.
+    pub(super) fn labels_and_annotations(&mut self, kind: &str, metadata: &Metadata) {
+        for (category, values) in
+            [("label", &metadata.labels), ("annotation", &metadata.annotations)]
+        {
             for (name, value) in values {
                 let name = to_legacy_label_name(name);
-                self.meta(&format!("{kind}_{mark}_{name}"), value.as_str());
-                self.meta(&format!("{kind}_{mark}present_{name}"), "true");
+                self.meta(&format!("{kind}_{category}_{name}"), value.as_str());
+                self.meta(&format!("{kind}_{category}present_{name}"), "true");
             }
         }
     }

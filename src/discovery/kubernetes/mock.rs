@@ -1,4 +1,5 @@
-//! An API server of Kubernetes for tests, those from outside too: lists and watches, and has troubles when asked to.
+//! A mock Kubernetes API server with list, watch and fault injection. The integration tests include
+//! this file too.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -12,21 +13,21 @@ use tokio::sync::watch;
 use tokio::task::AbortHandle;
 use tokio_rustls::TlsAcceptor;
 
-/// What an [`ApiServer`] suffers from.
+/// A fault to inject into an [`ApiServer`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Trouble {
-    /// Every connection breaks, once.
+    /// Closes all connections once.
     BreakOff,
-    /// Every connection breaks, and what happened before is forgotten.
+    /// Closes all connections and expires all earlier resource versions.
     Expire,
-    /// Every connection breaks until it is [`Trouble::Back`].
+    /// Closes every connection until the outage is ended.
     Away,
     Back,
-    /// Answers and events come this much later.
+    /// Delays responses and events.
     Lag(Duration),
 }
 
-/// An API server on loopback; it ends when it is dropped.
+/// Listens on loopback until it is dropped.
 pub(crate) struct ApiServer {
     pub(crate) address: SocketAddr,
     state: Arc<State>,
@@ -40,18 +41,18 @@ struct State {
 
 #[derive(Default)]
 struct Data {
-    /// By collection and by `namespace/name`.
+    /// Keyed by collection and `namespace/name`.
     objects: BTreeMap<(String, String), Value>,
     version: usize,
-    /// What happened, with its version and collection.
+    /// Each event with its resource version and collection.
     events: Vec<(usize, String, Value)>,
-    /// Watches from before this version are refused.
+    /// Watches from an older version get 410 Gone.
     oldest: usize,
-    /// How often all connections broke.
-    breaks: usize,
-    is_away: bool,
+    /// How many times all connections were closed.
+    disconnects: usize,
+    is_down: bool,
     lag: Duration,
-    asked: Vec<String>,
+    requests: Vec<String>,
 }
 
 impl Drop for ApiServer {
@@ -61,7 +62,7 @@ impl Drop for ApiServer {
 }
 
 impl ApiServer {
-    /// Starts one, under TLS if there is a certificate.
+    /// Starts a server, with TLS if `tls` is set.
     pub(crate) async fn start(tls: Option<Arc<rustls::ServerConfig>>) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a loopback port");
         let address = listener.local_addr().expect("its address");
@@ -82,7 +83,7 @@ impl ApiServer {
         Self { address, state, task: task.abort_handle() }
     }
 
-    /// Creates or changes an object.
+    /// Creates or updates an object.
     pub(crate) fn set(&self, collection: &str, mut object: Value) {
         let mut data = self.state.data();
         data.version += 1;
@@ -90,7 +91,7 @@ impl ApiServer {
         let key = (collection.to_owned(), key(&object));
         let kind =
             if data.objects.insert(key, object.clone()).is_some() { "MODIFIED" } else { "ADDED" };
-        data.happened(collection, kind, object);
+        data.record_event(collection, kind, object);
         drop(data);
         self.state.changed.send_replace(());
     }
@@ -100,7 +101,7 @@ impl ApiServer {
         data.version += 1;
         let object =
             data.objects.remove(&(collection.to_owned(), key.to_owned())).expect("the object");
-        data.happened(collection, "DELETED", object);
+        data.record_event(collection, "DELETED", object);
         drop(data);
         self.state.changed.send_replace(());
     }
@@ -108,22 +109,22 @@ impl ApiServer {
     pub(crate) fn suffer(&self, trouble: Trouble) {
         let mut data = self.state.data();
         match trouble {
-            Trouble::BreakOff => data.breaks += 1,
+            Trouble::BreakOff => data.disconnects += 1,
             Trouble::Expire => {
                 data.version += 1;
-                (data.oldest, data.breaks) = (data.version, data.breaks + 1);
+                (data.oldest, data.disconnects) = (data.version, data.disconnects + 1);
             }
-            Trouble::Away => (data.is_away, data.breaks) = (true, data.breaks + 1),
-            Trouble::Back => data.is_away = false,
+            Trouble::Away => (data.is_down, data.disconnects) = (true, data.disconnects + 1),
+            Trouble::Back => data.is_down = false,
             Trouble::Lag(lag) => data.lag = lag,
         }
         drop(data);
         self.state.changed.send_replace(());
     }
 
-    /// The heads of all requests so far.
+    /// The request line and headers of every request so far.
     pub(crate) fn asked(&self) -> Vec<String> {
-        self.state.data().asked.clone()
+        self.state.data().requests.clone()
     }
 }
 
@@ -139,7 +140,7 @@ impl State {
 }
 
 impl Data {
-    fn happened(&mut self, collection: &str, kind: &str, mut object: Value) {
+    fn record_event(&mut self, collection: &str, kind: &str, mut object: Value) {
         object["metadata"]["resourceVersion"] = json!(self.version.to_string());
         self.events.push((
             self.version,
@@ -149,14 +150,14 @@ impl Data {
     }
 }
 
-/// A request for a collection.
-struct Asked {
+/// A parsed list or watch request.
+struct MockRequest {
     collection: String,
     namespace: Option<String>,
     parameters: BTreeMap<String, String>,
 }
 
-impl Asked {
+impl MockRequest {
     fn read(head: &str) -> Self {
         let target = head.split(' ').nth(1).expect("a target");
         let url = url::Url::parse(&format!("http://server{target}")).expect("a URL");
@@ -167,7 +168,7 @@ impl Asked {
         Self { collection, namespace, parameters: url.query_pairs().into_owned().collect() }
     }
 
-    fn wants(&self, collection: &str, object: &Value) -> bool {
+    fn matches_object(&self, collection: &str, object: &Value) -> bool {
         let namespace = self.namespace.as_deref();
         collection == self.collection
             && namespace.is_none_or(|namespace| object["metadata"]["namespace"] == namespace)
@@ -178,10 +179,10 @@ impl Asked {
     }
 }
 
-/// Serves one connection until it breaks or the client has enough.
+/// Serves one connection until either side closes it.
 async fn connection(stream: impl AsyncRead + AsyncWrite + Unpin, state: &State) {
     let mut stream = BufReader::new(stream);
-    let breaks = state.data().breaks;
+    let disconnects = state.data().disconnects;
     loop {
         let mut head = String::new();
         while !head.ends_with("\r\n\r\n") {
@@ -191,57 +192,59 @@ async fn connection(stream: impl AsyncRead + AsyncWrite + Unpin, state: &State) 
         }
         let lag = {
             let mut data = state.data();
-            data.asked.push(head.clone());
-            if data.is_away || data.breaks > breaks {
+            data.requests.push(head.clone());
+            if data.is_down || data.disconnects > disconnects {
                 return;
             }
             data.lag
         };
         tokio::time::sleep(lag).await;
-        let asked = Asked::read(&head);
-        if asked.parameters.contains_key("watch") {
-            watch(&mut stream, state, &asked, breaks).await;
+        let request = MockRequest::read(&head);
+        if request.parameters.contains_key("watch") {
+            watch(&mut stream, state, &request, disconnects).await;
             return;
         }
-        let list = list(&state.data(), &asked).to_string();
-        let answer = format!(
+        let list = list(&state.data(), &request).to_string();
+        let response = format!(
             "HTTP/1.1 200 OK\r\ncontent-type: application/json\r\ncontent-length: {}\r\n\r\n{list}",
             list.len()
         );
-        if stream.write_all(answer.as_bytes()).await.is_err() || stream.flush().await.is_err() {
+        if stream.write_all(response.as_bytes()).await.is_err() || stream.flush().await.is_err() {
             return;
         }
     }
 }
 
-/// A list, in pages of two objects if the client takes pages.
-fn list(data: &Data, asked: &Asked) -> Value {
-    let objects =
-        data.objects.iter().filter(|((collection, _), object)| asked.wants(collection, object));
+/// Builds a list response, with two objects per page if the client sets `limit`.
+fn list(data: &Data, request: &MockRequest) -> Value {
+    let objects = data
+        .objects
+        .iter()
+        .filter(|((collection, _), object)| request.matches_object(collection, object));
     let objects: Vec<&Value> = objects.map(|(_, object)| object).collect();
-    let begin = asked.number("continue").unwrap_or(0);
-    let end = if asked.parameters.contains_key("limit") { begin + 2 } else { objects.len() };
+    let begin = request.number("continue").unwrap_or(0);
+    let end = if request.parameters.contains_key("limit") { begin + 2 } else { objects.len() };
     let next = if end < objects.len() { end.to_string() } else { String::new() };
     let page = &objects[begin.min(objects.len())..end.min(objects.len())];
     let metadata = json!({ "resourceVersion": data.version.to_string(), "continue": next });
-    // Nothing is null in some versions of Kubernetes.
+    // Some Kubernetes versions return null for an empty list.
     json!({ "kind": "List", "metadata": metadata, "items": if page.is_empty() { Value::Null } else { json!(page) } })
 }
 
-/// Sends events until the connection breaks.
+/// Streams events until the connection closes.
 async fn watch(
     stream: &mut (impl AsyncWrite + Unpin),
     state: &State,
-    asked: &Asked,
-    breaks: usize,
+    request: &MockRequest,
+    disconnects: usize,
 ) {
     let mut changed = state.changed.subscribe();
-    let mut version = asked.number("resourceVersion").unwrap_or(0);
+    let mut version = request.number("resourceVersion").unwrap_or(0);
     let mut text = "HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n".to_owned();
     loop {
         let lag = {
             let data = state.data();
-            if data.is_away || data.breaks > breaks {
+            if data.is_down || data.disconnects > disconnects {
                 return;
             }
             if version < data.oldest {
@@ -250,7 +253,7 @@ async fn watch(
                 text += &chunks(&json!({ "type": "ERROR", "object": status }));
             }
             let new = data.events.iter().filter(|(at, collection, event)| {
-                *at > version && asked.wants(collection, &event["object"])
+                *at > version && request.matches_object(collection, &event["object"])
             });
             new.for_each(|(_, _, event)| text += &chunks(event));
             version = data.version;
@@ -269,7 +272,7 @@ async fn watch(
     }
 }
 
-/// An event in two pieces.
+/// Encodes an event as two HTTP chunks.
 fn chunks(event: &Value) -> String {
     let line = format!("{event}\n");
     let (begin, end) = line.split_at(line.len() / 2);

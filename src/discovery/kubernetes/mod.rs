@@ -1,7 +1,7 @@
-//! Targets from the API of a Kubernetes cluster: its objects are listed once and then watched.
+//! `kubernetes_sd_configs`: lists objects once, then watches them.
 //!
-//! Each namespace is followed by itself, so that one that we may not read costs the others nothing. [`Watcher`]s pass on
-//! what the API server says, [`Cluster`] makes targets of it.
+//! Each namespace is watched separately, so a forbidden one does not affect the others.
+//! [`Watcher`]s report changes, and [`Cluster`] builds targets from them.
 
 mod access;
 mod cluster;
@@ -31,10 +31,10 @@ use super::refresh::Updates;
 use crate::config::KubernetesSdConfig;
 use crate::net::NetError;
 
-/// Changes that wait for their namespace; beyond it the API server waits.
-const CHANGES_MAX: usize = 256;
+/// Changes buffered per namespace. When the buffer is full, the watchers stop reading.
+const CHANGE_CAPACITY: usize = 256;
 
-/// Targets from a Kubernetes cluster.
+/// Discovers targets in a Kubernetes cluster.
 #[derive(Debug)]
 pub(super) struct KubernetesDiscovery {
     config: KubernetesSdConfig,
@@ -56,13 +56,13 @@ impl KubernetesDiscovery {
     }
 
     pub(super) async fn run(self, updates: Updates) {
-        // All tasks end when this one is dropped.
+        // Dropping the set aborts its tasks.
         let mut tasks = JoinSet::new();
         for namespace in &self.namespaces {
             let collections =
                 Collection::all(&self.config, &self.access.server, namespace.as_deref());
             let kinds: Vec<Kind> = collections.iter().map(|collection| collection.kind).collect();
-            let (sender, changes) = mpsc::channel(CHANGES_MAX);
+            let (sender, changes) = mpsc::channel(CHANGE_CAPACITY);
             for collection in collections {
                 let watcher = Watcher {
                     access: self.access.clone(),
@@ -79,7 +79,7 @@ impl KubernetesDiscovery {
     }
 }
 
-/// Passes on the groups that changed.
+/// Applies changes to `cluster` and sends the groups that changed.
 async fn follow(
     mut cluster: Cluster,
     mut changes: mpsc::Receiver<(Kind, Change)>,
@@ -93,7 +93,7 @@ async fn follow(
     };
     while let Some(first) = changes.recv().await {
         apply(&mut cluster, first);
-        // What came meanwhile needs only one look at the targets.
+        // Batch the waiting changes into one update.
         while let Ok(next) = changes.try_recv() {
             apply(&mut cluster, next);
         }

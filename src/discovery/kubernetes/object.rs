@@ -1,4 +1,4 @@
-//! The parts of Kubernetes's objects that targets are made of.
+//! The fields of Kubernetes objects that discovery reads.
 
 use std::collections::BTreeMap;
 
@@ -6,14 +6,13 @@ use serde::de::{Deserialize, DeserializeOwned, Deserializer};
 
 use super::collection::Kind;
 
-/// An object of the cluster.
 #[derive(Debug, Clone)]
 pub(super) struct Object {
     pub(super) metadata: Metadata,
     pub(super) body: Body,
 }
 
-/// What only objects of one kind have.
+/// The kind-specific part of an object.
 #[derive(Debug, Clone)]
 pub(super) enum Body {
     Pod(Box<Pod>),
@@ -22,12 +21,12 @@ pub(super) enum Body {
     Service(Box<Service>),
     Node(Box<Node>),
     Ingress(Ingress),
-    /// Its metadata say everything.
-    Plain,
+    /// A kind of which only the metadata is needed.
+    MetadataOnly,
 }
 
 impl Object {
-    /// Reads the JSON of an object.
+    /// Parses an object from JSON.
     pub(super) fn read(kind: Kind, text: &str) -> Result<Self, serde_json::Error> {
         fn boxed<T: DeserializeOwned>(text: &str) -> Result<Box<T>, serde_json::Error> {
             serde_json::from_str(text).map(Box::new)
@@ -43,12 +42,12 @@ impl Object {
             Kind::Service => Body::Service(boxed(text)?),
             Kind::Node => Body::Node(boxed(text)?),
             Kind::Ingress => Body::Ingress(serde_json::from_str(text)?),
-            Kind::Namespace | Kind::ReplicaSet | Kind::Job => Body::Plain,
+            Kind::Namespace | Kind::ReplicaSet | Kind::Job => Body::MetadataOnly,
         };
         Ok(Self { metadata: serde_json::from_str::<Head>(text)?.metadata, body })
     }
 
-    /// `namespace/name`, or the name alone for what belongs to no namespace.
+    /// `namespace/name`, or just the name of a cluster-scoped object.
     pub(super) fn key(&self) -> String {
         key(&self.metadata.namespace, &self.metadata.name)
     }
@@ -58,26 +57,27 @@ pub(super) fn key(namespace: &str, name: &str) -> String {
     if namespace.is_empty() { name.to_owned() } else { format!("{namespace}/{name}") }
 }
 
-/// The zero value for null, as in Go.
-fn or_zero<'de, D: Deserializer<'de>, T: Default + Deserialize<'de>>(
+/// Deserializes null as the default value.
+fn null_as_default<'de, D: Deserializer<'de>, T: Default + Deserialize<'de>>(
     deserializer: D,
 ) -> Result<T, D::Error> {
     Ok(Option::deserialize(deserializer)?.unwrap_or_default())
 }
 
-/// Declares structs that are read from JSON: keys in camel case, null and what is missing as the zero value.
-macro_rules! parts {
+/// Declares structs that deserialize from camelCase JSON. Null and missing fields get their
+/// defaults.
+macro_rules! json_structs {
     ($($(#[$about:meta])* $name:ident { $($(#[$how:meta])* $field:ident: $kind:ty,)* })*) => {$(
         $(#[$about])*
         #[derive(Debug, Clone, Default, PartialEq, serde::Deserialize)]
         #[serde(default, rename_all = "camelCase")]
         pub(super) struct $name {
-            $($(#[$how])* #[serde(deserialize_with = "or_zero")] pub(super) $field: $kind,)*
+            $($(#[$how])* #[serde(deserialize_with = "null_as_default")] pub(super) $field: $kind,)*
         }
     )*};
 }
 
-parts! {
+json_structs! {
     Metadata {
         name: String,
         namespace: String,
@@ -150,7 +150,7 @@ parts! {
         namespace: String,
         name: String,
     }
-    /// A port of endpoints, of a slice of them, or of a service.
+    /// A port of an Endpoints, EndpointSlice or Service object.
     Port {
         name: Option<String>,
         port: Option<u16>,
@@ -250,7 +250,7 @@ parts! {
 }
 
 impl Metadata {
-    /// Who manages the object.
+    /// The owner reference that is marked as the controller.
     pub(super) fn controller(&self) -> Option<&Owner> {
         self.owner_references.iter().find(|owner| owner.controller)
     }

@@ -3,7 +3,7 @@ use super::collection::Kind;
 use super::labels::Labels;
 use super::object::{Container, ContainerPort, Metadata, Pod, key};
 
-/// A target for each port of each container; for a container without ports one without a port.
+/// Returns a target for each container port, and a portless one for each container without ports.
 pub(super) fn targets(
     cluster: &Cluster,
     metadata: &Metadata,
@@ -11,7 +11,7 @@ pub(super) fn targets(
     group: &mut Labels,
 ) -> Vec<Labels> {
     let node = &pod.spec.node_name;
-    // There is no address while a pod starts. Nodes that are not there were left out by a selector.
+    // A starting pod has no IP yet. An unknown node was excluded by a selector.
     if pod.status.pod_ip.is_empty() || (cluster.attach.node && !cluster.add_node(node, group)) {
         return Vec::new();
     }
@@ -40,7 +40,7 @@ pub(super) fn targets(
     targets
 }
 
-/// The containers, with whether they only run first.
+/// All containers, each with whether it is an init container.
 pub(super) fn containers(pod: &Pod) -> impl Iterator<Item = (&Container, bool)> {
     let containers = pod.spec.containers.iter().map(|container| (container, false));
     containers.chain(pod.spec.init_containers.iter().map(|container| (container, true)))
@@ -62,7 +62,7 @@ pub(super) fn add_container(
     }
 }
 
-/// What every target in a pod has.
+/// The labels shared by all targets of a pod.
 pub(super) fn labels(cluster: &Cluster, metadata: &Metadata, pod: &Pod) -> Labels {
     let mut labels = Labels::default();
     let ready = pod.status.conditions.iter().find(|condition| condition.kind == "Ready");
@@ -77,7 +77,7 @@ pub(super) fn labels(cluster: &Cluster, metadata: &Metadata, pod: &Pod) -> Label
     let Some(owner) = metadata.controller() else { return labels };
     labels.meta("pod_controller_kind", owner.kind.as_str());
     labels.meta("pod_controller_name", owner.name.as_str());
-    let manager = |kind: Kind, wanted: &str| {
+    let controller_of = |kind: Kind, wanted: &str| {
         let object = cluster.find(kind, &key(&metadata.namespace, &owner.name))?;
         object
             .metadata
@@ -87,12 +87,12 @@ pub(super) fn labels(cluster: &Cluster, metadata: &Metadata, pod: &Pod) -> Label
     };
     match owner.kind.as_str() {
         "ReplicaSet" if cluster.attach.deployment => {
-            labels.meta_if("pod_deployment_name", manager(Kind::ReplicaSet, "Deployment"));
+            labels.meta_if("pod_deployment_name", controller_of(Kind::ReplicaSet, "Deployment"));
         }
         "Job" => {
             labels.meta_if("pod_job_name", cluster.attach.job.then_some(owner.name.as_str()));
             if cluster.attach.cronjob {
-                labels.meta_if("pod_cronjob_name", manager(Kind::Job, "CronJob"));
+                labels.meta_if("pod_cronjob_name", controller_of(Kind::Job, "CronJob"));
             }
         }
         _ => {}

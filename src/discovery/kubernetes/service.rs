@@ -1,7 +1,7 @@
 use super::labels::Labels;
 use super::object::{Metadata, Service};
 
-/// A target for each port, at the service's name.
+/// Returns a target for each port, at the service's DNS name.
 pub(super) fn targets(metadata: &Metadata, service: &Service, group: &mut Labels) -> Vec<Labels> {
     add(group, metadata, service);
     let host = format!("{}.{}.svc", metadata.name, metadata.namespace);
@@ -15,7 +15,7 @@ pub(super) fn targets(metadata: &Metadata, service: &Service, group: &mut Labels
     ports.collect()
 }
 
-/// Adds what every target of a service has.
+/// Adds the labels shared by all targets of a service.
 pub(super) fn add(labels: &mut Labels, metadata: &Metadata, service: &Service) {
     let spec = &service.spec;
     labels.object("service", metadata);
@@ -30,7 +30,7 @@ pub(super) fn add(labels: &mut Labels, metadata: &Metadata, service: &Service) {
     }
 }
 
-/// The addresses of the load balancer, or the one that was once asked for.
+/// The load balancer's assigned IPs, or else the one requested in the spec.
 fn load_balancer(service: &Service) -> String {
     let addresses = service.status.load_balancer.ingress.iter().map(|ingress| ingress.ip.as_str());
     let addresses: Vec<&str> = addresses.filter(|address| !address.is_empty()).collect();

@@ -1,6 +1,6 @@
-//! A collection of the API, followed for ever: its list once, then what changes.
+//! The list-and-watch loop for one collection.
 //!
-//! Whatever breaks takes nothing away: the objects stay as they were until the API server says otherwise.
+//! Errors never remove targets: objects stay cached until the API server reports a change.
 
 use std::time::Duration;
 
@@ -16,27 +16,26 @@ use super::cluster::Change;
 use super::collection::{Collection, Kind};
 use super::object::Object;
 use crate::discovery::metrics::Metrics;
-use crate::discovery::outage::{Outage, Weight};
+use crate::discovery::outage::{Outage, Severity};
 use crate::net::{Request, Response, SendError, Streamed};
 
-/// How long one page of a list, or the head of an answer, may take.
-const ANSWER: Duration = Duration::from_secs(30);
-/// How long one watch is asked to last. A connection that died without a word is noticed then at the latest.
-const WATCH: Duration = Duration::from_secs(300);
-/// A watch that ends sooner, and without an event, has failed.
-const SHORTEST: Duration = Duration::from_secs(1);
-/// How often everything is listed again. An API server whose data came back from a backup counts its versions anew, and
-/// a watch from before is then silent.
-const LIST_AGAIN: Duration = Duration::from_secs(3600);
-/// Objects in a page of a list.
-const PAGE: &str = "500";
-/// The largest page, the largest event, and the most of one list.
-const MAX_PAGE: usize = 128 << 20;
-const MAX_EVENT: usize = 16 << 20;
-const MAX_LIST: usize = 1 << 30;
+/// Timeout for one page of a list, or for the headers of a watch.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
+/// Requested duration of one watch. It limits how long a dead connection goes unnoticed.
+const WATCH_DURATION: Duration = Duration::from_secs(300);
+/// A watch that ends sooner without any event counts as failed.
+const MIN_WATCH_DURATION: Duration = Duration::from_secs(1);
+/// An API server restored from a backup reuses resource versions, and an older watch then sees no
+/// events. Relisting recovers from that.
+const RELIST_INTERVAL: Duration = Duration::from_secs(3600);
+/// Objects per page of a list.
+const PAGE_SIZE: &str = "500";
+const MAX_PAGE_BYTES: usize = 128 << 20;
+const MAX_EVENT_BYTES: usize = 16 << 20;
+const MAX_LIST_BYTES: usize = 1 << 30;
 const MAX_OBJECTS: usize = 200_000;
 
-/// Follows one collection.
+/// Lists and watches one collection.
 #[derive(Debug)]
 pub(super) struct Watcher {
     pub(super) access: Access,
@@ -45,30 +44,30 @@ pub(super) struct Watcher {
     pub(super) metrics: Metrics,
 }
 
-/// Up to where a collection is known.
+/// Where to resume watching.
 #[derive(Debug)]
-struct Known {
+struct Cursor {
     version: String,
     listed: Instant,
     objects: usize,
 }
 
-/// Why the API server could not be followed.
+/// Why a list or watch failed.
 #[derive(Debug, thiserror::Error)]
-enum Failure {
-    /// There was no answer, or it broke off.
+enum WatchError {
+    /// The request got no response, or the connection was lost.
     #[error(transparent)]
-    Lost(#[from] SendError),
-    /// It has too much to do. What is known is still good.
+    Connection(#[from] SendError),
+    /// The server is overloaded or failing. The watch can resume from the same version.
     #[error("{0}")]
-    Busy(String),
-    /// What is known is too old to be continued.
+    Unavailable(String),
+    /// The resource version has expired, so a new list is needed.
     #[error("the version is too old")]
     Expired,
-    /// It refuses, or says something that cannot be read.
+    /// The server rejected the request, or its response is invalid.
     #[error("{0}")]
-    Refused(String),
-    /// Nobody listens any more.
+    Rejected(String),
+    /// The receiver of the changes was dropped.
     #[error("stopped")]
     Stopped,
 }
@@ -95,7 +94,7 @@ struct Event<'a> {
     object: &'a RawValue,
 }
 
-/// An error of the API server.
+/// The body of an API error.
 #[derive(Deserialize, Default)]
 #[serde(default)]
 struct Status {
@@ -104,76 +103,77 @@ struct Status {
 }
 
 impl Watcher {
-    /// Runs until nobody takes the changes any more.
+    /// Runs until the receiver of the changes is dropped.
     pub(super) async fn run(self) {
         let source = format!("kubernetes {}", self.collection.kind.name());
-        let (mut known, mut outage) = (None, Outage::default());
+        let (mut cursor, mut outage) = (None, Outage::default());
         loop {
-            let failure = match self.step(&mut known).await {
+            let failure = match self.step(&mut cursor).await {
                 Ok(()) => {
                     outage.succeeded(&source);
                     continue;
                 }
-                Err(Failure::Stopped) => return,
+                Err(WatchError::Stopped) => return,
                 Err(failure) => failure,
             };
             self.metrics.kubernetes_failures.inc();
-            let is_refused = matches!(failure, Failure::Refused(_));
-            if is_refused || matches!(failure, Failure::Expired) {
-                known = None;
+            let is_rejected = matches!(failure, WatchError::Rejected(_));
+            if is_rejected || matches!(failure, WatchError::Expired) {
+                cursor = None;
             }
-            let weight = if is_refused { Weight::Heavy } else { Weight::Light };
-            sleep(outage.failed(&source, &failure.to_string(), weight)).await;
+            let severity = if is_rejected { Severity::Persistent } else { Severity::Transient };
+            sleep(outage.failed(&source, &failure.to_string(), severity)).await;
         }
     }
 
-    /// One list, or one watch to its end.
-    async fn step(&self, known: &mut Option<Known>) -> Result<(), Failure> {
-        match known.as_mut().filter(|known| known.listed.elapsed() < LIST_AGAIN) {
-            Some(known) => self.watch(known).await,
+    /// Runs one list or one watch.
+    async fn step(&self, cursor: &mut Option<Cursor>) -> Result<(), WatchError> {
+        match cursor.as_mut().filter(|cursor| cursor.listed.elapsed() < RELIST_INTERVAL) {
+            Some(cursor) => self.watch(cursor).await,
             None => {
                 let (version, objects) = self.list().await?;
                 let count = objects.len();
-                self.pass(Change::Listed(objects)).await?;
-                *known = Some(Known { version, listed: Instant::now(), objects: count });
+                self.send(Change::Listed(objects)).await?;
+                *cursor = Some(Cursor { version, listed: Instant::now(), objects: count });
                 Ok(())
             }
         }
     }
 
-    async fn pass(&self, change: Change) -> Result<(), Failure> {
+    async fn send(&self, change: Change) -> Result<(), WatchError> {
         let kind = self.collection.kind;
-        self.changes.send((kind, change)).await.map_err(|_closed| Failure::Stopped)
+        self.changes.send((kind, change)).await.map_err(|_closed| WatchError::Stopped)
     }
 
-    /// All objects, page by page, and the version that they have together.
-    async fn list(&self) -> Result<(String, Vec<Object>), Failure> {
+    /// Fetches all pages. Returns the list's resource version and its objects.
+    async fn list(&self) -> Result<(String, Vec<Object>), WatchError> {
         let mut objects = Vec::new();
         let (mut next, mut bytes) = (String::new(), 0);
         loop {
-            let mut parameters = vec![("limit", PAGE)];
+            let mut parameters = vec![("limit", PAGE_SIZE)];
             if !next.is_empty() {
                 parameters.push(("continue", next.as_str()));
             }
-            let mut request = Request::new(Method::GET, self.collection.url(&parameters), ANSWER);
-            request.max_answer = MAX_PAGE;
-            let answer = self.access.client.send(request).await?;
-            if answer.status != StatusCode::OK {
-                return Err(refusal(&answer));
+            let mut request =
+                Request::new(Method::GET, self.collection.url(&parameters), RESPONSE_TIMEOUT);
+            request.max_answer = MAX_PAGE_BYTES;
+            let response = self.access.client.send(request).await?;
+            if response.status != StatusCode::OK {
+                return Err(error_from_response(&response));
             }
-            bytes += answer.body.len();
-            let page: List<'_> = serde_json::from_slice(&answer.body).map_err(|error| {
-                let what = if answer.truncated {
+            bytes += response.body.len();
+            let page: List<'_> = serde_json::from_slice(&response.body).map_err(|error| {
+                let what = if response.truncated {
                     "a page is too large".to_owned()
                 } else {
                     error.to_string()
                 };
-                Failure::Refused(format!("list: {what}"))
+                WatchError::Rejected(format!("list: {what}"))
             })?;
             for item in page.items.unwrap_or_default() {
                 objects.push(self.read(item)?);
             }
-            if bytes > MAX_LIST || objects.len() > MAX_OBJECTS {
+            if bytes > MAX_LIST_BYTES || objects.len() > MAX_OBJECTS {
                 return Err(too_many());
             }
             if page.metadata.r#continue.is_empty() {
@@ -183,41 +183,43 @@ impl Watcher {
         }
     }
 
-    fn read(&self, object: &RawValue) -> Result<Object, Failure> {
+    fn read(&self, object: &RawValue) -> Result<Object, WatchError> {
         Object::read(self.collection.kind, object.get())
-            .map_err(|error| Failure::Refused(format!("an object cannot be read: {error}")))
+            .map_err(|error| WatchError::Rejected(format!("an object cannot be read: {error}")))
     }
 
-    /// Passes changes on until the watch ends.
-    async fn watch(&self, known: &mut Known) -> Result<(), Failure> {
-        let seconds = WATCH.as_secs().to_string();
+    /// Sends changes until the watch ends.
+    async fn watch(&self, cursor: &mut Cursor) -> Result<(), WatchError> {
+        let seconds = WATCH_DURATION.as_secs().to_string();
         let parameters = [
             ("watch", "true"),
             ("allowWatchBookmarks", "true"),
-            ("resourceVersion", known.version.as_str()),
+            ("resourceVersion", cursor.version.as_str()),
             ("timeoutSeconds", seconds.as_str()),
         ];
-        let request = Request::new(Method::GET, self.collection.url(&parameters), ANSWER);
+        let request = Request::new(Method::GET, self.collection.url(&parameters), RESPONSE_TIMEOUT);
         let begin = Instant::now();
-        let mut answer = self.access.client.stream(request).await?;
-        if answer.status() != StatusCode::OK {
-            return Err(refusal(&answer.whole().await?));
+        let mut response = self.access.client.stream(request).await?;
+        if response.status() != StatusCode::OK {
+            return Err(error_from_response(&response.whole().await?));
         }
         let mut buffer = BytesMut::new();
-        let mut heard = false;
-        while let Some(line) = next_line(&mut answer, &mut buffer, begin + WATCH + ANSWER).await? {
-            self.event(&line, known).await?;
-            heard = true;
+        let mut has_events = false;
+        while let Some(line) =
+            next_line(&mut response, &mut buffer, begin + WATCH_DURATION + RESPONSE_TIMEOUT).await?
+        {
+            self.event(&line, cursor).await?;
+            has_events = true;
         }
-        if !heard && begin.elapsed() < SHORTEST {
-            return Err(Failure::Busy("a watch ended at once".to_owned()));
+        if !has_events && begin.elapsed() < MIN_WATCH_DURATION {
+            return Err(WatchError::Unavailable("a watch ended at once".to_owned()));
         }
         Ok(())
     }
 
-    async fn event(&self, line: &[u8], known: &mut Known) -> Result<(), Failure> {
+    async fn event(&self, line: &[u8], cursor: &mut Cursor) -> Result<(), WatchError> {
         let event: Event<'_> = serde_json::from_slice(line)
-            .map_err(|error| Failure::Refused(format!("an event cannot be read: {error}")))?;
+            .map_err(|error| WatchError::Rejected(format!("an event cannot be read: {error}")))?;
         if event.r#type == "ERROR" {
             let status: Status = serde_json::from_str(event.object.get()).unwrap_or_default();
             return Err(failure(status.code, status.message));
@@ -226,39 +228,39 @@ impl Watcher {
         let version = object.metadata.resource_version.clone();
         match event.r#type.as_str() {
             "ADDED" | "MODIFIED" => {
-                known.objects += usize::from(event.r#type == "ADDED");
-                if known.objects > MAX_OBJECTS {
+                cursor.objects += usize::from(event.r#type == "ADDED");
+                if cursor.objects > MAX_OBJECTS {
                     return Err(too_many());
                 }
-                self.pass(Change::Set(Box::new(object))).await?;
+                self.send(Change::Set(Box::new(object))).await?;
             }
             "DELETED" => {
-                known.objects = known.objects.saturating_sub(1);
-                self.pass(Change::Gone(object.key())).await?;
+                cursor.objects = cursor.objects.saturating_sub(1);
+                self.send(Change::Gone(object.key())).await?;
             }
-            // Only says how far we are.
+            // A bookmark only advances the resource version.
             _ => {}
         }
         if !version.is_empty() {
-            known.version = version;
+            cursor.version = version;
         }
         Ok(())
     }
 }
 
-fn too_many() -> Failure {
-    Failure::Refused(format!(
+fn too_many() -> WatchError {
+    WatchError::Rejected(format!(
         "more than {MAX_OBJECTS} objects or {} GiB: choose among them with namespaces or selectors",
-        MAX_LIST >> 30
+        MAX_LIST_BYTES >> 30
     ))
 }
 
-/// The next line of an answer; `None` at its end, or when the time is over.
+/// Reads the next non-empty line. Returns `None` at the end of the response or at the deadline.
 async fn next_line(
-    answer: &mut Streamed,
+    response: &mut Streamed,
     buffer: &mut BytesMut,
     deadline: Instant,
-) -> Result<Option<BytesMut>, Failure> {
+) -> Result<Option<BytesMut>, WatchError> {
     let mut searched = 0;
     loop {
         if let Some(end) = buffer.iter().skip(searched).position(|byte| *byte == b'\n') {
@@ -270,13 +272,13 @@ async fn next_line(
             return Ok(Some(line));
         }
         searched = buffer.len();
-        if searched > MAX_EVENT {
-            return Err(Failure::Refused(format!(
+        if searched > MAX_EVENT_BYTES {
+            return Err(WatchError::Rejected(format!(
                 "an event is larger than {} MiB",
-                MAX_EVENT >> 20
+                MAX_EVENT_BYTES >> 20
             )));
         }
-        match timeout_at(deadline, answer.chunk()).await {
+        match timeout_at(deadline, response.chunk()).await {
             Ok(chunk) => match chunk? {
                 Some(chunk) => buffer.extend_from_slice(&chunk),
                 None => return Ok(None),
@@ -286,16 +288,16 @@ async fn next_line(
     }
 }
 
-fn refusal(answer: &Response) -> Failure {
-    let status: Status = serde_json::from_slice(&answer.body).unwrap_or_default();
-    let message = if status.message.is_empty() { answer.status_text() } else { status.message };
-    failure(answer.status.as_u16(), message)
+fn error_from_response(response: &Response) -> WatchError {
+    let status: Status = serde_json::from_slice(&response.body).unwrap_or_default();
+    let message = if status.message.is_empty() { response.status_text() } else { status.message };
+    failure(response.status.as_u16(), message)
 }
 
-fn failure(code: u16, message: String) -> Failure {
+fn failure(code: u16, message: String) -> WatchError {
     match code {
-        410 => Failure::Expired,
-        429 | 500.. => Failure::Busy(message),
-        _ => Failure::Refused(message),
+        410 => WatchError::Expired,
+        429 | 500.. => WatchError::Unavailable(message),
+        _ => WatchError::Rejected(message),
     }
 }

@@ -11,15 +11,15 @@ use crate::discovery::consul::ConsulDiscovery;
 use crate::discovery::refresh::{Update, Updates};
 use crate::net::testing::{Answer, Seen, Server};
 
-/// Answers by path, each with the index of its last change; a query that is up to date is answered at once, as if its
-/// time were over.
-type Catalogue = Arc<Mutex<Vec<(&'static str, u64, Value)>>>;
+/// The mock's responses by path, each with the index of its last change. The mock never blocks: it
+/// responds as if the wait had timed out.
+type Catalog = Arc<Mutex<Vec<(&'static str, u64, Value)>>>;
 
-async fn server(catalogue: &Catalogue) -> Server {
-    let catalogue = Arc::clone(catalogue);
+async fn server(catalog: &Catalog) -> Server {
+    let catalog = Arc::clone(catalog);
     Server::start(move |seen: &Seen| -> Answer {
-        let catalogue = catalogue.lock().unwrap();
-        match catalogue.iter().rev().find(|(path, ..)| *path == seen.uri.path()) {
+        let catalog = catalog.lock().unwrap();
+        match catalog.iter().rev().find(|(path, ..)| *path == seen.uri.path()) {
             Some((_, index, body)) => {
                 (200, vec![("x-consul-index", index.to_string())], body.to_string())
             }
@@ -73,7 +73,7 @@ fn instance(address: &str, checks: &Value) -> Value {
 async fn instances_become_targets_with_all_labels() {
     let checks =
         json!([{ "CheckID": "a", "Status": "passing" }, { "CheckID": "b", "Status": "warning" }]);
-    let catalogue: Catalogue = Arc::new(Mutex::new(vec![
+    let catalog: Catalog = Arc::new(Mutex::new(vec![
         ("/v1/agent/self", 0, json!({ "Config": { "Datacenter": "dc1" }, "Member": {} })),
         (
             "/v1/health/service/am",
@@ -81,7 +81,7 @@ async fn instances_become_targets_with_all_labels() {
             json!([instance("", &checks), instance("fd00::1", &Value::Null)]),
         ),
     ]));
-    let server = server(&catalogue).await;
+    let server = server(&catalog).await;
     let keys = "token: secret, services: [am], node_meta: {rack: '7'}, health_filter: 'x == 1', datacenter: ''";
     let (mut updates, task, _) = start(&server, keys);
     let groups = next(&mut updates).await;
@@ -113,41 +113,41 @@ async fn instances_become_targets_with_all_labels() {
     );
     assert!(labels(1).contains(&"__address__=[fd00::1]:9093".to_owned()));
     assert!(labels(1).contains(&"…health=passing".to_owned()));
-    let asked =
+    let requested =
         server.seen().into_iter().find(|seen| seen.uri.path() == "/v1/health/service/am").unwrap();
-    assert_eq!(asked.uri.query(), Some("filter=x+%3D%3D+1&stale=&node-meta=rack%3A7"));
-    assert_eq!(asked.header("x-consul-token"), Some("secret"));
+    assert_eq!(requested.uri.query(), Some("filter=x+%3D%3D+1&stale=&node-meta=rack%3A7"));
+    assert_eq!(requested.header("x-consul-token"), Some("secret"));
 }
 
 #[tokio::test]
-async fn the_catalogue_is_followed_and_failures_change_nothing() {
-    let catalogue: Catalogue = Arc::new(Mutex::new(vec![
+async fn catalog_changes_are_watched_and_errors_keep_the_targets() {
+    let catalog: Catalog = Arc::new(Mutex::new(vec![
         ("/v1/catalog/services", 3, json!({ "am": ["web"], "db": [], "other": ["web"] })),
         ("/v1/health/service/am", 5, json!([instance("10.0.0.2", &Value::Null)])),
         ("/v1/health/service/other", 5, json!([])),
     ]));
-    let server = server(&catalogue).await;
+    let server = server(&catalog).await;
     let (mut updates, task, registry) =
         start(&server, "datacenter: dc1, services: [am, db], tags: [web]");
     assert_eq!(next(&mut updates).await[0].targets.len(), 1);
-    let change = |path, index, body| catalogue.lock().unwrap().push((path, index, body));
+    let change = |path, index, body| catalog.lock().unwrap().push((path, index, body));
 
     change("/v1/health/service/am", 6, json!([instance("10.0.0.3", &Value::Null)]));
     assert_eq!(next(&mut updates).await[0].targets[0].get("__address__"), Some("10.0.0.3:9093"));
-    let asked = server.seen();
-    let blocking = asked
+    let requested = server.seen();
+    let blocking = requested
         .iter()
         .filter_map(|seen| seen.uri.query())
         .any(|query| query.contains("index=5&wait=120s"));
-    assert!(blocking && asked.iter().all(|seen| !seen.uri.path().ends_with("/db")));
+    assert!(blocking && requested.iter().all(|seen| !seen.uri.path().ends_with("/db")));
 
     change("/v1/health/service/am", 7, json!("nonsense"));
-    let failures = || printed(&registry, "prometheus_sd_consul_rpc_failures_total");
+    let failures = || metric_lines(&registry, "prometheus_sd_consul_rpc_failures_total");
     while failures().ends_with(" 0") {
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
     assert!(updates.try_recv().is_err());
-    // The server has lost its data and counts anew.
+    // The server has lost its data, so its index goes backwards.
     change("/v1/health/service/am", 2, json!([instance("10.0.0.4", &Value::Null)]));
     assert_eq!(next(&mut updates).await[0].targets[0].get("__address__"), Some("10.0.0.4:9093"));
     change("/v1/catalog/services", 4, json!({ "other": ["web"] }));

@@ -17,7 +17,7 @@ fn name(text: &str) -> Name {
     Name::from_ascii(text).unwrap()
 }
 
-/// What a server knows: names that exist, with their records. Any other name does not exist.
+/// Records by name. Any other name is NXDOMAIN.
 type Zone = HashMap<&'static str, Vec<RData>>;
 
 fn zone() -> Zone {
@@ -43,7 +43,7 @@ const HEALTHY: u8 = 0;
 const BROKEN: u8 = 1;
 const EMPTIED: u8 = 2;
 
-/// A DNS server on loopback, and the switch that breaks or empties it.
+/// Starts a DNS server on loopback. Returns its address and a switch for its mode.
 async fn serve(zone: Zone) -> (SocketAddr, Arc<AtomicU8>) {
     let socket = UdpSocket::bind("127.0.0.1:0").await.unwrap();
     let address = socket.local_addr().unwrap();
@@ -52,25 +52,25 @@ async fn serve(zone: Zone) -> (SocketAddr, Arc<AtomicU8>) {
     tokio::spawn(async move {
         let mut buffer = [0; 4096];
         while let Ok((length, peer)) = socket.recv_from(&mut buffer).await {
-            let asked = Message::from_vec(&buffer[..length]).unwrap();
-            let query = asked.queries[0].clone();
-            let mut answer = Message::response(asked.metadata.id, asked.metadata.op_code);
-            answer.add_query(query.clone());
+            let requested = Message::from_vec(&buffer[..length]).unwrap();
+            let query = requested.queries[0].clone();
+            let mut response = Message::response(requested.metadata.id, requested.metadata.op_code);
+            response.add_query(query.clone());
             let known = zone.get(query.name().to_ascii().to_lowercase().as_str());
             match (switch.load(Ordering::Relaxed), known) {
-                (BROKEN, _) => answer.metadata.response_code = ResponseCode::ServFail,
+                (BROKEN, _) => response.metadata.response_code = ResponseCode::ServFail,
                 (HEALTHY, Some(records)) => {
                     for data in records {
-                        answer.add_answer(Record::from_rdata(
+                        response.add_answer(Record::from_rdata(
                             query.name().clone(),
                             60,
                             data.clone(),
                         ));
                     }
                 }
-                (_, _) => answer.metadata.response_code = ResponseCode::NXDomain,
+                (_, _) => response.metadata.response_code = ResponseCode::NXDomain,
             }
-            socket.send_to(&answer.to_vec().unwrap(), peer).await.unwrap();
+            socket.send_to(&response.to_vec().unwrap(), peer).await.unwrap();
         }
     });
     (address, mode)
@@ -107,12 +107,11 @@ fn target(labels: &[(&str, &str)]) -> LabelSet {
     labels.iter().copied().collect()
 }
 
-/// Upstream's TestDNS.
 #[tokio::test]
 async fn records_become_targets() {
     let (server, _) = serve(zone()).await;
     let (srv, port) = ("__meta_dns_srv_record_target", "__meta_dns_srv_record_port");
-    for (kind, asked, targets) in [
+    for (kind, requested, targets) in [
         (
             DnsRecordType::A,
             "am.example.",
@@ -175,15 +174,15 @@ async fn records_become_targets() {
         (DnsRecordType::A, "empty.example.", vec![]),
         (DnsRecordType::A, "unknown.example", vec![]),
     ] {
-        let groups = discovery(server, kind, &[asked], metrics().0).refresh().await;
+        let groups = discovery(server, kind, &[requested], metrics().0).refresh().await;
         let expected =
-            TargetGroup { source: asked.to_owned(), targets, labels: LabelSet::default() };
-        assert_eq!(groups, [expected], "{kind:?} {asked}");
+            TargetGroup { source: requested.to_owned(), targets, labels: LabelSet::default() };
+        assert_eq!(groups, [expected], "{kind:?} {requested}");
     }
 }
 
 #[tokio::test]
-async fn a_failing_server_takes_nothing_away() {
+async fn a_failing_server_keeps_the_targets() {
     let (server, mode) = serve(zone()).await;
     let (metrics, registry) = metrics();
     let discovery = discovery(server, DnsRecordType::A, &["am.example", "short"], metrics);
@@ -191,11 +190,11 @@ async fn a_failing_server_takes_nothing_away() {
     mode.store(BROKEN, Ordering::Relaxed);
     assert_eq!(discovery.refresh().await, []);
     assert_eq!(
-        printed(&registry, "prometheus_sd_dns_lookup_failures"),
+        metric_lines(&registry, "prometheus_sd_dns_lookup_failures"),
         "prometheus_sd_dns_lookup_failures_total 2"
     );
     assert_eq!(
-        printed(&registry, "prometheus_sd_dns_lookups"),
+        metric_lines(&registry, "prometheus_sd_dns_lookups"),
         "prometheus_sd_dns_lookups_total 4"
     );
     mode.store(EMPTIED, Ordering::Relaxed);

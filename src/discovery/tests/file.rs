@@ -6,8 +6,8 @@ use super::*;
 use crate::config::{ConfigHash, FileSdConfig};
 use crate::discovery::file::FileDiscovery;
 
-/// A running provider over a directory.
-struct Peer {
+/// A running provider and the directory that it watches.
+struct WatchedDirectory {
     directory: tempfile::TempDir,
     follower: Follower,
 }
@@ -15,7 +15,7 @@ struct Peer {
 const VALID: &str = r#"[{"targets":["a:1","b:1"],"labels":{"foo":"bar"}},{"targets":["c:1"]}]"#;
 const CHANGED: &str = r#"[{"targets":["d:1"]}]"#;
 
-impl Peer {
+impl WatchedDirectory {
     fn start(patterns: &[&str], refresh_interval: Duration) -> Self {
         let directory = tempfile::tempdir().unwrap();
         let files: Vec<PathBuf> =
@@ -31,14 +31,14 @@ impl Peer {
         self.directory.path().join(name)
     }
 
-    /// Puts a file there in one step, as editors and deployments do.
+    /// Replaces a file atomically.
     fn put(&self, name: &str, text: &str) {
         let fresh = self.path("fresh.tmp");
         fs::write(&fresh, text).unwrap();
         fs::rename(fresh, self.path(name)).unwrap();
     }
 
-    /// Puts a new version behind `..data`, as Kubernetes does.
+    /// Points `..data` at a new version, as Kubernetes does.
     fn swap(&self, version: &str, text: &str) {
         fs::create_dir(self.path(version)).unwrap();
         fs::write(self.path(version).join("t.json"), text).unwrap();
@@ -54,17 +54,17 @@ async fn files_are_read_at_the_start() {
         ("t.json", VALID),
         ("t.yml", "- targets: ['a:1', 'b:1']\n  labels: {foo: bar}\n- targets: ['c:1']\n"),
     ] {
-        let mut peer = Peer::start(&["t.*[nl]"], NEVER);
-        peer.put(name, text);
-        peer.follower.expect(&["a:1", "b:1", "c:1"]).await;
-        let path = file_name(&peer.path(name));
+        let mut watched = WatchedDirectory::start(&["t.*[nl]"], NEVER);
+        watched.put(name, text);
+        watched.follower.expect(&["a:1", "b:1", "c:1"]).await;
+        let path = file_name(&watched.path(name));
         let expected = group(
             &format!("{path}:0"),
             &["a:1", "b:1"],
             &[("foo", "bar"), ("__meta_filepath", &path)],
         );
-        assert_eq!(peer.follower.groups[&format!("{path}:0")], expected);
-        let mtime = printed(&peer.follower.registry, "prometheus_sd_file_mtime_seconds");
+        assert_eq!(watched.follower.groups[&format!("{path}:0")], expected);
+        let mtime = metric_lines(&watched.follower.registry, "prometheus_sd_file_mtime_seconds");
         assert!(
             mtime.starts_with(&format!("prometheus_sd_file_mtime_seconds{{filename=\"{path}\"}} ")),
             "{mtime}"
@@ -75,74 +75,75 @@ async fn files_are_read_at_the_start() {
 /// Upstream's TestInvalidFile and TestInvalidFileUpdate.
 #[tokio::test]
 async fn an_invalid_file_keeps_its_groups() {
-    let mut peer = Peer::start(&["*.json"], NEVER);
-    peer.put("t.json", VALID);
-    peer.follower.expect(&["a:1", "b:1", "c:1"]).await;
+    let mut watched = WatchedDirectory::start(&["*.json"], NEVER);
+    watched.put("t.json", VALID);
+    watched.follower.expect(&["a:1", "b:1", "c:1"]).await;
     for bad in ["[", "[null]", r#"[{"targets":["x:1"],"more":1}]"#, ""] {
-        peer.put("t.json", bad);
-        peer.follower.absorb().await;
-        assert_eq!(peer.follower.addresses(), ["a:1", "b:1", "c:1"], "{bad:?}");
+        watched.put("t.json", bad);
+        watched.follower.next_update().await;
+        assert_eq!(watched.follower.addresses(), ["a:1", "b:1", "c:1"], "{bad:?}");
     }
-    let errors = printed(&peer.follower.registry, "prometheus_sd_file_read_errors_total");
+    let errors = metric_lines(&watched.follower.registry, "prometheus_sd_file_read_errors_total");
     assert_ne!(errors, "prometheus_sd_file_read_errors_total 0");
     // A file that was never valid beside one that is.
-    peer.put("u.json", "[");
-    peer.put("t.json", CHANGED);
-    peer.follower.expect(&["d:1"]).await;
+    watched.put("u.json", "[");
+    watched.put("t.json", CHANGED);
+    watched.follower.expect(&["d:1"]).await;
 }
 
 /// Upstream's TestFileUpdate and TestNoopFileUpdate.
 #[tokio::test]
 async fn changes_are_seen_and_repeats_change_nothing() {
-    let mut peer = Peer::start(&["t.json"], NEVER);
-    peer.put("t.json", VALID);
-    peer.follower.expect(&["a:1", "b:1", "c:1"]).await;
-    peer.put("t.json", VALID);
-    peer.follower.absorb().await;
-    assert_eq!(peer.follower.addresses(), ["a:1", "b:1", "c:1"]);
-    peer.put("t.json", CHANGED);
-    peer.follower.expect(&["d:1"]).await;
-    assert_eq!(peer.follower.groups.len(), 1, "the second group is gone");
+    let mut watched = WatchedDirectory::start(&["t.json"], NEVER);
+    watched.put("t.json", VALID);
+    watched.follower.expect(&["a:1", "b:1", "c:1"]).await;
+    watched.put("t.json", VALID);
+    watched.follower.next_update().await;
+    assert_eq!(watched.follower.addresses(), ["a:1", "b:1", "c:1"]);
+    watched.put("t.json", CHANGED);
+    watched.follower.expect(&["d:1"]).await;
+    assert_eq!(watched.follower.groups.len(), 1, "the second group is gone");
 }
 
 /// Upstream's TestUpdateFileWithPartialWrites: written in place, in pieces.
 #[tokio::test]
 async fn a_file_written_in_pieces_is_read_when_it_is_whole() {
-    let mut peer = Peer::start(&["t.json"], Duration::from_millis(20));
-    peer.put("t.json", VALID);
-    peer.follower.expect(&["a:1", "b:1", "c:1"]).await;
+    let mut watched = WatchedDirectory::start(&["t.json"], Duration::from_millis(20));
+    watched.put("t.json", VALID);
+    watched.follower.expect(&["a:1", "b:1", "c:1"]).await;
     for end in 1..CHANGED.len() {
-        fs::write(peer.path("t.json"), &CHANGED[..end]).unwrap();
+        fs::write(watched.path("t.json"), &CHANGED[..end]).unwrap();
         if end % 7 == 0 {
-            peer.follower.absorb().await;
-            assert_eq!(peer.follower.addresses(), ["a:1", "b:1", "c:1"]);
+            watched.follower.next_update().await;
+            assert_eq!(watched.follower.addresses(), ["a:1", "b:1", "c:1"]);
         }
     }
-    fs::write(peer.path("t.json"), CHANGED).unwrap();
-    peer.follower.expect(&["d:1"]).await;
+    fs::write(watched.path("t.json"), CHANGED).unwrap();
+    watched.follower.expect(&["d:1"]).await;
 }
 
 /// Upstream's TestRemoveFile.
 #[tokio::test]
 async fn a_removed_file_takes_its_groups_away() {
-    let mut peer = Peer::start(&["*.json"], NEVER);
-    peer.put("t.json", VALID);
-    peer.put("u.json", CHANGED);
-    peer.follower.expect(&["a:1", "b:1", "c:1", "d:1"]).await;
-    fs::remove_file(peer.path("t.json")).unwrap();
-    peer.follower.expect(&["d:1"]).await;
+    let mut watched = WatchedDirectory::start(&["*.json"], NEVER);
+    watched.put("t.json", VALID);
+    watched.put("u.json", CHANGED);
+    watched.follower.expect(&["a:1", "b:1", "c:1", "d:1"]).await;
+    fs::remove_file(watched.path("t.json")).unwrap();
+    watched.follower.expect(&["d:1"]).await;
     assert!(
-        !printed(&peer.follower.registry, "prometheus_sd_file_mtime_seconds").contains("t.json")
+        !metric_lines(&watched.follower.registry, "prometheus_sd_file_mtime_seconds")
+            .contains("t.json")
     );
 }
 
-/// A ConfigMap: the file is a link through `..data`, which is swapped as a whole.
+/// In a ConfigMap volume the file is a symlink through `..data`, which is swapped atomically.
 #[tokio::test]
-async fn swapped_links_are_seen() {
-    let mut peer = Peer::start(&["t.json"], NEVER);
-    peer.swap("..v1", VALID);
-    std::os::unix::fs::symlink("..data/t.json", peer.path("t.json")).unwrap();
-    peer.follower.expect(&["a:1", "b:1", "c:1"]).await;
-    peer.swap("..v2", CHANGED);
-    peer.follower.expect(&["d:1"]).await;
+async fn swapped_symlinks_are_detected() {
+    let mut watched = WatchedDirectory::start(&["t.json"], NEVER);
+    watched.swap("..v1", VALID);
+    std::os::unix::fs::symlink("..data/t.json", watched.path("t.json")).unwrap();
+    watched.follower.expect(&["a:1", "b:1", "c:1"]).await;
+    watched.swap("..v2", CHANGED);
+    watched.follower.expect(&["d:1"]).await;
 }

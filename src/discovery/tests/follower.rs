@@ -5,7 +5,7 @@ use tokio::sync::mpsc;
 use tokio::task::AbortHandle;
 use tokio::time::{Instant, timeout, timeout_at};
 
-use super::{Metrics, SOON, TargetGroup, metrics};
+use super::{DEADLINE, Metrics, TargetGroup, metrics};
 use crate::config::ConfigHash;
 use crate::discovery::refresh::{Update, Updates};
 
@@ -45,14 +45,14 @@ impl Follower {
     }
 
     /// Waits for the next update.
-    pub(super) async fn absorb(&mut self) {
-        let update = timeout(SOON, self.updates.recv()).await.expect("no update").unwrap();
+    pub(super) async fn next_update(&mut self) {
+        let update = timeout(DEADLINE, self.updates.recv()).await.expect("no update").unwrap();
         self.take(update);
     }
 
-    /// Waits until these are the targets.
+    /// Waits until the targets are `addresses`.
     pub(super) async fn expect(&mut self, addresses: &[&str]) {
-        let end = Instant::now() + SOON;
+        let end = Instant::now() + DEADLINE;
         while self.addresses() != addresses {
             match timeout_at(end, self.updates.recv()).await {
                 Ok(update) => self.take(update.unwrap()),

@@ -36,7 +36,7 @@ async fn a_list_becomes_groups() {
     assert_eq!(seen.header("user-agent"), Some("Prometheus/3.14.0"));
     assert_eq!(seen.header("x-prometheus-refresh-interval-seconds"), Some("30.5"));
     assert_eq!(
-        printed(&registry, "prometheus_sd_http_failures_total"),
+        metric_lines(&registry, "prometheus_sd_http_failures_total"),
         "prometheus_sd_http_failures_total 0"
     );
 }
@@ -45,7 +45,7 @@ async fn a_list_becomes_groups() {
 #[tokio::test]
 async fn anything_else_is_an_error() {
     let (metrics, registry) = metrics();
-    for (answer, text) in [
+    for (response, text) in [
         ((400, vec![], String::new()), "server returned HTTP status 400 Bad Request"),
         (ok("{}"), "unsupported content type \"\""),
         (
@@ -55,12 +55,12 @@ async fn anything_else_is_an_error() {
         (json("[null]"), "nil target group item found (index 0)"),
         (json("{}"), "invalid type: map, expected a sequence at line 1 column 0"),
     ] {
-        let server = Server::start(move |_| answer.clone()).await;
+        let server = Server::start(move |_| response.clone()).await;
         let error = discovery(&server, metrics.clone()).refresh().await.unwrap_err();
         assert_eq!(error, format!("http_sd {}: {text}", server.url("/sd")));
     }
     assert_eq!(
-        printed(&registry, "prometheus_sd_http_failures_total"),
+        metric_lines(&registry, "prometheus_sd_http_failures_total"),
         "prometheus_sd_http_failures_total 5"
     );
 }

@@ -13,7 +13,7 @@ use crate::discovery::kubernetes::mock::{ApiServer, Trouble};
 use crate::discovery::kubernetes::{KubernetesDiscovery, ServiceAccount};
 use crate::net::{ClientOptions, HttpClient, NetError, Request};
 
-/// A section with these keys.
+/// Parses a section with these keys.
 fn section(keys: &str) -> KubernetesSdConfig {
     let text = format!("alerting: {{alertmanagers: [{{kubernetes_sd_configs: [{{{keys}}}]}}]}}");
     let config = PrometheusConfig::parse(Path::new("/etc/p.yml"), &text, &|_| None).unwrap();
@@ -24,7 +24,7 @@ fn section(keys: &str) -> KubernetesSdConfig {
     (**config).clone()
 }
 
-/// One with these keys beside `api_server`.
+/// Parses a section with these keys and `api_server`.
 fn section_at(server: &ApiServer, keys: &str) -> KubernetesSdConfig {
     section(&format!("api_server: 'http://{}', {keys}", server.address))
 }
@@ -51,8 +51,8 @@ fn fill(server: &ApiServer) {
     objects.into_iter().for_each(|(collection, object)| server.set(&collection, object));
 }
 
-/// The whole set of labels of every target, one to a line.
-fn shown(groups: &BTreeMap<String, TargetGroup>) -> String {
+/// Formats the labels of every target, one per line.
+fn format_groups(groups: &BTreeMap<String, TargetGroup>) -> String {
     let mut text = String::new();
     for group in groups.values() {
         writeln!(text, "{}", group.source).unwrap();
@@ -66,7 +66,6 @@ fn shown(groups: &BTreeMap<String, TargetGroup>) -> String {
     text.replace("__meta_kubernetes_", "…")
 }
 
-/// Everything that a role makes of one cluster.
 #[tokio::test]
 async fn targets_of_each_role() {
     let server = ApiServer::start(None).await;
@@ -81,15 +80,15 @@ async fn targets_of_each_role() {
     ] {
         let mut follower = follow(&section_at(&server, &format!("role: {role}, {more}")));
         while follower.groups.len() < groups {
-            follower.absorb().await;
+            follower.next_update().await;
         }
-        insta::assert_snapshot!(format!("kubernetes_{role}"), shown(&follower.groups));
+        insta::assert_snapshot!(format!("kubernetes_{role}"), format_groups(&follower.groups));
     }
 }
 
 const ROLES: [&str; 6] = ["pod", "endpoints", "endpointslice", "service", "node", "ingress"];
 
-/// The labels of all targets by role, address and path; empty ones are none.
+/// The non-empty labels of each target, by role, address and ingress path.
 type Found = BTreeMap<[String; 3], BTreeMap<String, String>>;
 
 fn keep(found: &mut Found, role: &str, labels: BTreeMap<String, String>) {
@@ -98,7 +97,7 @@ fn keep(found: &mut Found, role: &str, labels: BTreeMap<String, String>) {
     found.insert(key, labels.into_iter().filter(|(_, value)| !value.is_empty()).collect());
 }
 
-/// The newest VictoriaMetrics beside the other real peers (`tests/peers.sh`).
+/// The newest VictoriaMetrics among the real peers (`tests/peers.sh`).
 fn victoria_metrics() -> PathBuf {
     let peers = std::env::var_os("TOCSIN_PEERS").expect("set TOCSIN_PEERS=$(tests/peers.sh)");
     let entries = std::fs::read_dir(peers).unwrap();
@@ -106,18 +105,18 @@ fn victoria_metrics() -> PathBuf {
     programs.filter(|program| program.exists()).max().expect("victoria-metrics in TOCSIN_PEERS")
 }
 
-/// What it shows of its targets.
-async fn shown_by_victoria_metrics(address: SocketAddr) -> Found {
+/// Reads the targets that VictoriaMetrics has discovered.
+async fn victoria_metrics_targets(address: SocketAddr) -> Found {
     let client = HttpClient::plain(ClientOptions::default()).unwrap();
     let url = url::Url::parse(&format!("http://{address}/api/v1/targets")).unwrap();
-    let mut request = Request::new(::http::Method::GET, url, SOON);
+    let mut request = Request::new(::http::Method::GET, url, DEADLINE);
     request.max_answer = 1 << 24;
-    let Ok(answer) = client.send(request).await else { return Found::new() };
-    let answer: Value = serde_json::from_slice(&answer.body).unwrap_or_default();
+    let Ok(response) = client.send(request).await else { return Found::new() };
+    let response: Value = serde_json::from_slice(&response.body).unwrap_or_default();
     let mut found = Found::new();
-    // Two targets at one address are one to it.
+    // It drops a second target with the same address.
     let lists =
-        ["activeTargets", "droppedTargets"].map(|list| answer["data"][list].as_array().cloned());
+        ["activeTargets", "droppedTargets"].map(|list| response["data"][list].as_array().cloned());
     for target in lists.into_iter().flatten().flatten() {
         let mut labels: BTreeMap<String, String> =
             serde_json::from_value(target["discoveredLabels"].clone()).unwrap();
@@ -130,7 +129,7 @@ async fn shown_by_victoria_metrics(address: SocketAddr) -> Found {
     found
 }
 
-/// Each target that VictoriaMetrics finds, with each of its labels. Its version in Debian lacks some that came later.
+/// Checks only the labels that VictoriaMetrics reports, because Debian's version lacks newer ones.
 #[tokio::test]
 #[ignore = "needs real peers"]
 async fn victoria_metrics_finds_the_same_targets() {
@@ -162,7 +161,7 @@ async fn victoria_metrics_finds_the_same_targets() {
     let mut ours = Found::new();
     for role in ROLES {
         let mut follower = follow(&section_at(&server, &format!("role: {role}")));
-        follower.absorb().await;
+        follower.next_update().await;
         for group in follower.groups.values() {
             for target in &group.targets {
                 let labels = group.labels.iter().chain(target.iter());
@@ -174,11 +173,11 @@ async fn victoria_metrics_finds_the_same_targets() {
             }
         }
     }
-    let end = Instant::now() + 3 * SOON;
-    let mut theirs = shown_by_victoria_metrics(address).await;
+    let end = Instant::now() + 3 * DEADLINE;
+    let mut theirs = victoria_metrics_targets(address).await;
     while theirs.len() < ours.len() && Instant::now() < end {
         tokio::time::sleep(Duration::from_millis(200)).await;
-        theirs = shown_by_victoria_metrics(address).await;
+        theirs = victoria_metrics_targets(address).await;
     }
     assert_eq!(ours.keys().collect::<Vec<_>>(), theirs.keys().collect::<Vec<_>>());
     for (target, labels) in theirs {
@@ -197,7 +196,7 @@ fn pod(name: &str, address: &str) -> Value {
 }
 
 #[tokio::test]
-async fn changes_are_followed_through_every_trouble() {
+async fn watches_survive_disconnects_expiry_and_lag() {
     let server = ApiServer::start(None).await;
     for (name, address) in [("a", "10.0.0.1"), ("b", "10.0.0.2"), ("c", "10.0.0.3")] {
         server.set("pods", pod(name, address));
@@ -213,7 +212,7 @@ async fn changes_are_followed_through_every_trouble() {
     server.suffer(Trouble::BreakOff);
     server.set("pods", pod("b", "10.0.0.5"));
     follower.expect(&["10.0.0.4:9093", "10.0.0.5:9093"]).await;
-    assert_eq!(lists(), listed, "a watch goes on where the last one broke off");
+    assert_eq!(lists(), listed, "a watch resumes without relisting");
 
     server.suffer(Trouble::Expire);
     server.delete("pods", "n/a");
@@ -224,12 +223,12 @@ async fn changes_are_followed_through_every_trouble() {
     server.set("pods", pod("a", "10.0.0.6"));
     follower.expect(&["10.0.0.6:9093", "10.0.0.5:9093"]).await;
     let events =
-        printed(&follower.registry, "prometheus_sd_kubernetes_events_total{event=\"delete\"");
+        metric_lines(&follower.registry, "prometheus_sd_kubernetes_events_total{event=\"delete\"");
     assert_eq!(events, "prometheus_sd_kubernetes_events_total{event=\"delete\",role=\"pod\"} 2");
 }
 
 #[tokio::test]
-async fn a_server_that_is_away_for_ten_minutes_changes_nothing() {
+async fn a_ten_minute_outage_keeps_the_targets() {
     let server = ApiServer::start(None).await;
     server.set("pods", pod("a", "10.0.0.1"));
     server.set("pods", pod("b", "10.0.0.2"));
@@ -241,15 +240,15 @@ async fn a_server_that_is_away_for_ten_minutes_changes_nothing() {
     let update = timeout(Duration::from_secs(600), follower.updates.recv()).await;
     assert!(update.is_err(), "{update:?}");
     tokio::time::resume();
-    let failures = printed(&follower.registry, "prometheus_sd_kubernetes_failures_total");
+    let failures = metric_lines(&follower.registry, "prometheus_sd_kubernetes_failures_total");
     assert_ne!(failures, "prometheus_sd_kubernetes_failures_total 0");
     server.suffer(Trouble::Back);
     follower.expect(&["10.0.0.1:9093"]).await;
 }
 
-/// Without its pod an endpoint has not the labels by which it is chosen.
+/// Relabeling selects endpoints by the labels of their pods.
 #[tokio::test]
-async fn targets_wait_for_their_labels_and_keep_up_with_them() {
+async fn endpoints_wait_for_pod_labels_and_track_changes() {
     let server = ApiServer::start(None).await;
     let port = json!({ "name": "web", "port": 9093 });
     let to = json!({ "kind": "Pod", "namespace": "n", "name": "a" });
@@ -272,15 +271,15 @@ async fn targets_wait_for_their_labels_and_keep_up_with_them() {
     let mut running = pod("a", "10.0.0.1");
     running["status"]["phase"] = json!("Running");
     server.set("pods", running);
-    follower.absorb().await;
+    follower.next_update().await;
     assert_eq!(phase(&follower).as_deref(), Some("Running"));
     server.set("services", json!({ "metadata": { "name": "other", "namespace": "n" } }));
     let quiet = timeout(Duration::from_millis(200), follower.updates.recv()).await;
-    assert!(quiet.is_err(), "an object of others changes nothing: {quiet:?}");
+    assert!(quiet.is_err(), "an unrelated object causes no update: {quiet:?}");
 }
 
 #[tokio::test]
-async fn the_server_is_asked_for_what_is_selected() {
+async fn requests_carry_namespaces_and_selectors() {
     let server = ApiServer::start(None).await;
     let selectors =
         "[{role: service, label: 'app in (a, b)'}, {role: pod, field: status.phase=Running}]";
@@ -296,9 +295,9 @@ async fn the_server_is_asked_for_what_is_selected() {
         }),
     );
     follower.expect(&["10.0.0.1:1"]).await;
-    let asked = server.asked();
-    assert!(asked.iter().all(|head| head.contains("authorization: Bearer secret")));
-    let mut lists: Vec<_> = asked.iter().filter(|head| !head.contains("watch=")).collect();
+    let requested = server.asked();
+    assert!(requested.iter().all(|head| head.contains("authorization: Bearer secret")));
+    let mut lists: Vec<_> = requested.iter().filter(|head| !head.contains("watch=")).collect();
     lists.sort();
     let lists: Vec<_> = lists.iter().map(|head| head.split(' ').nth(1).unwrap()).collect();
     assert_eq!(
@@ -312,7 +311,7 @@ async fn the_server_is_asked_for_what_is_selected() {
 }
 
 #[tokio::test]
-async fn a_kubeconfig_leads_to_its_current_context() {
+async fn kubeconfig_uses_the_current_context() {
     let server = ApiServer::start(None).await;
     server.set("pods", pod("a", "10.0.0.1"));
     let directory = tempfile::tempdir().unwrap();
@@ -336,8 +335,8 @@ async fn a_kubeconfig_leads_to_its_current_context() {
     ] {
         write(user);
         follow(&config).expect(&["10.0.0.1:9093"]).await;
-        let asked = server.asked().pop().unwrap();
-        assert!(asked.contains(&format!("authorization: {header}\r\n")), "{asked}");
+        let requested = server.asked().pop().unwrap();
+        assert!(requested.contains(&format!("authorization: {header}\r\n")), "{requested}");
     }
     let account = ServiceAccount::default();
     for (user, message) in [
@@ -351,7 +350,7 @@ async fn a_kubeconfig_leads_to_its_current_context() {
 }
 
 #[tokio::test]
-async fn a_pod_has_all_it_needs() {
+async fn in_cluster_config_needs_the_service_account_files() {
     let directory = tempfile::tempdir().unwrap();
     let outside = ServiceAccount { server: None, directory: directory.path().to_owned() };
     let config = section("role: pod, namespaces: {own_namespace: true}");

@@ -8,7 +8,7 @@ use crate::config::{FileSdConfig, HttpClientConfig, HttpSdConfig, Source, Url};
 use crate::discovery::{DiscoverySet, Manager, TargetSets};
 use crate::net::testing::Server;
 
-/// A running manager and the last state it handed on.
+/// A running manager and the targets that it last published.
 struct Running {
     manager: Manager,
     registry: Registry,
@@ -48,7 +48,7 @@ impl Running {
             .collect()
     }
 
-    /// Waits until the state is this one.
+    /// Waits until the targets are `expected`.
     async fn expect(&mut self, expected: &[(&str, &[&str])]) {
         let expected: BTreeMap<&str, Vec<&str>> =
             expected.iter().map(|(id, all)| (*id, all.to_vec())).collect();
@@ -61,7 +61,6 @@ impl Running {
     }
 }
 
-/// Upstream's TestTargetSetTargetGroupsPresentOnConfigReload and …Rename.
 #[tokio::test(start_paused = true)]
 async fn targets_are_there_after_a_reload_and_a_rename() {
     let mut running = Running::start();
@@ -73,7 +72,6 @@ async fn targets_are_there_after_a_reload_and_a_rename() {
     running.expect(&[("1", &["foo:9090"])]).await;
 }
 
-/// Upstream's …PresentOnConfigDuplicateAndDeleteOriginal and …Change.
 #[tokio::test(start_paused = true)]
 async fn a_duplicate_outlives_the_original() {
     let mut running = Running::start();
@@ -87,10 +85,11 @@ async fn a_duplicate_outlives_the_original() {
     running.expect(&[("1", &["foo:9090"])]).await;
     running.apply(&[set("1", vec![statics(&["bar:9090"])])]);
     running.expect(&[("1", &["bar:9090"])]).await;
-    assert!(!printed(&running.registry, "prometheus_sd_discovered_targets").contains("config-0"));
+    assert!(
+        !metric_lines(&running.registry, "prometheus_sd_discovered_targets").contains("config-0")
+    );
 }
 
-/// Upstream's TestTargetSetRecreatesEmptyStaticConfigs; also an entry without any section.
 #[tokio::test(start_paused = true)]
 async fn a_set_without_targets_is_reported() {
     let mut running = Running::start();
@@ -100,7 +99,6 @@ async fn a_set_without_targets_is_reported() {
     running.expect(&[("0", &[]), ("1", &[])]).await;
 }
 
-/// Upstream's TestIdenticalConfigurationsAreCoalesced, seen from the server that is asked.
 #[tokio::test]
 async fn equal_sections_share_a_provider_that_survives_reloads() {
     let server = Server::start(|_| {
@@ -128,14 +126,13 @@ async fn equal_sections_share_a_provider_that_survives_reloads() {
     running.expect(&[("2", &["h:1"])]).await;
     assert_eq!(server.seen().len(), 1);
     let refreshed =
-        printed(&running.registry, "prometheus_sd_refresh_duration_histogram_seconds_count");
+        metric_lines(&running.registry, "prometheus_sd_refresh_duration_histogram_seconds_count");
     assert_eq!(
         refreshed,
         "prometheus_sd_refresh_duration_histogram_seconds_count{mechanism=\"http\"} 1"
     );
 }
 
-/// Upstream's TestApplyConfigDoesNotModifyStaticTargets.
 #[tokio::test(start_paused = true)]
 async fn groups_and_their_sources_are_those_of_the_file() {
     let mut running = Running::start();
@@ -154,7 +151,7 @@ async fn groups_and_their_sources_are_those_of_the_file() {
     assert_eq!(running.state["0"], expected);
 }
 
-/// Upstream's TestGaugeFailedConfigs. Ours refuses the reload as well, and goes on as before.
+/// Unlike in Prometheus, the reload fails and the old config stays in effect.
 #[tokio::test(start_paused = true)]
 async fn a_section_that_cannot_be_built_changes_nothing() {
     let mut running = Running::start();
@@ -176,14 +173,14 @@ async fn a_section_that_cannot_be_built_changes_nothing() {
         .prepare(vec![set("0", vec![broken(1), broken(2), statics(&["x:1"])])])
         .unwrap_err();
     assert!(error.to_string().starts_with("(built in):1:1: unable to read CA cert"), "{error}");
-    let failed = |running: &Running| printed(&running.registry, "prometheus_sd_failed_configs");
+    let failed =
+        |running: &Running| metric_lines(&running.registry, "prometheus_sd_failed_configs");
     assert_eq!(failed(&running), "prometheus_sd_failed_configs{name=\"notify\"} 2");
     running.apply(&good);
     running.expect(&[("0", &["foo:9090"])]).await;
     assert_eq!(failed(&running), "prometheus_sd_failed_configs{name=\"notify\"} 0");
 }
 
-/// Upstream's TestCoordinationWithReceiver: a slow receiver finds the newest state, and the manager does not wait.
 #[tokio::test(start_paused = true)]
 async fn a_slow_receiver_gets_the_newest_state() {
     let mut running = Running::start();
@@ -191,13 +188,13 @@ async fn a_slow_receiver_gets_the_newest_state() {
         running.apply(&[set("0", vec![statics(&[&format!("round{round}:1")])])]);
         tokio::time::sleep(Duration::from_secs(10)).await;
     }
-    let delayed = printed(&running.registry, "prometheus_sd_updates_delayed_total");
+    let delayed = metric_lines(&running.registry, "prometheus_sd_updates_delayed_total");
     assert_ne!(delayed, "prometheus_sd_updates_delayed_total{name=\"notify\"} 0");
     assert_eq!(running.next().await["0"], ["round0:1"]);
     assert_eq!(running.next().await["0"], ["round4:1"]);
 }
 
-/// What is known at the start and changes in quiet times are passed on at once, many in a row as few.
+/// The first update is immediate, a lone change is quick, and a burst becomes few updates.
 #[tokio::test(start_paused = true)]
 async fn emissions_are_throttled() {
     let mut running = Running::start();
@@ -227,9 +224,8 @@ async fn emissions_are_throttled() {
     );
 }
 
-/// Upstream's TestConfigReloadAndShutdownRace: the receiver ends when the manager stops, whatever it does.
 #[tokio::test]
-async fn stopping_ends_the_receiver() {
+async fn stopping_closes_the_targets_channel() {
     let directory = tempfile::tempdir().unwrap();
     let running = Running::start();
     for round in 0..20 {

@@ -21,8 +21,8 @@ fn metrics() -> (Metrics, Registry) {
     (Metrics::new(&registry).unwrap(), registry)
 }
 
-/// The lines of a metric, without comments.
-fn printed(registry: &Registry, name: &str) -> String {
+/// The exposition lines that start with `name`.
+fn metric_lines(registry: &Registry, name: &str) -> String {
     let mut text = Vec::new();
     TextEncoder::new().encode(&registry.gather(), &mut text).unwrap();
     let text = String::from_utf8(text).unwrap();
@@ -47,7 +47,7 @@ fn file_name(path: &Path) -> String {
     path.display().to_string()
 }
 
-/// Within which a change must be there.
-const SOON: Duration = Duration::from_secs(20);
-/// A refresh interval that never comes in a test.
+/// Deadline for an expected update.
+const DEADLINE: Duration = Duration::from_secs(20);
+/// A refresh interval longer than any test.
 const NEVER: Duration = Duration::from_secs(100_000);

@@ -1,4 +1,4 @@
-//! The end of the manager, and what others see of it meanwhile.
+//! Drains the queues on shutdown.
 
 use std::sync::Arc;
 
@@ -10,16 +10,16 @@ use super::state::State;
 use crate::forward::view::Discovered;
 
 impl Manager {
-    /// The end: requests in flight finish and, unless draining is off, queues are sent, up to the deadline. An
-    /// Alertmanager that fails meanwhile is left: the journal has what it is owed.
+    /// Finishes the requests in flight and, with `drain_on_shutdown`, sends the queues until the
+    /// deadline. An Alertmanager that fails is not retried: its alerts stay pending in the journal.
     pub(super) async fn drain(&self, state: &mut State) {
         info!(component = "notifier", "Stopping notification manager...");
         self.take_inbox(state);
         let deadline = Instant::now() + self.0.options.drain_timeout;
-        while self.0.options.drain_on_shutdown || state.active().any(|am| am.busy.is_some()) {
+        while self.0.options.drain_on_shutdown || state.active().any(|am| am.in_flight.is_some()) {
             if self.0.options.drain_on_shutdown {
                 self.send_all(state);
-                if state.active().all(|am| am.busy.is_none()) {
+                if state.active().all(|am| am.in_flight.is_none()) {
                     break;
                 }
             }
@@ -29,7 +29,8 @@ impl Manager {
             }
         }
         for alertmanager in state.active() {
-            let count = alertmanager.len() + alertmanager.busy.map_or(0, |busy| busy.count);
+            let count =
+                alertmanager.len() + alertmanager.in_flight.map_or(0, |in_flight| in_flight.count);
             if count > 0 {
                 warn!(
                     component = "notifier",
@@ -43,12 +44,12 @@ impl Manager {
         self.publish(state);
     }
 
-    /// Shows others what changed.
+    /// Updates the list of discovered Alertmanagers and the queue gauges.
     pub(super) fn publish(&self, state: &State) {
         let mut discovered = Discovered::default();
         for set in state.sets.values() {
-            let answering = set.active().filter(|am| !am.is_failing());
-            discovered.answering.extend(answering.map(|am| am.tocsin.clone()));
+            let healthy = set.active().filter(|am| !am.is_failing());
+            discovered.healthy.extend(healthy.map(|am| am.tocsin.clone()));
             discovered.active.extend(set.active().map(|am| Arc::clone(&am.destination.url)));
             discovered.dropped.extend(set.dropped().iter().cloned());
         }

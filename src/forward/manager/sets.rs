@@ -1,4 +1,4 @@
-//! Who is to be sent to: targets and configurations change the sets.
+//! Applies new targets and configs to the Alertmanager sets.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,8 +14,8 @@ use crate::forward::set::AlertmanagerSet;
 use crate::forward::store::Prepared;
 use crate::model::Destination;
 
-/// How many start times of Alertmanagers that are gone are kept.
-const STARTED_MAX: usize = 1000;
+/// How many start times of removed Alertmanagers are remembered.
+const MAX_START_TIMES: usize = 1000;
 
 impl Manager {
     pub(super) fn sync(&self, state: &mut State, hash: ConfigHash) {
@@ -39,7 +39,7 @@ impl Manager {
             let now = (options.clock)();
             set.insert(Alertmanager::new(destination, options.queue_capacity, started_at, now));
         }
-        removed.into_iter().for_each(|alertmanager| self.let_go(state, alertmanager));
+        removed.into_iter().for_each(|alertmanager| self.retire(state, alertmanager));
     }
 
     pub(super) fn apply(&self, state: &mut State, config: Prepared) {
@@ -53,7 +53,7 @@ impl Manager {
                 continue;
             }
             positions.insert(hash, config.position.clone());
-            // Until discovery has run for a changed entry, the targets found for the old one are its.
+            // A changed entry inherits the old entry's targets until discovery reports on it.
             let alike = old.values().find(|set| set.entry.config.discovery == config.discovery);
             let known = alike
                 .and_then(|set| state.targets.get(&set.entry.config.hash.to_string()))
@@ -65,7 +65,7 @@ impl Manager {
             state.sets.insert(hash, set);
         }
         for set in old.into_values() {
-            set.into_active().for_each(|alertmanager| self.let_go(state, alertmanager));
+            set.into_active().for_each(|alertmanager| self.retire(state, alertmanager));
         }
         let hashes: Vec<ConfigHash> = state.sets.keys().copied().collect();
         for hash in hashes {
@@ -73,22 +73,24 @@ impl Manager {
         }
     }
 
-    /// An Alertmanager is no longer discovered or configured. What it is owed is in the store, for the next one.
-    fn let_go(&self, state: &mut State, alertmanager: Alertmanager) {
-        let Alertmanager { destination, busy, started_at, .. } = alertmanager;
+    /// Removes an Alertmanager that is no longer discovered or configured. Its pending alerts stay
+    /// in the store for a successor.
+    fn retire(&self, state: &mut State, alertmanager: Alertmanager) {
+        let Alertmanager { destination, in_flight, started_at, .. } = alertmanager;
         self.0.metrics.remove(&destination.url);
         if let Some(started_at) = started_at {
-            if state.started.len() >= STARTED_MAX {
+            if state.started.len() >= MAX_START_TIMES {
                 state.started.clear();
             }
             state.started.insert(Arc::clone(&destination.url), started_at);
         }
-        if let Some(busy) = busy {
-            state.leaving.insert(busy.task, destination);
+        if let Some(in_flight) = in_flight {
+            state.leaving.insert(in_flight.task, destination);
         }
     }
 
-    /// Tells the store who there is, if that has changed. Who has left is still there while a request is under way.
+    /// Reports the destinations to the store if they changed. A removed Alertmanager stays listed
+    /// while it has a request in flight.
     pub(super) async fn report_destinations(&self, state: &mut State) {
         let mut active = Vec::new();
         for (hash, set) in &state.sets {

@@ -1,4 +1,4 @@
-//! What the manager's task owns.
+//! The state of the manager's task, and the results of the tasks that it spawns.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -10,79 +10,79 @@ use tokio::time::Instant;
 use crate::config::ConfigHash;
 use crate::discovery::TargetSets;
 use crate::forward::alertmanager::{Alertmanager, Batch};
-use crate::forward::post::Verdict;
+use crate::forward::post::PostVerdict;
 use crate::forward::set::{AlertmanagerSet, Entry};
 use crate::forward::store::Store;
 use crate::forward::tocsin::Tocsin;
 use crate::forward::view::QueueView;
 use crate::model::{AlertId, Destination, Owed, Timestamp};
 
-/// What the task owns.
 #[derive(Debug)]
 pub(super) struct State {
     pub(super) sets: BTreeMap<ConfigHash, AlertmanagerSet>,
     /// Removed Alertmanagers that still have a task running, by that task.
     pub(super) leaving: HashMap<task::Id, Destination>,
-    /// When the processes of Alertmanagers that are gone started: they may come back in another entry.
+    /// Start times of removed Alertmanagers, which may reappear in another entry.
     pub(super) started: BTreeMap<Arc<str>, Timestamp>,
     pub(super) targets: TargetSets,
-    pub(super) tasks: JoinSet<Done>,
+    pub(super) tasks: JoinSet<TaskResult>,
     pub(super) random: fastrand::Rng,
-    /// The destinations that the store knows.
+    /// The destinations last reported to the store.
     pub(super) reported: Vec<Destination>,
 }
 
-/// Whom to send a batch.
+/// What a spawned task needs to know about its Alertmanager.
 #[derive(Debug)]
 pub(super) struct Recipient {
     pub(super) destination: Destination,
     pub(super) entry: Arc<Entry>,
-    /// When its process started, as far as we know.
+    /// The latest known start time of its process.
     pub(super) started_at: Option<Timestamp>,
-    /// Since when no request to it has failed.
-    pub(super) works_since: Timestamp,
-    /// Whether it did not take the last request, though there was a connection: that of a proxy stays open while the
-    /// Alertmanager is away.
+    /// When its last outage ended.
+    pub(super) healthy_since: Timestamp,
+    /// Whether the last request failed on an open connection. A connection to a proxy survives a
+    /// restart of the Alertmanager behind it.
     pub(super) is_failing: bool,
 }
 
 impl Recipient {
-    /// Opens a connection, and says when the process behind it started, if that was after all that we know of.
+    /// Opens a connection. Returns the process's start time if it is later than the known one.
     async fn has_restarted(&self) -> Result<Option<Timestamp>, String> {
         let url = Arc::clone(&self.destination.url);
         let started_at = self.entry.client.started_at(url, self.entry.config.timeout).await?;
         Ok(started_at.filter(|at| self.started_at.is_none_or(|known| *at > known)))
     }
 
-    /// Opens a connection, and gives the Alertmanager what it must know first; [`Sent::Met`] if nothing has changed.
-    pub(super) async fn greet(&self, store: &dyn Store) -> Sent {
+    /// Checks for a restart, and lets the store hand over what the Alertmanager needs before
+    /// alerts.
+    pub(super) async fn handshake(&self, store: &dyn Store) -> SendResult {
         let has_restarted = self.has_restarted().await;
         if has_restarted.is_ok() {
             store.meet(self.destination.clone()).await;
         }
         match has_restarted {
-            Ok(Some(at)) => Sent::Restarted(at),
-            Ok(None) => Sent::Met,
-            Err(reason) => Sent::Unreachable(reason),
+            Ok(Some(at)) => SendResult::Restarted(at),
+            Ok(None) => SendResult::Connected,
+            Err(reason) => SendResult::Unreachable(reason),
         }
     }
 
-    /// Asks the store what it is owed.
-    pub(super) async fn owed(
+    /// Fetches the Alertmanager's pending alerts from the store.
+    pub(super) async fn fetch_backlog(
         self,
         store: Arc<dyn Store>,
         has_restarted: bool,
         limit: usize,
-    ) -> Done {
-        let owed =
-            store.owed(self.destination.clone(), self.works_since, has_restarted, limit).await;
-        Done::Owed { destination: self.destination, owed }
+    ) -> TaskResult {
+        let backlog =
+            store.owed(self.destination.clone(), self.healthy_since, has_restarted, limit).await;
+        TaskResult::Backlog { destination: self.destination, backlog }
     }
 
-    /// The first contact, also after an outage.
-    pub(super) async fn meet(self, store: Arc<dyn Store>) -> Done {
-        let sent = self.greet(&*store).await;
-        Done::Posted {
+    /// A handshake without alerts: on first contact, and after an outage.
+    pub(super) async fn handshake_task(self, store: Arc<dyn Store>) -> TaskResult {
+        let sent = self.handshake(&*store).await;
+        TaskResult::Posted {
             destination: self.destination,
             batch: Batch::default(),
             later: Vec::new(),
@@ -91,37 +91,37 @@ impl Recipient {
     }
 }
 
-/// What a task for an Alertmanager has done.
+/// The result of a spawned task.
 #[derive(Debug)]
-pub(super) enum Done {
-    Owed {
+pub(super) enum TaskResult {
+    Backlog {
         destination: Destination,
-        owed: Owed,
+        backlog: Owed,
     },
     Posted {
         destination: Destination,
         batch: Batch,
         /// Alerts that need a request of their own.
         later: Vec<AlertId>,
-        sent: Sent,
+        sent: SendResult,
     },
 }
 
-/// What became of a batch.
+/// The result of trying to send a batch.
 #[derive(Debug)]
-pub(super) enum Sent {
-    /// None of it had to be sent any more.
+pub(super) enum SendResult {
+    /// No alert of the batch needed sending any more.
     Nothing,
-    /// Nothing was sent: the Alertmanager has started anew, at this time.
+    /// Not sent: the Alertmanager restarted at this time.
     Restarted(Timestamp),
-    /// Nothing was sent: an alert has timed out since the batch was read.
+    /// Not sent: an alert timed out after the batch was read.
     Outdated,
-    /// It answers, and has not started anew.
-    Met,
-    /// Nothing was sent: there is nobody.
+    /// The handshake succeeded and found no restart.
+    Connected,
+    /// Not sent: the connection failed.
     Unreachable(String),
-    Answered {
-        verdict: Verdict,
+    Responded {
+        verdict: PostVerdict,
         tocsin: Option<Tocsin>,
         took: Duration,
     },

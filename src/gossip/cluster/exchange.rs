@@ -1,30 +1,30 @@
-//! How states travel: changes as they happen, and whole states in push/pulls.
+//! State replication: single changes by gossip, and full states by push/pull.
 
 use std::net::SocketAddr;
 
 use bytes::{Bytes, BytesMut};
 use prost::Message as _;
 
-use super::{Author, Cluster, DialId, JoinReason, MAX_GOSSIP, Now, Output, Purpose};
+use super::{Cluster, DialId, JoinReason, MAX_GOSSIP_BYTES, Now, Origin, Output, Purpose};
 use crate::gossip::state::{Entry, Merged, StateKey, decode_entries};
 use crate::gossip::wire::{Ack, PushPull, StreamMessage};
 use crate::model::clusterpb::{FullState, Part};
 use crate::model::statepb::push_entry;
 
-/// The size of the pieces of a state that is too large for one exchange.
-const PIECE: usize = 1 << 20;
-/// The most pieces that wait to be sent; more come with the next exchange.
-const MAX_PIECES: usize = 1024;
+/// Chunk size for the part of a state that does not fit in one push/pull.
+const CHUNK_BYTES: usize = 1 << 20;
+/// Limit on queued chunks. The rest is sent after a later push/pull.
+const MAX_QUEUED_CHUNKS: usize = 1024;
 
 impl Cluster {
-    /// A message on a connection that a peer opened; what it returns is the answer.
+    /// Handles a message on an inbound connection. Returns the response, if any.
     pub fn handle_stream(
         &mut self,
         now: Now,
         from: SocketAddr,
         message: StreamMessage,
     ) -> Option<StreamMessage> {
-        let answer = match message {
+        let response = match message {
             StreamMessage::PushPull(remote) => self.handle_push_pull(now, from, remote),
             StreamMessage::Ping(ping) => (ping.node.is_empty()
                 || *ping.node == **self.members.name())
@@ -35,8 +35,8 @@ impl Cluster {
             }
             StreamMessage::Ack(_) | StreamMessage::Error(_) => None,
         };
-        self.pump(now);
-        answer
+        self.drain_membership(now);
+        response
     }
 
     fn handle_push_pull(
@@ -45,8 +45,8 @@ impl Cluster {
         from: SocketAddr,
         remote: PushPull,
     ) -> Option<StreamMessage> {
-        // Go answers before it merges. We do so too, unless what we know may be too old to be sent.
-        let listens_first = self.listens_first && !remote.user_state.is_empty();
+        // Like Alertmanager, respond before merging, unless the local state may be stale.
+        let merge_first = self.merge_first && !remote.user_state.is_empty();
         let joiner = match &remote.nodes[..] {
             [only] if remote.join => {
                 crate::gossip::wire::socket_addr(&only.alive.addr, only.alive.port)
@@ -54,28 +54,28 @@ impl Cluster {
             _ => None,
         };
         tracing::debug!(component = "cluster", peer = %from, join = remote.join, "push/pull");
-        if listens_first {
+        if merge_first {
             self.merge_push_pull(now, &remote);
-            self.listens_first = false;
+            self.merge_first = false;
         }
         let (user_state, rest) = self.full_state();
-        let answer = PushPull { join: false, nodes: self.members.node_states(), user_state };
-        self.count_full_state_sent(answer.user_state.len());
+        let response = PushPull { join: false, nodes: self.members.node_states(), user_state };
+        self.count_full_state_sent(response.user_state.len());
         if let Some(joiner) = joiner {
-            self.queue_pieces(joiner, rest);
+            self.queue_chunks(joiner, rest);
         }
-        if !listens_first {
+        if !merge_first {
             self.merge_push_pull(now, &remote);
         }
-        Some(StreamMessage::PushPull(answer))
+        Some(StreamMessage::PushPull(response))
     }
 
-    /// Exchanges whole states with the node at `to`.
+    /// Starts a push/pull with the node at `to`.
     pub(super) fn exchange(&mut self, to: SocketAddr, join: Option<JoinReason>) {
         let (user_state, rest) =
-            if self.listens_first { (Bytes::new(), Vec::new()) } else { self.full_state() };
+            if self.merge_first { (Bytes::new(), Vec::new()) } else { self.full_state() };
         self.count_full_state_sent(user_state.len());
-        self.queue_pieces(to, rest);
+        self.queue_chunks(to, rest);
         let nodes = self.members.node_states();
         let request = StreamMessage::PushPull(PushPull { join: join.is_some(), nodes, user_state });
         self.dial(to, request, true, Purpose::Exchange { to, join });
@@ -86,7 +86,7 @@ impl Cluster {
         self.counters.full_state_bytes_sent += bytes as u64;
     }
 
-    /// The outcome of a dial: the answer if one was expected and came, or what went wrong.
+    /// Handles the result of a dial: the response if one was expected, or the error.
     pub fn handle_dialled(
         &mut self,
         now: Now,
@@ -99,12 +99,14 @@ impl Cluster {
                 self.members.handle_tcp_ack(seq);
             }
             (Purpose::TcpPing { .. }, _) => {}
-            (Purpose::Exchange { to, join }, outcome) => self.exchanged(now, to, join, outcome),
+            (Purpose::Exchange { to, join }, outcome) => {
+                self.finish_exchange(now, to, join, outcome)
+            }
             (Purpose::Oversize { key }, outcome) => {
                 self.oversize_done(now, id, key, outcome.err());
             }
-            (Purpose::Piece, outcome) => {
-                self.piece_under_way = false;
+            (Purpose::Chunk, outcome) => {
+                self.chunk_in_flight = false;
                 if let Err(err) = outcome {
                     tracing::debug!(
                         component = "cluster",
@@ -112,13 +114,13 @@ impl Cluster {
                         "sharing a piece of the state failed"
                     );
                 }
-                self.next_piece();
+                self.next_chunk();
             }
         }
-        self.pump(now);
+        self.drain_membership(now);
     }
 
-    fn exchanged(
+    fn finish_exchange(
         &mut self,
         now: Now,
         to: SocketAddr,
@@ -136,7 +138,7 @@ impl Cluster {
             Ok(_) => Err("the peer did not answer with its state; is its label ours?".to_owned()),
             Err(err) => Err(err),
         };
-        let listened = outcome.is_ok() && std::mem::take(&mut self.listens_first);
+        let was_stale = outcome.is_ok() && std::mem::take(&mut self.merge_first);
         match (&outcome, join) {
             (outcome, Some(reason)) => {
                 self.joined(to, reason, outcome.as_ref().err());
@@ -146,7 +148,7 @@ impl Cluster {
                 tracing::debug!(component = "cluster", peer = %to, err, "push/pull failed");
             }
         }
-        if listened {
+        if was_stale {
             self.exchange(to, None);
         }
     }
@@ -171,7 +173,7 @@ impl Cluster {
         }
     }
 
-    /// A user message has arrived, by packet or stream: one `Part`.
+    /// Handles a user message from a packet or stream. It contains one `Part`.
     pub(super) fn handle_update(&mut self, now: Now, payload: Bytes) {
         self.counters.updates_received += 1;
         self.counters.update_bytes_received += payload.len() as u64;
@@ -183,8 +185,8 @@ impl Cluster {
         }
     }
 
-    /// Takes the entries of a part that are newer than ours, each for itself. Small changes are passed on: not every
-    /// member hears every rumour from its author.
+    /// Merges each entry of a part separately. Small changes are gossiped on, because their author
+    /// does not reach every peer.
     fn merge_part(&mut self, now: Now, part: Part) {
         let Some(key) = StateKey::from_wire(&part.key) else {
             tracing::warn!(
@@ -194,32 +196,32 @@ impl Cluster {
             );
             return;
         };
-        let passed_on = part.data.len() <= MAX_GOSSIP;
+        let should_relay = part.data.len() <= MAX_GOSSIP_BYTES;
         for entry in decode_entries(key, part.data) {
             let merged = match entry {
                 Ok(entry) => (self.replica(key).merge(now.wall, entry.clone()), entry),
                 Err(err) => {
-                    self.state_counters(key).refused += 1;
+                    self.state_counters(key).rejected += 1;
                     tracing::warn!(component = "cluster", key = %key, %err, "an entry of a peer was refused");
                     continue;
                 }
             };
             match merged {
                 (Merged::Changed, entry) => {
-                    if passed_on {
+                    if should_relay {
                         self.state_counters(key).propagated += 1;
-                        self.tell(now, &entry, Author::APeer);
+                        self.broadcast(now, &entry, Origin::Remote);
                     }
                     self.outputs.push_back(Output::Changed(entry));
                 }
-                (Merged::Full, _) => self.state_counters(key).refused += 1,
+                (Merged::Full, _) => self.state_counters(key).rejected += 1,
                 (Merged::Old | Merged::Expired, _) => {}
             }
         }
     }
 
-    /// Tells every member of an entry. Alone there is nobody to tell: who comes gets the whole state.
-    pub(super) fn tell(&mut self, now: Now, entry: &Entry, author: Author) {
+    /// Sends an entry to all peers. A lone node queues nothing: a joining peer gets the full state.
+    pub(super) fn broadcast(&mut self, now: Now, entry: &Entry, origin: Origin) {
         if self.is_alone() {
             return;
         }
@@ -227,37 +229,37 @@ impl Cluster {
         push_entry(&mut data, &entry.bytes);
         let part: Bytes =
             Part { key: entry.key.as_str().to_owned(), data: data.freeze() }.encode_to_vec().into();
-        match author {
-            _ if part.len() > MAX_GOSSIP => self.send_oversize(now, entry.key, part),
-            Author::Us => self.members.announce(part),
-            Author::APeer => self.members.broadcast(part),
+        match origin {
+            _ if part.len() > MAX_GOSSIP_BYTES => self.send_oversize(now, entry.key, part),
+            Origin::Local => self.members.announce(part),
+            Origin::Remote => self.members.broadcast(part),
         }
     }
 
-    /// Both states as a push/pull carries them, and what did not fit, in parts.
+    /// Encodes both states for a push/pull. Also returns the chunks that did not fit.
     fn full_state(&self) -> (Bytes, Vec<Bytes>) {
         let mut state = FullState::default();
         let mut rest = Vec::new();
-        let mut room = self.options.max_full_state;
+        let mut remaining = self.options.max_full_state;
         for (key, replica) in &self.states {
-            let mut runs = replica.encode(room, PIECE).into_iter();
+            let mut encoded = replica.encode(remaining, CHUNK_BYTES).into_iter();
             let key = key.as_str().to_owned();
-            let first = runs.next().unwrap_or_default();
-            room = room.saturating_sub(first.len());
+            let first = encoded.next().unwrap_or_default();
+            remaining = remaining.saturating_sub(first.len());
             rest.extend(
-                runs.map(|data| Bytes::from(Part { key: key.clone(), data }.encode_to_vec())),
+                encoded.map(|data| Bytes::from(Part { key: key.clone(), data }.encode_to_vec())),
             );
             state.parts.push(Part { key, data: first });
         }
         (state.encode_to_vec().into(), rest)
     }
 
-    fn queue_pieces(&mut self, to: SocketAddr, pieces: Vec<Bytes>) {
-        if pieces.is_empty() || self.pieces.iter().any(|(waiting, _)| *waiting == to) {
+    fn queue_chunks(&mut self, to: SocketAddr, chunks: Vec<Bytes>) {
+        if chunks.is_empty() || self.chunks.iter().any(|(waiting, _)| *waiting == to) {
             return;
         }
-        self.pieces.extend(pieces.into_iter().map(|piece| (to, piece)));
-        self.pieces.truncate(MAX_PIECES);
-        self.next_piece();
+        self.chunks.extend(chunks.into_iter().map(|chunk| (to, chunk)));
+        self.chunks.truncate(MAX_QUEUED_CHUNKS);
+        self.next_chunk();
     }
 }

@@ -1,14 +1,18 @@
-//! Alertmanager's layer over membership, as a pure state machine: the shared states, who is reconnected when, settling
-//! and position.
+//! Alertmanager's cluster layer on top of membership: state replication, reconnects, settling and
+//! peer position.
 //!
-//! Datagrams, messages of streams, addresses that names resolve to and the time come in; datagrams, dials, wishes to
-//! resolve and changes come out of [`Cluster::poll`]. Whoever runs it (sockets, or a simulation) does what the
-//! outputs say and reports the outcome.
+//! It is a pure state machine. Packets, stream messages, resolved addresses and the time go in. The
+//! driver (real sockets or a simulation) performs each output of [`Cluster::poll`] and reports the
+//! result.
 //!
-//! Where it does better than Alertmanager: entries of peers are checked and refused one by one; changes that nobody
-//! is there to hear are not queued; a state over 16 MiB is shared in pieces that any version takes; a node that was
-//! away for longer than the retention hears a peer's state before it tells its own; an expired silence does not
-//! come back.
+//! It differs from Alertmanager in these ways:
+//!
+//! - Entries from peers are validated and rejected individually.
+//! - A node without peers does not queue changes.
+//! - A state over 16 MiB is sent in chunks that every version accepts.
+//! - A node that was disconnected for longer than the retention merges a peer's state before it
+//!   sends its own.
+//! - An older version of an expired silence cannot reappear.
 
 mod exchange;
 mod oversize;
@@ -34,44 +38,44 @@ pub use peers::JoinReason;
 use settle::Settling;
 pub use settle::Status;
 
-/// The largest `Part` that goes by packets; larger ones go to every member over TCP. The same bound says which
-/// changes that came from a peer are passed on.
-pub const MAX_GOSSIP: usize = 700;
-/// Of a larger full state the rest is sent in pieces: Go refuses 20 MiB.
-pub const MAX_FULL_STATE: usize = 16 << 20;
+/// The largest `Part` sent by UDP gossip. Larger ones go to every peer over TCP, and their
+/// receivers do not relay them.
+pub const MAX_GOSSIP_BYTES: usize = 700;
+/// The part of a full state beyond this size is sent in chunks, because Alertmanager rejects 20
+/// MiB.
+pub const MAX_FULL_STATE_BYTES: usize = 16 << 20;
 
-/// A moment, on both clocks.
+/// The current time on both clocks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Now {
-    /// The time since the node started; never goes back. Drives probes, suspicions and intervals.
+    /// Monotonic time since the node started. Drives probes, suspicions and intervals.
     pub elapsed: Duration,
-    /// The calendar's time. Decides what has expired.
+    /// Wall-clock time. Decides what has expired.
     pub wall: Timestamp,
 }
 
-/// How a cluster is taken part in; the defaults are those of Alertmanager's flags.
+/// Cluster settings. The defaults are those of Alertmanager's flags.
 #[derive(Debug, Clone)]
 pub struct Options {
-    /// The parameters of membership.
     pub membership: membership::Config,
     pub name: String,
-    /// Where others reach it.
+    /// The address at which peers reach this node.
     pub advertise: SocketAddr,
     /// Names or addresses of peers, `host:port` (`--cluster.peer`).
     pub peers: Vec<String>,
-    /// How often failed peers are dialled (`--cluster.reconnect-interval`).
+    /// How often failed peers are redialed (`--cluster.reconnect-interval`).
     pub reconnect_interval: Duration,
-    /// For how long (`--cluster.reconnect-timeout`).
+    /// How long failed peers are redialed (`--cluster.reconnect-timeout`).
     pub reconnect_timeout: Duration,
     /// How often [`Self::peers`] are resolved again.
     pub refresh_interval: Duration,
-    /// How long ended silences are kept (`--data.retention`).
+    /// How long expired silences are kept (`--data.retention`).
     pub retention: Duration,
-    /// The bound of each state, in bytes of its entries.
+    /// Size limit of each state, in bytes of encoded entries.
     pub max_state: usize,
-    /// Of a full state beyond this size the rest is sent in pieces: [`MAX_FULL_STATE`].
+    /// Size limit of the state in one push/pull. Defaults to [`MAX_FULL_STATE_BYTES`].
     pub max_full_state: usize,
-    /// When this node last exchanged states with a peer, as far as it knows from before its start.
+    /// When this node last completed a push/pull before startup, if known.
     pub last_contact: Option<Timestamp>,
 }
 
@@ -89,49 +93,49 @@ impl Options {
             refresh_interval: Duration::from_secs(15),
             retention: Duration::from_hours(120),
             max_state: 256 << 20,
-            max_full_state: MAX_FULL_STATE,
+            max_full_state: MAX_FULL_STATE_BYTES,
             last_contact: None,
         }
     }
 }
 
-/// Names a dial whose outcome is reported to [`Cluster::handle_dialled`].
+/// Identifies a dial when its result is reported.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct DialId(u64);
 
-/// What the state machine wants done or known.
+/// An action or event for the driver.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Output {
     Packet {
         to: SocketAddr,
         packet: Vec<u8>,
     },
-    /// Connect, send the message, read the answer if one is expected, and report to [`Cluster::handle_dialled`].
+    /// Connect, send `request`, read the response if `reply` is set, and report the result to
+    /// [`Cluster::handle_dialled`].
     Dial {
-        /// Names it in the report.
         id: DialId,
         to: SocketAddr,
         request: StreamMessage,
-        /// Whether an answer is expected.
+        /// Whether a response is expected.
         reply: bool,
-        /// How long all of it may take.
+        /// Covers the whole exchange.
         timeout: Duration,
     },
     /// Resolve [`Options::peers`] and report to [`Cluster::handle_resolved`].
     Resolve,
-    /// A peer's entry is newer than ours was; ours now is this one.
+    /// A peer's entry replaced an older local version, or is new.
     Changed(Entry),
-    /// Something about a member has changed.
+    /// A membership event.
     Event(membership::Event),
-    /// An oversize change has been offered to every member.
+    /// All attempts to send an oversized change have finished.
     OversizeSent {
         key: StateKey,
-        /// How long that took.
+        /// How long they took.
         after: Duration,
     },
 }
 
-/// What has been counted since the start, apart from [`membership::Counters`].
+/// Counters since startup, in addition to [`membership::Counters`].
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Counters {
     pub full_states_received: u64,
@@ -152,26 +156,26 @@ pub struct Counters {
     pub states: BTreeMap<StateKey, StateCounters>,
 }
 
-/// What has been counted for one state.
+/// Counters of one state.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct StateCounters {
-    /// Changes of peers passed on.
+    /// Changes from peers that were relayed.
     pub propagated: u64,
-    /// Entries of peers that were refused.
-    pub refused: u64,
-    /// Oversize changes sent, per member.
+    /// Entries from peers that were rejected.
+    pub rejected: u64,
+    /// Sends of oversized changes, one per peer.
     pub oversize_sent: u64,
-    /// Members that an oversize change did not reach.
+    /// Sends of oversized changes that failed.
     pub oversize_failed: u64,
-    /// Oversize changes dropped because too many waited.
+    /// Oversized changes dropped because the queue was full.
     pub oversize_dropped: u64,
 }
 
-/// Whose change is broadcast.
+/// Where a broadcast change originated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Author {
-    Us,
-    APeer,
+enum Origin {
+    Local,
+    Remote,
 }
 
 /// Why a dial was made.
@@ -180,59 +184,61 @@ enum Purpose {
     TcpPing { seq: u32 },
     Exchange { to: SocketAddr, join: Option<JoinReason> },
     Oversize { key: StateKey },
-    Piece,
+    Chunk,
 }
 
-/// This node's part in the cluster.
+/// This node's view of the cluster, and its copy of the shared states.
 #[derive(Debug)]
 pub struct Cluster {
     options: Options,
     members: Membership,
     states: BTreeMap<StateKey, Replica>,
     oversize: BTreeMap<StateKey, Oversize>,
-    /// The rest of a state too large for one exchange, on its way to a peer, one piece at a time.
-    pieces: VecDeque<(SocketAddr, Bytes)>,
-    piece_under_way: bool,
+    /// Chunks of a state that did not fit in one push/pull. They are sent one at a time.
+    chunks: VecDeque<(SocketAddr, Bytes)>,
+    chunk_in_flight: bool,
     failed: FailedPeers,
     settling: Settling,
     last_contact: Option<Timestamp>,
-    /// Away for too long: a peer's state comes before ours.
-    listens_first: bool,
+    /// Set after a disconnection longer than the retention: merge a peer's state before sending
+    /// ours.
+    merge_first: bool,
     next_reconnect: Duration,
     next_refresh: Duration,
-    next_collection: Duration,
+    next_gc: Duration,
     dials: BTreeMap<DialId, Purpose>,
     next_dial: u64,
     outputs: VecDeque<Output>,
     counters: Counters,
 }
 
-/// With members that come back, states are exchanged at once, with so many at one time.
-const MAX_CATCHING_UP: usize = 3;
+/// A rejoining peer gets an immediate push/pull, unless this many are already running.
+const MAX_REJOIN_EXCHANGES: usize = 3;
 /// How often expired entries are removed.
-const COLLECTION_INTERVAL: Duration = Duration::from_mins(1);
+const GC_INTERVAL: Duration = Duration::from_mins(1);
 
 impl Cluster {
-    /// A node that knows of nobody yet. `rng` decides whom it probes and tells.
+    /// Creates a node without peers. `rng` picks the targets of probes and gossip.
     #[must_use]
     pub fn new(options: Options, rng: fastrand::Rng, now: Now) -> Self {
         let config = options.membership.clone().for_peers(options.peers.len());
         let members = Membership::new(config, &options.name, options.advertise, rng, now.elapsed);
         let states =
             StateKey::ALL.map(|key| (key, Replica::new(key, options.retention, options.max_state)));
-        let away = options.last_contact.map_or(Duration::ZERO, |contact| now.wall.since(contact));
+        let disconnected_for =
+            options.last_contact.map_or(Duration::ZERO, |contact| now.wall.since(contact));
         let mut cluster = Self {
             states: states.into(),
             oversize: StateKey::ALL.map(|key| (key, Oversize::default())).into(),
-            pieces: VecDeque::new(),
-            piece_under_way: false,
+            chunks: VecDeque::new(),
+            chunk_in_flight: false,
             failed: FailedPeers::default(),
             settling: Settling::default(),
             last_contact: options.last_contact,
-            listens_first: away > options.retention,
+            merge_first: disconnected_for > options.retention,
             next_reconnect: now.elapsed + options.reconnect_interval,
             next_refresh: now.elapsed + options.refresh_interval,
-            next_collection: now.elapsed + COLLECTION_INTERVAL,
+            next_gc: now.elapsed + GC_INTERVAL,
             dials: BTreeMap::new(),
             next_dial: 0,
             outputs: VecDeque::new(),
@@ -243,41 +249,42 @@ impl Cluster {
             members,
             options,
         };
-        cluster.pump(now);
+        cluster.drain_membership(now);
         cluster
     }
 
-    /// Takes an entry known from before the start; it is not broadcast. Of a silence past its expiry it is remembered that
-    /// an older version must not come back.
+    /// Loads an entry from before startup without broadcasting it. An expired silence leaves a
+    /// tombstone.
     pub fn restore(&mut self, now: Timestamp, entry: Entry) -> Merged {
         self.replica(entry.key).restore(now, entry)
     }
 
-    /// Takes a change made here, and broadcasts it if the result is [`Merged::Changed`].
+    /// Merges a local change, and broadcasts it if the result is [`Merged::Changed`].
     pub fn set(&mut self, now: Now, entry: Entry) -> Merged {
         let merged = self.replica(entry.key).merge(now.wall, entry.clone());
         if merged == Merged::Changed {
-            self.tell(now, &entry, Author::Us);
-            self.pump(now);
+            self.broadcast(now, &entry, Origin::Local);
+            self.drain_membership(now);
         }
         merged
     }
 
-    /// A datagram from `from` has arrived.
+    /// Handles a datagram.
     pub fn handle_packet(&mut self, now: Now, from: SocketAddr, packet: &[u8]) {
         self.members.handle_packet(now.elapsed, from, packet);
-        self.pump(now);
+        self.drain_membership(now);
     }
 
-    /// Lets every timer that is due do its work.
+    /// Runs all timers that are due.
     pub fn handle_timeout(&mut self, now: Now) {
-        // Partitioned for as long, we are as one that was not there.
-        let away = self.last_contact.map_or(Duration::ZERO, |contact| now.wall.since(contact));
-        self.listens_first |= away > self.options.retention;
+        // A long partition makes the local state as stale as a long downtime does.
+        let disconnected_for =
+            self.last_contact.map_or(Duration::ZERO, |contact| now.wall.since(contact));
+        self.merge_first |= disconnected_for > self.options.retention;
         self.members.handle_timeout(now.elapsed);
-        self.pump(now);
-        if self.next_collection <= now.elapsed {
-            self.next_collection = now.elapsed + COLLECTION_INTERVAL;
+        self.drain_membership(now);
+        if self.next_gc <= now.elapsed {
+            self.next_gc = now.elapsed + GC_INTERVAL;
             for replica in self.states.values_mut() {
                 replica.collect_garbage(now.wall);
             }
@@ -294,26 +301,26 @@ impl Cluster {
         }
         let members = self.members.member_count();
         self.settling.handle_timeout(now.elapsed, members, self.options.membership.gossip_interval);
-        self.pump(now);
+        self.drain_membership(now);
     }
 
-    /// When [`Self::handle_timeout`] is wanted next.
+    /// When to call [`Self::handle_timeout`] next.
     #[must_use]
     pub fn next_timeout(&self) -> Duration {
-        let own = self.next_collection.min(self.next_reconnect).min(self.next_refresh);
+        let own = self.next_gc.min(self.next_reconnect).min(self.next_refresh);
         [self.members.next_timeout(), self.settling.next_timeout()]
             .into_iter()
             .flatten()
             .fold(own, Duration::min)
     }
 
-    /// The next thing to do; to be called until there is none after every input.
+    /// Returns the next output. After every input, call this until it returns `None`.
     pub fn poll(&mut self) -> Option<Output> {
         self.outputs.pop_front()
     }
 
-    /// Begins to watch whether the cluster holds still; after `timeout` it counts as settled in any case, at once
-    /// where that is zero (`--cluster.settle-timeout`).
+    /// Starts waiting for the number of peers to stabilize, for at most `timeout`
+    /// (`--cluster.settle-timeout`). Zero settles immediately.
     pub fn settle(&mut self, now: Now, timeout: Duration) {
         self.settling.start(now.elapsed, timeout, self.options.membership.gossip_interval);
     }
@@ -324,19 +331,20 @@ impl Cluster {
         self.settling.status()
     }
 
-    /// Tells the others that this node leaves; [`Self::has_left`] says when that is done.
+    /// Announces that this node is leaving. See [`Self::has_left`].
     pub fn leave(&mut self, now: Now) {
         self.members.leave(now.elapsed);
-        self.pump(now);
+        self.drain_membership(now);
     }
 
-    /// Whether the others have heard that this node leaves.
+    /// Whether the leave announcement has been sent.
     #[must_use]
     pub fn has_left(&self) -> bool {
         self.members.has_left()
     }
 
-    /// How many members have a name that sorts before ours: how many peer timeouts a notification waits.
+    /// The number of peers whose names sort before ours. A notification waits one peer timeout for
+    /// each.
     #[must_use]
     pub fn position(&self) -> usize {
         self.members.members().take_while(|node| node.name != *self.members.name()).count()
@@ -347,26 +355,24 @@ impl Cluster {
         &self.members
     }
 
-    /// The state `key`.
     #[cfg(feature = "internals")]
     #[must_use]
     pub fn state(&self, key: StateKey) -> Option<&Replica> {
         self.states.get(&key)
     }
 
-    /// When states were last exchanged with a peer; to be kept for [`Options::last_contact`].
+    /// The time of the last push/pull. Persist it for [`Options::last_contact`].
     #[must_use]
     pub fn last_contact(&self) -> Option<Timestamp> {
         self.last_contact
     }
 
-    /// How many peers are out of reach and dialled again.
+    /// The number of unreachable peers that are being redialed.
     #[must_use]
     pub fn failed_peers(&self) -> usize {
         self.failed.len()
     }
 
-    /// What has been counted.
     #[must_use]
     pub fn counters(&self) -> &Counters {
         &self.counters
@@ -407,8 +413,8 @@ impl Cluster {
         id
     }
 
-    /// Does what membership wants.
-    fn pump(&mut self, now: Now) {
+    /// Processes all outputs of the membership layer.
+    fn drain_membership(&mut self, now: Now) {
         while let Some(output) = self.members.poll() {
             match output {
                 membership::Output::Packet { to, packet } => {
@@ -430,7 +436,7 @@ impl Cluster {
             membership::Event::Joined { addr, again, .. } => {
                 self.counters.peers_joined += 1;
                 self.failed.joined(*addr);
-                if *again && self.exchanges_under_way() < MAX_CATCHING_UP {
+                if *again && self.exchanges_in_flight() < MAX_REJOIN_EXCHANGES {
                     self.exchange(*addr, None);
                 }
             }
@@ -449,7 +455,7 @@ impl Cluster {
         self.outputs.push_back(Output::Event(event));
     }
 
-    fn exchanges_under_way(&self) -> usize {
+    fn exchanges_in_flight(&self) -> usize {
         self.dials.values().filter(|purpose| matches!(purpose, Purpose::Exchange { .. })).count()
     }
 
@@ -457,8 +463,7 @@ impl Cluster {
         self.members.members().all(|node| node.name == *self.members.name())
     }
 
-    /// The addresses of the other members.
-    fn other_members(&self) -> Vec<SocketAddr> {
+    fn peer_addrs(&self) -> Vec<SocketAddr> {
         let name: &Arc<str> = self.members.name();
         self.members.members().filter(|node| node.name != *name).map(|node| node.addr).collect()
     }

@@ -1,4 +1,4 @@
-//! Whom to dial: peers that are configured, and peers that have gone.
+//! Joins configured peers and reconnects to failed ones.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -6,21 +6,21 @@ use std::time::Duration;
 
 use super::{Cluster, Now, Purpose};
 
-/// Why a peer is joined.
+/// Why a join is attempted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum JoinReason {
-    /// At the start.
+    /// At startup.
     Start,
-    /// It had failed.
+    /// The peer had failed.
     Reconnect,
-    /// Its name resolves to an address that is no member.
+    /// A configured name resolved to an address that is not in the cluster.
     Refresh,
 }
 
-/// The most failed peers that are remembered; beyond it the oldest is given up.
-const MAX_FAILED: usize = 1024;
+/// Limit on remembered failed peers. Beyond it, the oldest is forgotten.
+const MAX_FAILED_PEERS: usize = 1024;
 
-/// Peers out of reach, and since when.
+/// Unreachable peers, and when each failed.
 #[derive(Debug, Default)]
 pub(super) struct FailedPeers {
     since: BTreeMap<SocketAddr, Duration>,
@@ -29,7 +29,7 @@ pub(super) struct FailedPeers {
 impl FailedPeers {
     pub(super) fn failed(&mut self, addr: SocketAddr, now: Duration) {
         self.since.insert(addr, now);
-        if self.since.len() > MAX_FAILED
+        if self.since.len() > MAX_FAILED_PEERS
             && let Some(oldest) =
                 self.since.iter().min_by_key(|(_, since)| **since).map(|(addr, _)| *addr)
         {
@@ -47,13 +47,12 @@ impl FailedPeers {
 }
 
 impl Cluster {
-    /// Joins the peers at `addrs`, the addresses of [`super::Options::peers`]. Those that cannot be reached now are
-    /// tried again.
+    /// Joins `addrs`, the resolved [`super::Options::peers`]. Unreachable ones are retried.
     pub fn join(&mut self, now: Now, addrs: &[SocketAddr]) {
         let addrs: BTreeSet<SocketAddr> =
             addrs.iter().copied().filter(|addr| !self.is_own(*addr)).collect();
         for addr in addrs {
-            let known = self.other_members().contains(&addr);
+            let known = self.peer_addrs().contains(&addr);
             if !known {
                 self.failed.failed(addr, now.elapsed);
             }
@@ -61,9 +60,9 @@ impl Cluster {
         }
     }
 
-    /// The peers' names have been resolved: addresses that are no members are joined.
+    /// Joins the resolved addresses that are not in the cluster yet.
     pub fn handle_resolved(&mut self, addrs: &[SocketAddr]) {
-        let members: BTreeSet<SocketAddr> = self.other_members().into_iter().collect();
+        let members: BTreeSet<SocketAddr> = self.peer_addrs().into_iter().collect();
         let unknown: BTreeSet<SocketAddr> = addrs
             .iter()
             .copied()
@@ -87,10 +86,10 @@ impl Cluster {
         if self.members.node(self.members.name()).is_some_and(|node| !node.state.is_member()) {
             return;
         }
-        let under_way = self.dials.values().any(
+        let in_flight = self.dials.values().any(
             |purpose| matches!(purpose, Purpose::Exchange { to, join: Some(_) } if *to == addr),
         );
-        if !under_way {
+        if !in_flight {
             self.exchange(addr, Some(reason));
         }
     }

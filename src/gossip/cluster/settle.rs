@@ -1,19 +1,19 @@
-//! When the cluster has settled: after a start nothing is notified before the number of members holds still.
+//! Settling: after startup, notifications wait until the number of peers is stable.
 
 use std::time::Duration;
 
-/// What `/api/v2/status` says of the cluster.
+/// The cluster status in `/api/v2/status`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Status {
     /// Notifications wait.
     #[default]
     Settling,
-    /// Notifications go out.
+    /// Notifications are sent.
     Ready,
 }
 
 impl Status {
-    /// The word that Alertmanager's API uses.
+    /// The value that Alertmanager's API uses.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
@@ -23,8 +23,8 @@ impl Status {
     }
 }
 
-/// So many polls with the same number of members; the next one ends the settling.
-const POLLS_WANTED: u32 = 3;
+/// After this many polls with an unchanged peer count, the next poll ends settling.
+const STABLE_POLLS: u32 = 3;
 /// The time between two polls, in gossip intervals.
 const POLL_INTERVALS: u32 = 10;
 
@@ -62,7 +62,7 @@ impl Settling {
     ) {
         let Some(next_poll) = self.next_poll else { return };
         if now >= next_poll {
-            if self.unchanged >= POLLS_WANTED {
+            if self.unchanged >= STABLE_POLLS {
                 self.finish("gossip settled");
                 return;
             }

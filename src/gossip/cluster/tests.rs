@@ -1,4 +1,4 @@
-//! Alertmanager's layer, one or two nodes at a time.
+//! Tests of the cluster layer with one or two nodes.
 
 use prost::Message as _;
 
@@ -53,7 +53,8 @@ fn part(key: &str, entries: &[Vec<u8>]) -> Bytes {
     Part { key: key.into(), data: data.freeze() }.encode_to_vec().into()
 }
 
-/// Carries every dial between nodes, until there is none left; packets are dropped. Who dialled whom is returned.
+/// Performs all dials between `nodes` and drops all packets. Returns each dial's source,
+/// destination and request.
 fn connect(nodes: &mut [&mut Cluster], now: Now) -> Vec<(SocketAddr, SocketAddr, StreamMessage)> {
     let mut dials = Vec::new();
     loop {
@@ -104,7 +105,7 @@ fn changed(cluster: &mut Cluster) -> Vec<Entry> {
 }
 
 #[test]
-fn two_nodes_join_and_hold_the_same() {
+fn joining_nodes_converge() {
     let (mut first, mut second) = (node(1), node(2));
     first.restore(at(0).wall, entry("one", 0, 1000, 10));
     second.restore(at(0).wall, entry("two", 0, 1000, 2000));
@@ -121,18 +122,18 @@ fn two_nodes_join_and_hold_the_same() {
 }
 
 #[test]
-fn what_merging_ignores() {
+fn old_and_expired_entries_are_ignored() {
     let (mut first, _) = pair();
     let now = at(100);
-    let mut hear = |entry: Vec<u8>| {
+    let mut receive = |entry: Vec<u8>| {
         first.handle_stream(now, addr(2), StreamMessage::User(part("sil", &[entry])));
         changed(&mut first).len()
     };
-    assert_eq!(hear(bytes("s", 50, 1000, 0)), 1);
-    assert_eq!(hear(bytes("s", 50, 1000, 1)), 0, "as old");
-    assert_eq!(hear(bytes("s", 49, 1000, 0)), 0, "older");
-    assert_eq!(hear(bytes("t", 50, 99, 0)), 0, "past its expiry");
-    assert_eq!(hear(bytes("s", 51, 1000, 0)), 1);
+    assert_eq!(receive(bytes("s", 50, 1000, 0)), 1);
+    assert_eq!(receive(bytes("s", 50, 1000, 1)), 0, "as old");
+    assert_eq!(receive(bytes("s", 49, 1000, 0)), 0, "older");
+    assert_eq!(receive(bytes("t", 50, 99, 0)), 0, "past its expiry");
+    assert_eq!(receive(bytes("s", 51, 1000, 0)), 1);
     let propagated = first.counters().states[&StateKey::Silences].propagated;
     assert_eq!(propagated, 2);
 }
@@ -141,7 +142,7 @@ fn what_merging_ignores() {
 fn unknown_fields_survive_relaying_and_push_pulls() {
     let (mut first, mut second) = pair();
     let mut future = bytes("s", 1, 1000, 0);
-    // Field 15 of a MeshSilence of some later version: the text "new".
+    // An unknown field 15 with the string "new", as a later version might add.
     future.extend_from_slice(b"\x7a\x03new");
     first.handle_stream(at(2), addr(2), StreamMessage::User(part("sil", &[future.clone()])));
     assert_eq!(&changed(&mut first)[0].bytes[..], future);
@@ -153,22 +154,22 @@ fn unknown_fields_survive_relaying_and_push_pulls() {
 }
 
 #[test]
-fn bad_entries_and_unknown_states_are_refused_alone() {
+fn bad_entries_and_unknown_states_do_not_affect_valid_ones() {
     let mut first = node(1);
     let entries = [vec![0xff], bytes("good", 1, 1000, 0)];
     let state = FullState {
         parts: ["new", "sil", "nfl"].map(|key| Part::decode(part(key, &entries)).unwrap()).to_vec(),
     };
     let exchange = PushPull { user_state: state.encode_to_vec().into(), ..Default::default() };
-    let answer = first.handle_stream(at(2), addr(2), StreamMessage::PushPull(exchange));
-    assert!(matches!(answer, Some(StreamMessage::PushPull(_))));
+    let response = first.handle_stream(at(2), addr(2), StreamMessage::PushPull(exchange));
+    assert!(matches!(response, Some(StreamMessage::PushPull(_))));
     assert_eq!(ids(&first), ["good"]);
-    assert_eq!(first.counters().states[&StateKey::Silences].refused, 1);
-    assert_eq!(first.counters().states[&StateKey::Log].refused, 2);
+    assert_eq!(first.counters().states[&StateKey::Silences].rejected, 1);
+    assert_eq!(first.counters().states[&StateKey::Log].rejected, 2);
 }
 
 #[test]
-fn small_changes_are_gossiped_and_large_ones_sent_to_every_member() {
+fn small_changes_are_gossiped_and_large_ones_sent_over_tcp() {
     let (mut first, mut second) = pair();
     connect(&mut [&mut first, &mut second], at(1));
     assert_eq!(first.set(at(1), entry("small", 1, 1000, 500)), Merged::Changed);
@@ -180,7 +181,7 @@ fn small_changes_are_gossiped_and_large_ones_sent_to_every_member() {
         matches!(&dials[..], [(from, to, StreamMessage::User(_))] if *from == addr(1) && *to == addr(2))
     );
     assert_eq!(ids(&second), ["large"]);
-    assert_eq!(second.members().user_queue().0, 0, "large changes are not passed on");
+    assert_eq!(second.members().user_queue().0, 0, "large changes are not relayed");
     assert_eq!(first.set(at(1), entry("large", 1, 1000, 0)), Merged::Old);
 }
 
@@ -195,8 +196,8 @@ fn a_lone_node_queues_nothing() {
 }
 
 #[test]
-fn a_node_that_was_away_for_long_listens_first() {
-    let away = |last, entries: &[&str]| {
+fn a_stale_node_merges_before_it_sends() {
+    let stale_node = |last, entries: &[&str]| {
         let mut node =
             with(last, |options| options.last_contact = Some(at(0).wall - RETENTION * 2));
         for id in entries {
@@ -204,11 +205,11 @@ fn a_node_that_was_away_for_long_listens_first() {
         }
         node
     };
-    // It dials: an empty state first, its own when it has heard the peer's.
-    let (mut peer, mut slept) = (node(1), away(2, &["old"]));
+    // As the dialer, it sends an empty state first, and its own after merging the peer's.
+    let (mut peer, mut stale) = (node(1), stale_node(2, &["old"]));
     peer.restore(at(0).wall, entry("old", 10, 2000, 0));
-    slept.join(at(20), &[addr(1)]);
-    let shared: Vec<usize> = connect(&mut [&mut peer, &mut slept], at(20))
+    stale.join(at(20), &[addr(1)]);
+    let shared: Vec<usize> = connect(&mut [&mut peer, &mut stale], at(20))
         .into_iter()
         .filter(|(from, ..)| *from == addr(2))
         .map(|(.., request)| match request {
@@ -218,21 +219,21 @@ fn a_node_that_was_away_for_long_listens_first() {
         .collect();
     assert!(shared[0] == 0 && shared[1] > 0, "{shared:?}");
     assert_eq!(
-        slept.state(StateKey::Silences).unwrap().get(b"old").unwrap().updated_at,
+        stale.state(StateKey::Silences).unwrap().get(b"old").unwrap().updated_at,
         at(10).wall
     );
 
-    // It is dialled: what it answers is merged already.
-    let mut slept = away(2, &["old"]);
+    // As the responder, it merges before it responds.
+    let mut stale = stale_node(2, &["old"]);
     peer.join(at(30), &[addr(2)]);
-    connect(&mut [&mut peer, &mut slept], at(30));
+    connect(&mut [&mut peer, &mut stale], at(30));
     assert_eq!(
         peer.state(StateKey::Silences).unwrap().get(b"old").unwrap().updated_at,
         at(10).wall
     );
 
-    // Two of them do not wait for each other for ever.
-    let (mut one, mut other) = (away(1, &["a"]), away(2, &["b"]));
+    // Two stale nodes do not deadlock.
+    let (mut one, mut other) = (stale_node(1, &["a"]), stale_node(2, &["b"]));
     other.join(at(40), &[addr(1)]);
     connect(&mut [&mut one, &mut other], at(40));
     assert_eq!(
@@ -242,7 +243,7 @@ fn a_node_that_was_away_for_long_listens_first() {
 }
 
 #[test]
-fn a_state_too_large_for_one_exchange_comes_in_pieces() {
+fn a_large_state_is_sent_in_chunks() {
     let small = |options: &mut Options| options.max_full_state = 2000;
     let (mut first, mut second) = (with(1, small), with(2, small));
     for n in 0..100 {
@@ -276,7 +277,7 @@ fn failed_peers_are_dialled_again_until_the_timeout() {
     }
     assert_eq!(second, 70);
     assert_eq!(first.counters().reconnections_failed, 6);
-    // Names are resolved again, and who is no member is joined.
+    // Names are resolved again, and new addresses are joined.
     first.handle_timeout(at(90));
     assert!(std::iter::from_fn(|| first.poll()).any(|output| output == Output::Resolve));
     let mut other = node(2);
@@ -288,7 +289,7 @@ fn failed_peers_are_dialled_again_until_the_timeout() {
 }
 
 #[test]
-fn pings_over_streams_are_answered_by_the_one_who_is_meant() {
+fn only_the_named_node_acks_a_tcp_ping() {
     let mut first = node(1);
     let ping = |node: &str| {
         StreamMessage::Ping(crate::gossip::wire::Ping {

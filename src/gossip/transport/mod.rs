@@ -1,10 +1,9 @@
-//! The sockets of the cluster: UDP and TCP on one port, or TLS for both.
+//! Cluster sockets: UDP and TCP on one port, or TLS in place of both.
 //!
-//! Bounds: [`MAX_CONNECTIONS`] connections from peers, [`MAX_LARGE`] messages over 64 KiB in memory at one time (others
-//! wait until their deadline), [`INBOUND`] packets and messages waiting for the node; packets beyond that are dropped,
-//! as UDP would, and counted. Everything on a connection has one deadline.
+//! Memory is bounded by [`MAX_CONNECTIONS`], [`MAX_LARGE_MESSAGES`] and [`INBOUND_CAPACITY`]. One
+//! deadline covers the whole exchange on a connection.
 
-mod refusals;
+mod handshake_log;
 mod stream;
 mod tls;
 
@@ -23,15 +22,15 @@ use super::wire::{MAX_PACKET, StreamMessage};
 use crate::net::PeerTls;
 pub use tls::TlsCounters;
 
-/// The most connections from peers at one time; more wait to be accepted.
+/// Limit on concurrent inbound connections. Others wait in the listen backlog.
 const MAX_CONNECTIONS: usize = 128;
-/// The most messages over 64 KiB that are read or answered at one time.
-const MAX_LARGE: usize = 4;
-/// Packets and messages that wait for the node.
-const INBOUND: usize = 1024;
+/// Limit on messages over 64 KiB being processed at once. Others wait until their deadline.
+const MAX_LARGE_MESSAGES: usize = 4;
+/// Packets and messages buffered for the node. Further packets are dropped and counted.
+const INBOUND_CAPACITY: usize = 1024;
 const BIND_ATTEMPTS: usize = 16;
-/// How long to wait after an error of accept (no file descriptors), so as not to spin.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
+/// Delay after a failed accept, so that running out of file descriptors causes no busy loop.
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(50);
 
 #[derive(Debug)]
 pub(super) enum Inbound {
@@ -42,11 +41,11 @@ pub(super) enum Inbound {
     Stream {
         from: SocketAddr,
         message: StreamMessage,
-        answer: oneshot::Sender<Option<StreamMessage>>,
+        response: oneshot::Sender<Option<StreamMessage>>,
     },
 }
 
-/// What connections need to know, whoever opened them.
+/// State shared by inbound and outbound connections.
 #[derive(Debug)]
 struct Shared {
     label: String,
@@ -72,7 +71,7 @@ pub(super) struct Transport {
 }
 
 impl Transport {
-    /// Listens on `addr`; port 0 finds a free one.
+    /// Listens on `addr`. Port 0 picks a free port.
     pub(super) async fn bind(
         addr: SocketAddr,
         label: &str,
@@ -80,11 +79,11 @@ impl Transport {
         tls: Option<PeerTls>,
     ) -> Result<(Self, mpsc::Receiver<Inbound>), GossipError> {
         let listen = |source| GossipError::Listen { addr, source };
-        let (inbound, arrivals) = mpsc::channel(INBOUND);
+        let (inbound, arrivals) = mpsc::channel(INBOUND_CAPACITY);
         let shared = Arc::new(Shared {
             label: label.to_owned(),
             timeout,
-            large: Semaphore::new(MAX_LARGE),
+            large: Semaphore::new(MAX_LARGE_MESSAGES),
             inbound,
             dropped: AtomicU64::new(0),
         });
@@ -114,14 +113,14 @@ impl Transport {
         self.listening
     }
 
-    /// Under which address peers answer our packets; needed by TLS, where packets name their sender.
+    /// Sets the sender address that packets carry over TLS.
     pub(super) fn set_advertised(&mut self, addr: SocketAddr) {
         if let Kind::Tls(tls) = &mut self.kind {
             tls.set_advertised(addr);
         }
     }
 
-    /// Sends a packet, or drops it if that cannot be done at once.
+    /// Sends a packet, or drops it if sending would block.
     pub(super) fn send_packet(&mut self, to: SocketAddr, packet: Vec<u8>) {
         match &mut self.kind {
             Kind::Plain(udp) => {
@@ -133,7 +132,7 @@ impl Transport {
         }
     }
 
-    /// Sends `request` to the node at `to` and reads its answer, if there is to be one.
+    /// Sends `request` to the node at `to`, and reads the response if `reply` is set.
     pub(super) fn dial(
         &self,
         to: SocketAddr,
@@ -150,11 +149,11 @@ impl Transport {
             let exchange = async {
                 let connection = TcpStream::connect(to).await.map_err(|err| err.to_string())?;
                 match tls {
-                    None => stream::ask(connection, &shared, request, reply).await,
+                    None => stream::send_request(connection, &shared, request, reply).await,
                     Some(tls) => {
                         let connection =
                             tls.open_stream(to, connection).await.map_err(|err| err.to_string())?;
-                        stream::ask(connection, &shared, request, reply).await
+                        stream::send_request(connection, &shared, request, reply).await
                     }
                 }
             };
@@ -165,12 +164,12 @@ impl Transport {
         }
     }
 
-    /// Packets dropped because the node was too busy.
+    /// The number of packets dropped because the inbound queue was full.
     pub(super) fn dropped(&self) -> u64 {
         self.shared.dropped.load(Ordering::Relaxed)
     }
 
-    /// What the TLS transport has counted; `None` without TLS.
+    /// `None` without TLS.
     pub(super) fn tls_counters(&self) -> Option<TlsCounters> {
         match &self.kind {
             Kind::Plain(_) => None,
@@ -187,7 +186,7 @@ impl Shared {
     }
 }
 
-/// TCP and UDP on one port. With port 0 the port that TCP found may be taken for UDP; then another is tried.
+/// Binds TCP and UDP to one port. With port 0, retries if the chosen TCP port is taken for UDP.
 async fn bind_both(addr: SocketAddr) -> io::Result<(TcpListener, UdpSocket)> {
     let mut attempt = 0;
     loop {
@@ -207,7 +206,7 @@ fn receive_packets(udp: Arc<UdpSocket>, shared: Arc<Shared>) -> AbortOnDropHandl
         loop {
             match udp.recv_from(&mut buffer).await {
                 Ok((len, from)) => shared.packet(canonical(from), buffer[..len].to_vec()),
-                // On Linux an earlier packet's "port unreachable" shows here.
+                // Linux reports an earlier packet's ICMP "port unreachable" here.
                 Err(err) => {
                     tracing::debug!(component = "cluster", %err, "receiving a packet failed");
                     tokio::task::yield_now().await;
@@ -232,7 +231,7 @@ fn accept(
                 Ok((connection, from)) => (connection, canonical(from)),
                 Err(err) => {
                     tracing::warn!(component = "cluster", %err, "accepting a peer's connection failed");
-                    tokio::time::sleep(ACCEPT_PAUSE).await;
+                    tokio::time::sleep(ACCEPT_RETRY_DELAY).await;
                     continue;
                 }
             };
@@ -252,7 +251,8 @@ fn accept(
 }
 
 async fn serve(shared: &Shared, from: SocketAddr, connection: TcpStream) -> Result<(), String> {
-    match tokio::time::timeout(shared.timeout, stream::answer(connection, shared, from, &[])).await
+    match tokio::time::timeout(shared.timeout, stream::serve_request(connection, shared, from, &[]))
+        .await
     {
         Ok(outcome) => outcome,
         Err(_) => Err(format!("not done within {:?}", shared.timeout)),

@@ -1,4 +1,4 @@
-//! One message and one answer on a connection.
+//! One request and at most one response per connection.
 
 use std::net::SocketAddr;
 
@@ -10,8 +10,8 @@ use crate::gossip::wire::{SMALL_STREAM, StreamDecoder, StreamMessage, WireError,
 
 const READ_BUFFER: usize = 16 << 10;
 
-/// Sends `request` on a connection that we opened and reads the answer, if there is to be one.
-pub(super) async fn ask(
+/// Sends `request` on an outbound connection, and reads the response if `reply` is set.
+pub(super) async fn send_request(
     mut connection: impl AsyncRead + AsyncWrite + Unpin,
     shared: &Shared,
     request: StreamMessage,
@@ -32,9 +32,9 @@ pub(super) async fn ask(
     }
 }
 
-/// Reads a message from a connection that a peer opened, `first` being what has been read of it, and sends the
-/// answer of the node.
-pub(super) async fn answer(
+/// Reads a request from an inbound connection and writes the node's response. `first` holds the
+/// bytes already read.
+pub(super) async fn serve_request(
     mut connection: impl AsyncRead + AsyncWrite + Unpin,
     shared: &Shared,
     from: SocketAddr,
@@ -59,12 +59,12 @@ pub(super) async fn answer(
             return Err(err.to_string());
         }
     };
-    let (sender, answer) = oneshot::channel();
-    if shared.inbound.send(Inbound::Stream { from, message, answer: sender }).await.is_err() {
+    let (sender, response) = oneshot::channel();
+    if shared.inbound.send(Inbound::Stream { from, message, response: sender }).await.is_err() {
         return Err("this node is leaving".to_owned());
     }
-    if let Ok(Some(answer)) = answer.await {
-        let bytes = seal(answer).await?;
+    if let Ok(Some(response)) = response.await {
+        let bytes = seal(response).await?;
         write(&mut connection, &bytes).await?;
     }
     connection.shutdown().await.map_err(|err| err.to_string())
@@ -75,7 +75,7 @@ async fn write(connection: &mut (impl AsyncWrite + Unpin), bytes: &[u8]) -> Resu
     connection.flush().await.map_err(|err| err.to_string())
 }
 
-/// The compressed message; large ones are compressed where they hold up nobody.
+/// Encodes and compresses a message, on a blocking thread if it is large.
 async fn seal(message: StreamMessage) -> Result<Vec<u8>, String> {
     let large = match &message {
         StreamMessage::PushPull(exchange) => exchange.user_state.len() > SMALL_STREAM,
@@ -100,16 +100,16 @@ enum ReadError {
     Task(String),
 }
 
-/// Reads one message, and takes its share of memory before it grows large.
+/// Reads one message. Acquires a permit before buffering a large one.
 struct MessageReader<'a> {
     decoder: Option<StreamDecoder>,
     shared: &'a Shared,
-    share: Option<SemaphorePermit<'a>>,
+    permit: Option<SemaphorePermit<'a>>,
 }
 
 impl<'a> MessageReader<'a> {
     fn new(decoder: StreamDecoder, shared: &'a Shared) -> Self {
-        Self { decoder: Some(decoder), shared, share: None }
+        Self { decoder: Some(decoder), shared, permit: None }
     }
 
     async fn read(
@@ -130,7 +130,7 @@ impl<'a> MessageReader<'a> {
 
     async fn feed(&mut self, bytes: &[u8]) -> Result<Option<StreamMessage>, ReadError> {
         let Some(mut decoder) = self.decoder.take() else { return Err(ReadError::Closed) };
-        let outcome = match (self.share.is_some(), decoder.is_due(bytes.len())) {
+        let outcome = match (self.permit.is_some(), decoder.is_due(bytes.len())) {
             (true, true) => {
                 let bytes = bytes.to_vec();
                 let push = move || {
@@ -147,7 +147,7 @@ impl<'a> MessageReader<'a> {
         };
         let outcome = match outcome {
             Err(WireError::Limit { .. }) if decoder.is_small() => {
-                self.share = self.shared.large.acquire().await.ok();
+                self.permit = self.shared.large.acquire().await.ok();
                 decoder.raise_limit();
                 let push = move || {
                     let outcome = decoder.push(&[]);

@@ -1,7 +1,7 @@
-//! The TLS transport (`--cluster.tls-config`): packets and streams over mutually authenticated TLS, no UDP.
+//! The TLS transport (`--cluster.tls-config`): packets and streams over mutual TLS, without UDP.
 //!
-//! Packets for a peer share a connection, one task a connection. A frame is written alone and flushed, so that it
-//! begins a TLS record: Go drops what stands behind a frame in the same record.
+//! Packets to a peer share one connection and task. Each frame is flushed into a TLS record of its
+//! own, because Alertmanager discards whatever follows a frame in the same record.
 
 use std::collections::HashMap;
 use std::io;
@@ -16,20 +16,20 @@ use tokio::sync::mpsc;
 use tokio_rustls::client::TlsStream;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::refusals::Refusals;
+use super::handshake_log::HandshakeLog;
 use super::{Shared, stream};
 use crate::gossip::wire::{Frame, FrameDecoder};
 use crate::net::PeerTls;
 
-/// Packets that wait for one peer's connection; more are dropped, as UDP would.
-const PACKETS_WAITING: usize = 256;
-/// Connections for packets (Go's pool); beyond it the one used least lately is closed.
+/// Packets queued per peer. Further ones are dropped, as with UDP.
+const MAX_QUEUED_PACKETS: usize = 256;
+/// Size of the pool of packet connections. The least recently used one is closed first.
 const MAX_PACKET_CONNECTIONS: usize = 1024;
-/// A peer that sends no packet for so long is gone: a live one is probed and probes. Go opens the connection anew.
-const IDLE: Duration = Duration::from_mins(10);
+/// Live peers send probes, so a connection this idle is dead. Alertmanager reconnects if needed.
+const IDLE_TIMEOUT: Duration = Duration::from_mins(10);
 const READ_BUFFER: usize = 16 << 10;
 
-/// What the TLS transport counts, under the names of Alertmanager's metrics.
+/// Counters of the TLS transport, named after Alertmanager's metrics.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct TlsCounters {
     pub packet_bytes_sent: u64,
@@ -61,7 +61,7 @@ pub(super) struct Tls {
     tls: PeerTls,
     advertised: String,
     counts: Arc<Counts>,
-    refusals: Arc<Refusals>,
+    handshake_log: Arc<HandshakeLog>,
     connections: HashMap<SocketAddr, PacketConnection>,
     uses: u64,
 }
@@ -79,7 +79,7 @@ impl Tls {
             tls,
             advertised: String::new(),
             counts: Arc::default(),
-            refusals: Arc::default(),
+            handshake_log: Arc::default(),
             connections: HashMap::new(),
             uses: 0,
         }
@@ -93,7 +93,7 @@ impl Tls {
         Acceptor {
             tls: self.tls.clone(),
             counts: self.counts.clone(),
-            refusals: self.refusals.clone(),
+            handshake_log: self.handshake_log.clone(),
         }
     }
 
@@ -101,7 +101,7 @@ impl Tls {
         Connector {
             tls: self.tls.clone(),
             counts: self.counts.clone(),
-            refusals: self.refusals.clone(),
+            handshake_log: self.handshake_log.clone(),
         }
     }
 
@@ -118,15 +118,15 @@ impl Tls {
         }
     }
 
-    /// Hands the packet to the connection of its receiver, opening one where there is none.
+    /// Queues a packet on the connection to `to`, and opens one if needed.
     pub(super) fn send_packet(&mut self, to: SocketAddr, packet: Vec<u8>, timeout: Duration) {
         self.uses += 1;
         if self.connections.get(&to).is_some_and(|connection| connection.packets.is_closed()) {
             self.connections.remove(&to);
         }
         if !self.connections.contains_key(&to) {
-            self.make_room();
-            let (packets, waiting) = mpsc::channel(PACKETS_WAITING);
+            self.evict_if_full();
+            let (packets, waiting) = mpsc::channel(MAX_QUEUED_PACKETS);
             let task = tokio::spawn(send_packets(self.connector(), to, timeout, waiting));
             let task = AbortOnDropHandle::new(task);
             self.connections.insert(to, PacketConnection { packets, last_use: 0, _task: task });
@@ -140,7 +140,7 @@ impl Tls {
         }
     }
 
-    fn make_room(&mut self) {
+    fn evict_if_full(&mut self) {
         if self.connections.len() >= MAX_PACKET_CONNECTIONS
             && let Some(oldest) = self
                 .connections
@@ -153,7 +153,7 @@ impl Tls {
     }
 }
 
-/// Writes frames to one peer until the connection fails; the next packet then opens another.
+/// Writes frames to one peer until the connection fails. The next packet opens a new one.
 async fn send_packets(
     connector: Connector,
     to: SocketAddr,
@@ -170,7 +170,7 @@ async fn send_packets(
     };
     if let Err(err) = outcome {
         add(&connector.counts.packet_write_errors, 1);
-        connector.refusals.of_ours(to, &err);
+        connector.handshake_log.outbound_failed(to, &err);
         tracing::debug!(component = "cluster", peer = %to, %err, "connection for packets failed");
     }
 }
@@ -183,7 +183,7 @@ async fn write_frames(
 ) -> io::Result<()> {
     let mut nothing = [0];
     loop {
-        // Peers never send on these connections: reading shows that one was closed, which writing would not.
+        // Peers never write to these connections. Reading detects a close sooner than writing.
         let frame = tokio::select! {
             frame = frames.recv() => frame,
             read = connection.read(&mut nothing) => match read? {
@@ -208,11 +208,11 @@ async fn write_frames(
 pub(super) struct Connector {
     tls: PeerTls,
     counts: Arc<Counts>,
-    refusals: Arc<Refusals>,
+    handshake_log: Arc<HandshakeLog>,
 }
 
 impl Connector {
-    /// A connection that begins as a stream.
+    /// Performs the TLS handshake and marks the connection as a stream.
     pub(super) async fn open_stream(
         &self,
         to: SocketAddr,
@@ -228,7 +228,7 @@ impl Connector {
         let counter = match &opened {
             Ok(_) => &self.counts.stream_connections_sent,
             Err(err) => {
-                self.refusals.of_ours(to, err);
+                self.handshake_log.outbound_failed(to, err);
                 &self.counts.stream_write_errors
             }
         };
@@ -237,12 +237,12 @@ impl Connector {
     }
 }
 
-/// Answers connections.
+/// Serves inbound connections.
 #[derive(Clone)]
 pub(super) struct Acceptor {
     tls: PeerTls,
     counts: Arc<Counts>,
-    refusals: Arc<Refusals>,
+    handshake_log: Arc<HandshakeLog>,
 }
 
 impl Acceptor {
@@ -265,16 +265,17 @@ impl Acceptor {
         from: SocketAddr,
         connection: TcpStream,
     ) -> Result<(), String> {
-        let late = |_| format!("not done within {:?}", shared.timeout);
+        let timed_out = |_| format!("not done within {:?}", shared.timeout);
         let handshake = tokio::time::timeout(shared.timeout, self.tls.accept(connection));
-        let mut connection = handshake.await.map_err(late)?.map_err(|err| {
-            self.refusals.of_theirs(from, &err);
+        let mut connection = handshake.await.map_err(timed_out)?.map_err(|err| {
+            self.handshake_log.inbound_failed(from, &err);
             err.to_string()
         })?;
         let mut decoder = FrameDecoder::default();
         let mut buffer = vec![0; READ_BUFFER];
         loop {
-            let Ok(read) = tokio::time::timeout(IDLE, connection.read(&mut buffer)).await else {
+            let Ok(read) = tokio::time::timeout(IDLE_TIMEOUT, connection.read(&mut buffer)).await
+            else {
                 return Ok(());
             };
             let len = read.map_err(|err| err.to_string())?;
@@ -291,8 +292,10 @@ impl Acceptor {
                     Frame::Stream => {
                         add(&self.counts.stream_connections_received, 1);
                         let rest = decoder.into_rest();
-                        let answer = stream::answer(connection, shared, from, &rest);
-                        return tokio::time::timeout(shared.timeout, answer).await.map_err(late)?;
+                        let response = stream::serve_request(connection, shared, from, &rest);
+                        return tokio::time::timeout(shared.timeout, response)
+                            .await
+                            .map_err(timed_out)?;
                     }
                 }
             }

@@ -1,73 +1,63 @@
-//! What can be wrong with bytes from a peer.
+//! Decoding errors.
 
-/// Bytes from a peer that are not memberlist's. Always the sender's fault, never ours: the message is dropped
-/// and counted, the rest of the packet is read on.
+/// Invalid data from a peer. The message is dropped and counted, and the rest of its packet is
+/// still read.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum WireError {
-    /// The message goes on behind the bytes at hand; at least `needed` bytes are wanted from its beginning.
+    /// The message is incomplete.
     #[error("truncated: at least {needed} bytes are needed")]
     Truncated {
-        /// Bytes from the beginning of the buffer that has been read, as far as is known.
+        /// A lower bound on the length, counted from the start of the buffer.
         needed: usize,
     },
-    /// A byte that begins no msgpack value of the type that belongs there.
+    /// A msgpack marker of the wrong type.
     #[error("byte {byte:#04x} does not begin {expected}")]
-    Marker {
-        byte: u8,
-        /// What should have been there.
-        expected: &'static str,
-    },
-    /// A length, count or number beyond what is accepted.
+    Marker { byte: u8, expected: &'static str },
+    /// A length, count or number exceeds its limit.
     #[error("{what} of {found} is over the limit of {limit}")]
-    Limit {
-        /// What is too large.
-        what: &'static str,
-        found: u64,
-        /// The largest that is accepted.
-        limit: u64,
-    },
-    /// A negative number where only a count makes sense.
+    Limit { what: &'static str, found: u64, limit: u64 },
+    /// A negative number in an unsigned field.
     #[error("negative number in field {0}")]
     Negative(&'static str),
-    /// Values nested deeper than any message of memberlist.
+    /// Values are nested deeper than in any memberlist message.
     #[error("values nested too deeply")]
     Depth,
     /// A name that is not UTF-8.
     #[error("a name is not UTF-8")]
     NotUtf8,
-    /// A message type that does not exist, or does not belong on this kind of connection.
+    /// A message type that is unknown, or invalid on this transport.
     #[error("message type {0} does not belong here")]
     Type(u8),
-    /// No bytes where a message should be.
+    /// A message without any bytes.
     #[error("empty message")]
     Empty,
-    /// The CRC-32 in front of a packet is not that of the packet.
+    /// The packet's CRC-32 does not match.
     #[error("CRC {found:08x} does not match {expected:08x}")]
     Crc {
-        /// As the packet says.
+        /// From the packet header.
         expected: u32,
-        /// As computed.
+        /// Computed from the payload.
         found: u32,
     },
-    /// A compression that is not LZW.
+    /// A compression algorithm other than LZW.
     #[error("cannot decompress unknown algorithm {0}")]
     Algorithm(u8),
-    /// LZW data that is damaged or does not end.
+    /// Corrupt or unterminated LZW data.
     #[error("damaged LZW data: {0}")]
     Lzw(&'static str),
-    /// Encrypted by memberlist's own keys, which Alertmanager never sets.
+    /// Uses memberlist's own encryption, which Alertmanager never enables.
     #[error("remote state is encrypted and encryption is not configured")]
     Encrypted,
-    /// The label in front of a packet or stream is not ours: another cluster.
+    /// The packet or stream has another cluster's label.
     #[error("label {found:?} is not the label of this cluster")]
     Label {
-        /// The label found; empty where there was none.
+        /// Empty if it had no label.
         found: String,
     },
-    /// A frame of the TLS transport of another version.
+    /// A TLS transport frame of an unknown version.
     #[error("TLS transport frame of version {0:?}")]
     FrameVersion(String),
-    /// A frame of the TLS transport that is no protobuf message, or of unknown kind.
+    /// A TLS transport frame with invalid protobuf or an unknown kind.
     #[error("damaged TLS transport frame")]
     Frame,
 }

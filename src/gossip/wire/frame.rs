@@ -1,8 +1,8 @@
-//! Frames of the TLS transport: a length (u32, little-endian) and a protobuf `MemberlistMessage`.
+//! Frames of the TLS transport: a little-endian u32 length and a protobuf `MemberlistMessage`.
 //!
-//! A connection begins with either one STREAM frame, after which it is a stream like those over TCP, or with
-//! PACKET frames, each of which is one datagram. Go's reader drops what stands behind a frame in the same TLS
-//! record, so writers give every frame a record of its own; this reader does not care.
+//! A connection carries either one STREAM frame followed by an ordinary stream, or PACKET frames
+//! that each hold one datagram. Alertmanager discards whatever follows a frame in the same TLS
+//! record, so writers give each frame its own record. This reader does not depend on that.
 
 use prost::Message as _;
 
@@ -11,8 +11,8 @@ use super::packet::MAX_PACKET;
 use crate::model::clusterpb::{MemberlistMessage, MessageKind};
 
 const VERSION: &str = "v0.1.0";
-const LENGTH: usize = 4;
-/// A packet, the address it comes from, and what protobuf adds.
+const LENGTH_BYTES: usize = 4;
+/// Leaves space for the sender's address and the protobuf overhead.
 const MAX_FRAME: usize = MAX_PACKET + 1024;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -22,13 +22,13 @@ pub enum Frame {
     Packet {
         /// The sender's listener, as `ip:port`; may be empty.
         from: String,
-        /// What would have been the datagram.
+        /// The datagram.
         packet: Vec<u8>,
     },
 }
 
 impl Frame {
-    /// The frame, as it is written to a TLS record of its own.
+    /// Encodes the frame with its length prefix.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         let message = match self {
@@ -51,21 +51,21 @@ impl Frame {
     }
 }
 
-/// Reads frames from a connection as their bytes arrive.
+/// An incremental frame decoder.
 #[derive(Debug, Default)]
 pub struct FrameDecoder {
     buffer: Vec<u8>,
 }
 
 impl FrameDecoder {
-    /// Takes the next bytes of the connection.
+    /// Appends bytes read from the connection.
     pub fn push(&mut self, bytes: &[u8]) {
         self.buffer.extend_from_slice(bytes);
     }
 
-    /// The next frame, if it is whole. An error ends the connection.
+    /// Returns the next complete frame. After an error, the connection must be closed.
     pub fn next_frame(&mut self) -> Result<Option<Frame>, WireError> {
-        let Some((length, body)) = self.buffer.split_first_chunk::<LENGTH>() else {
+        let Some((length, body)) = self.buffer.split_first_chunk::<LENGTH_BYTES>() else {
             return Ok(None);
         };
         let length = u32::from_le_bytes(*length) as usize;
@@ -78,7 +78,7 @@ impl FrameDecoder {
         }
         let Some(body) = body.get(..length) else { return Ok(None) };
         let message = MemberlistMessage::decode(body).or(Err(WireError::Frame))?;
-        self.buffer.drain(..LENGTH + length);
+        self.buffer.drain(..LENGTH_BYTES + length);
         if message.version != VERSION {
             return Err(WireError::FrameVersion(message.version.chars().take(32).collect()));
         }
@@ -91,7 +91,7 @@ impl FrameDecoder {
         }
     }
 
-    /// What stands behind the frames that were read: the beginning of the stream after a STREAM frame.
+    /// Returns the unread bytes. After a STREAM frame, they are the start of the stream.
     #[must_use]
     pub fn into_rest(self) -> Vec<u8> {
         self.buffer

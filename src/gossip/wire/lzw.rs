@@ -1,4 +1,5 @@
-//! LZW as Go's `compress/lzw` writes it: least significant bit first, eight-bit literals (the variant of GIF).
+//! LZW in the variant that memberlist uses: least significant bit first and 8-bit literals, as in
+//! GIF.
 
 use weezl::{BitOrder, LzwStatus, decode, encode};
 
@@ -8,7 +9,6 @@ const LITERAL_BITS: u8 = 8;
 const MIN_CHUNK: usize = 256;
 const MAX_CHUNK: usize = 16 * 1024;
 
-/// `data`, compressed.
 #[must_use]
 pub fn compress(data: &[u8]) -> Vec<u8> {
     let mut compressed = Vec::with_capacity(data.len() / 2 + 16);
@@ -18,12 +18,12 @@ pub fn compress(data: &[u8]) -> Vec<u8> {
     compressed
 }
 
-/// What was compressed to `data`: at most `limit` bytes, and only if the data says where it ends.
+/// Fails if the output exceeds `limit` bytes or the end code is missing.
 pub fn decompress(data: &[u8], limit: usize) -> Result<Vec<u8>, WireError> {
     let mut decoder = decode::Configuration::new(BitOrder::Lsb, LITERAL_BITS)
         .with_yield_on_full_buffer(true)
         .build();
-    // Most packets are small: no more is cleared than they are likely to need.
+    // Most packets are small, so zero only as much output as they are likely to need.
     let chunk = (4 * data.len()).clamp(MIN_CHUNK, MAX_CHUNK);
     let mut plain = Vec::new();
     let mut rest = data;
@@ -58,7 +58,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_smallest_streams_are_those_of_go() {
+    fn minimal_streams_match_go() {
         assert_eq!(compress(b""), [0x00, 0x03, 0x02]);
         assert_eq!(compress(b"A"), [0x00, 0x83, 0x04, 0x04]);
         assert_eq!(decompress(&[0x00, 0x03, 0x02], 10), Ok(vec![]));
@@ -74,13 +74,13 @@ mod tests {
 
     #[test]
     fn a_stream_without_a_clear_code_is_read() {
-        // Codes of nine bits: 'A' (65), end (257).
+        // Two 9-bit codes: 'A' (65) and end (257).
         let code = 65_u32 | 257 << 9;
         assert_eq!(decompress(&code.to_le_bytes()[..3], 10), Ok(vec![65]));
     }
 
     #[test]
-    fn a_bomb_is_refused_at_the_limit() {
+    fn a_decompression_bomb_is_rejected() {
         let bomb = compress(&vec![0; 1_000_000]);
         assert!(bomb.len() < 3000);
         assert!(matches!(decompress(&bomb, 65_536), Err(WireError::Limit { .. })));

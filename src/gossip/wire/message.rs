@@ -1,4 +1,4 @@
-//! The messages of memberlist, each with its fields in the order in which they travel.
+//! memberlist's messages, with their fields in wire order.
 
 use std::net::{IpAddr, SocketAddr};
 
@@ -7,7 +7,7 @@ use bytes::Bytes;
 use super::WireError;
 use super::msgpack::{Reader, Writer};
 
-/// The first byte of every message, and of the wrappings around messages.
+/// The type byte that starts every message and envelope.
 pub mod kind {
     pub const PING: u8 = 0;
     pub const INDIRECT_PING: u8 = 1;
@@ -26,9 +26,9 @@ pub mod kind {
     pub const HAS_LABEL: u8 = 244;
 }
 
-/// The longest name of a node that is accepted, in bytes.
+/// Limit on a node's name, in bytes.
 pub const MAX_NAME: usize = 512;
-/// The longest metadata of a node (memberlist's `MetaMaxSize`).
+/// Limit on a node's metadata, in bytes (memberlist's `MetaMaxSize`).
 pub const MAX_META: usize = 512;
 const MAX_VERSIONS: usize = 32;
 const MAX_ADDRESS: usize = 16;
@@ -36,22 +36,22 @@ const MAX_PAYLOAD: usize = 4096;
 const MAX_U32: u64 = u32::MAX as u64;
 const MAX_U16: u64 = u16::MAX as u64;
 
-/// The protocol versions a node speaks: `[PMin, PMax, PCur, DMin, DMax, DCur]`, more bytes being ignored.
+/// A node's protocol versions: `[PMin, PMax, PCur, DMin, DMax, DCur]`. Extra bytes are ignored.
 pub type Versions = Vec<u8>;
 
-/// The versions Alertmanager announces, and therefore tocsin: never fewer than six bytes, which crash Go peers.
+/// The versions that Alertmanager announces. Sending fewer than six bytes crashes Go peers.
 pub const VERSIONS: [u8; 6] = [1, 5, 2, 0, 0, 0];
 
-/// Asks a node whether it lives.
+/// A liveness probe.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Ping {
-    /// Who is meant; another node that gets it stays silent.
+    /// The intended recipient. Any other node ignores the ping.
     pub node: String,
-    /// What the ack repeats.
+    /// Echoed in the ack.
     pub seq: u32,
-    /// Where the ack goes: address bytes, empty for the source of the packet.
+    /// The IP to send the ack to. Empty means the packet's source.
     pub source_addr: Vec<u8>,
-    /// The port for the ack, 0 for the source of the packet.
+    /// The port to send the ack to. 0 means the packet's source.
     pub source_port: u16,
     pub source_node: String,
 }
@@ -59,51 +59,52 @@ pub struct Ping {
 /// Asks a node to ping a third one.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct IndirectPing {
-    /// Whether a nack is wanted when the target is silent.
+    /// Requests a nack if the target does not respond.
     pub nack: bool,
     /// The name of the target.
     pub node: String,
     pub port: u16,
-    /// What the ack or nack repeats.
+    /// Echoed in the ack or nack.
     pub seq: u32,
-    /// Where the ack goes, as in [`Ping`].
+    /// As in [`Ping`].
     pub source_addr: Vec<u8>,
-    /// The port for the ack, as in [`Ping`].
+    /// As in [`Ping`].
     pub source_port: u16,
     pub source_node: String,
-    /// The address bytes of the target.
+    /// The target's IP.
     pub target: Vec<u8>,
 }
 
-/// Answers a [`Ping`].
+/// The response to a [`Ping`].
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Ack {
     /// Empty over UDP, nil over TCP.
     pub payload: Option<Vec<u8>>,
-    /// The number of the ping.
+    /// The ping's sequence number.
     pub seq: u32,
 }
 
-/// Says that `node` does not answer, or, as `Dead`, that it is gone (it left, where `from` is `node`).
+/// The body of a suspect or dead message about `node`. A dead message with `from` equal to `node`
+/// is a graceful leave.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Accusation {
     pub from: String,
-    /// The incarnation that is meant.
+    /// The incarnation of `node` that the claim refers to.
     pub incarnation: u32,
     pub node: String,
 }
 
-/// Says that a node lives and where.
+/// Announces that a node is alive, and its address.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Alive {
-    /// Address bytes: four for IPv4, sixteen for IPv6.
+    /// 4 bytes for IPv4, 16 for IPv6.
     pub addr: Vec<u8>,
-    /// Counts the node's refutations; the first is 1.
+    /// Starts at 1, and increases each time the node refutes a claim about itself.
     pub incarnation: u32,
-    /// Metadata, empty in Alertmanager; nil and empty are the same.
+    /// Empty in Alertmanager. Nil and empty are equivalent.
     pub meta: Option<Vec<u8>>,
     pub node: String,
-    /// Its port; 0 stands for the receiver's own.
+    /// 0 means the same port as the receiver's.
     pub port: u16,
     pub versions: Versions,
 }
@@ -111,25 +112,20 @@ pub struct Alive {
 /// One message of a packet.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Message {
-    /// Asks whether the receiver lives.
     Ping(Ping),
-    /// Asks the receiver to ping another.
     IndirectPing(IndirectPing),
-    /// The answer to a ping.
     Ack(Ack),
-    /// The number of an indirect ping whose target is silent.
+    /// The sequence number of an indirect ping whose target did not respond.
     Nack(u32),
-    /// A node is suspected.
     Suspect(Accusation),
     Alive(Alive),
-    /// A node is gone.
     Dead(Accusation),
     /// Alertmanager's payload: one `Part`.
     User(Bytes),
 }
 
-/// The socket address of address bytes and a port, where the bytes are an address. A v4 address in sixteen bytes
-/// is what it is.
+/// Converts IP bytes and a port, or returns `None` for an invalid length. An IPv4-mapped address
+/// becomes IPv4.
 #[must_use]
 pub fn socket_addr(addr: &[u8], port: u16) -> Option<SocketAddr> {
     let ip = match addr.len() {
@@ -140,7 +136,7 @@ pub fn socket_addr(addr: &[u8], port: u16) -> Option<SocketAddr> {
     Some(SocketAddr::new(ip, port))
 }
 
-/// The bytes of an address: four for IPv4, also where it was written as IPv6.
+/// Encodes an IP. An IPv4-mapped address becomes four bytes.
 #[must_use]
 pub fn addr_bytes(ip: IpAddr) -> Vec<u8> {
     match ip.to_canonical() {
@@ -173,7 +169,7 @@ fn number(reader: &mut Reader<'_>, what: &'static str) -> Result<u32, WireError>
     Ok(reader.uint(what, MAX_U32)? as u32)
 }
 
-/// The three optional fields that say where an answer goes, written where they are set.
+/// The optional reply-to fields of a ping. Unset ones are omitted.
 struct Source<'a> {
     addr: &'a [u8],
     node: &'a str,
@@ -318,7 +314,7 @@ impl Accusation {
 }
 
 impl Alive {
-    /// Writes the fields; with `state`, as a node of a push/pull, whose name stands under another key.
+    /// With `state`, writes a push/pull node, which has the key `Name` instead of `Node`.
     pub(super) fn write(&self, writer: &mut Writer<'_>, state: Option<u8>) {
         writer.map(6 + u8::from(state.is_some()));
         writer.raw(b"Addr");
@@ -339,7 +335,7 @@ impl Alive {
         writer.raw(&self.versions);
     }
 
-    /// Reads the fields and the state, which is 0 in an alive message.
+    /// Also returns the state, which is 0 for an alive message.
     pub(super) fn read(reader: &mut Reader<'_>, node_key: &[u8]) -> Result<(Self, u64), WireError> {
         let mut alive = Self::default();
         let mut state = 0;
@@ -361,7 +357,7 @@ impl Alive {
 }
 
 impl Message {
-    /// The message with its type byte, as it stands in a packet.
+    /// Encodes the message with its type byte.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(128);
@@ -396,7 +392,7 @@ impl Message {
         bytes
     }
 
-    /// Reads one message of a packet, without any wrapping.
+    /// Decodes a single message without any envelope.
     pub fn decode(bytes: &[u8]) -> Result<Self, WireError> {
         let kind = *bytes.first().ok_or(WireError::Empty)?;
         let mut reader = Reader::new(bytes, 1);

@@ -1,7 +1,7 @@
-//! memberlist's wire format, as Alertmanager 0.25 to 0.34 speak it: bytes to messages and back.
+//! memberlist's wire format, as used by Alertmanager 0.25 to 0.34. No I/O.
 //!
-//! Nothing here waits or sends. Every decoder bounds what it reads: datagrams at 64 KiB (after decompression
-//! too), streams at 40 MiB, names, counts and depths as their constants say.
+//! Every decoder limits its input: datagrams to 64 KiB (also after decompression), streams to 40
+//! MiB, and names, counts and nesting depth to their constants.
 
 mod error;
 mod frame;

@@ -1,33 +1,31 @@
-//! The dialect of msgpack that memberlist speaks: the old specification, without `str8` and `bin` when writing,
-//! anything when reading.
+//! memberlist's msgpack dialect.
 //!
-//! Every structure is a map keyed by the name of the Go field, keys in ascending order of their bytes. Writers
-//! emit what every version accepts, byte for byte as Alertmanager 0.25 does. Readers take strings and byte
-//! slices in any of msgpack's forms (0.28 and later write signed numbers, relays turn empty slices into nil),
-//! any order of keys, and skip what they do not know.
+//! Every struct is a map keyed by Go field name, sorted bytewise. The writer uses the old msgpack
+//! spec, without `str8` and `bin`. Its output matches Alertmanager 0.25 byte for byte, and every
+//! version accepts it. The reader accepts all encodings and any key order, and skips unknown keys:
+//! Alertmanager 0.28 and later write signed integers, and relays turn empty slices into nil.
 
 use super::WireError;
 
-/// Deeper values than this belong to no message.
+/// No valid message is nested deeper.
 const MAX_DEPTH: usize = 16;
 
-/// Writes values to the end of a buffer.
+/// Appends values to a buffer.
 #[derive(Debug)]
 pub struct Writer<'a>(&'a mut Vec<u8>);
 
 impl<'a> Writer<'a> {
-    /// A writer that appends to `buffer`.
     pub fn new(buffer: &'a mut Vec<u8>) -> Self {
         Self(buffer)
     }
 
-    /// The header of a map of `pairs` (at most 15) keys and values.
+    /// Writes a map header. `pairs` must be at most 15.
     pub fn map(&mut self, pairs: u8) {
         debug_assert!(pairs < 16);
         self.0.push(0x80 | (pairs & 0x0f));
     }
 
-    /// A key, or a value that is a string or a byte slice.
+    /// Writes a key, string or byte slice.
     pub fn raw(&mut self, bytes: &[u8]) {
         match bytes.len() {
             len @ 0..=31 => self.0.push(0xa0 | len as u8),
@@ -43,7 +41,7 @@ impl<'a> Writer<'a> {
         self.0.extend_from_slice(bytes);
     }
 
-    /// A byte slice that may be nil.
+    /// Writes a byte slice or nil.
     pub fn optional(&mut self, bytes: Option<&[u8]>) {
         match bytes {
             Some(bytes) => self.raw(bytes),
@@ -55,7 +53,7 @@ impl<'a> Writer<'a> {
         self.0.push(if value { 0xc3 } else { 0xc2 });
     }
 
-    /// An unsigned number in as few bytes as it needs.
+    /// Writes an unsigned integer in its shortest encoding.
     pub fn uint(&mut self, value: u32) {
         match value {
             0..=0x7f => self.0.push(value as u8),
@@ -72,7 +70,7 @@ impl<'a> Writer<'a> {
     }
 }
 
-/// Reads values from the beginning of a buffer.
+/// Reads values from a buffer.
 #[derive(Debug, Clone)]
 pub struct Reader<'a> {
     bytes: &'a [u8],
@@ -80,19 +78,19 @@ pub struct Reader<'a> {
 }
 
 impl<'a> Reader<'a> {
-    /// A reader of `bytes` that begins at `position`.
+    /// Starts reading `bytes` at `position`.
     #[must_use]
     pub fn new(bytes: &'a [u8], position: usize) -> Self {
         Self { bytes, position }
     }
 
-    /// How many bytes have been read, counted from the beginning of the buffer.
+    /// The offset from the start of the buffer.
     #[must_use]
     pub fn position(&self) -> usize {
         self.position
     }
 
-    /// The next `len` bytes as they are.
+    /// Reads `len` raw bytes.
     pub fn take(&mut self, len: usize) -> Result<&'a [u8], WireError> {
         let end = self.position.saturating_add(len);
         let bytes =
@@ -109,8 +107,8 @@ impl<'a> Reader<'a> {
         Ok(self.take(width)?.iter().fold(0, |sum, byte| sum << 8 | u64::from(*byte)))
     }
 
-    /// Reads a map: `field` is called for every key with the reader at its value, and says whether it read it.
-    /// What it did not read is skipped. A nil is an empty map.
+    /// Reads a map, calling `field` with each key and the reader at its value. If `field` returns
+    /// false, the value is skipped. Nil is an empty map.
     pub fn map(
         &mut self,
         mut field: impl FnMut(&[u8], &mut Self) -> Result<bool, WireError>,
@@ -131,7 +129,7 @@ impl<'a> Reader<'a> {
         Ok(())
     }
 
-    /// A string or byte slice in any of its forms but the array; `None` is nil.
+    /// Reads a str or bin value. Nil is `None`.
     fn raw(&mut self) -> Result<Option<&'a [u8]>, WireError> {
         let len = match self.byte()? {
             0xc0 => return Ok(None),
@@ -144,7 +142,7 @@ impl<'a> Reader<'a> {
         self.take(len).map(Some)
     }
 
-    /// A string; nil is the empty one.
+    /// Reads a string. Nil is the empty string.
     pub fn string(&mut self) -> Result<String, WireError> {
         let bytes = self.raw()?.unwrap_or_default();
         match str::from_utf8(bytes) {
@@ -153,7 +151,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// A byte slice of at most `limit` bytes, also as an array of numbers; `None` is nil.
+    /// Reads at most `limit` bytes, encoded as str, bin or an array of integers. Nil is `None`.
     pub fn bytes(
         &mut self,
         what: &'static str,
@@ -177,7 +175,8 @@ impl<'a> Reader<'a> {
             }
             return Ok(Some(bytes));
         }
-        // The limit is checked before the bytes are there, so that nobody waits for what will be refused.
+        // Check the limit on truncated values too, so that the caller does not wait for data that
+        // will be rejected.
         let start = self.position;
         match self.raw() {
             Ok(bytes) => bytes.map(|bytes| check(bytes.len()).map(|_| bytes.to_vec())).transpose(),
@@ -189,7 +188,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// A truth value; nil is false.
+    /// Reads a boolean. Nil is false.
     pub fn bool(&mut self) -> Result<bool, WireError> {
         match self.byte()? {
             0xc0 | 0xc2 => Ok(false),
@@ -198,7 +197,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// A number in any of its forms, at most `limit`; nil is zero.
+    /// Reads a non-negative integer of at most `limit`, in any encoding. Nil is zero.
     pub fn uint(&mut self, what: &'static str, limit: u64) -> Result<u64, WireError> {
         let value = match self.byte()? {
             0xc0 => 0,
@@ -280,7 +279,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_written_is_msgpack_for_others() {
+    fn output_is_valid_msgpack() {
         let bytes = written(|w| {
             w.map(2);
             w.raw(b"Join");

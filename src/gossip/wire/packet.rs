@@ -1,30 +1,31 @@
-//! Packets: what one datagram holds. From outside in: label, CRC, compression, compound, message.
+//! The layers of a datagram, from the outside in: label, CRC, compression, compound, message.
 
 use super::message::{Message, kind};
 use super::msgpack::{Reader, Writer};
 use super::{WireError, lzw};
 
-/// The bytes that a packet may have before compression, label and CRC aside (Alertmanager's `UDPBufferSize`).
+/// Size limit of a sent packet before compression, without label and CRC (Alertmanager's
+/// `UDPBufferSize`).
 pub const PACKET_SIZE: usize = 1400;
-/// The largest packet that is read, and the largest that compression may make of one.
+/// Size limit of a received packet, before and after decompression.
 pub const MAX_PACKET: usize = 65_536;
-/// What one packet may hold in messages; more are refused.
+/// Further messages in a packet are ignored.
 const MAX_MESSAGES: usize = 2048;
-/// Compounds and compressions inside each other; memberlist writes two levels.
+/// Limit on nested compound and compressed messages. memberlist writes two levels.
 const MAX_NESTING: usize = 4;
-/// Debian's 0.25 miscounts compounds of 128 parts and more.
+/// Debian's Alertmanager 0.25 miscounts compounds of 128 or more parts.
 const MAX_PARTS: usize = 127;
-/// The bytes a compound adds to every message in it.
+/// Bytes that a compound adds per message.
 pub const PART_OVERHEAD: usize = 2;
-/// The bytes of a compound without its messages.
+/// Bytes of a compound's header.
 pub const COMPOUND_OVERHEAD: usize = 2;
 
-/// What a packet held.
+/// A decoded packet.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Opened {
-    /// The messages that could be read, in order.
+    /// The valid messages, in order.
     pub messages: Vec<Message>,
-    /// Why the others could not be.
+    /// An error for each invalid message.
     pub refused: Vec<WireError>,
 }
 
@@ -34,7 +35,7 @@ pub fn label_overhead(label: &str) -> usize {
     if label.is_empty() { 0 } else { 2 + label.len() }
 }
 
-/// The header in front of a packet, and of a stream from its dialler: nothing for the empty label.
+/// The prefix of a packet or of a stream request. Empty if the label is empty.
 #[must_use]
 pub fn label_header(label: &str) -> Vec<u8> {
     if label.is_empty() {
@@ -45,7 +46,7 @@ pub fn label_header(label: &str) -> Vec<u8> {
     header
 }
 
-/// What follows the label of `bytes`, if it is `label`.
+/// Checks that `bytes` has the label `label`, and returns the rest.
 pub(super) fn strip_label<'a>(bytes: &'a [u8], label: &str) -> Result<&'a [u8], WireError> {
     let (found, rest) = match bytes {
         [kind::HAS_LABEL, len, rest @ ..] => {
@@ -66,8 +67,8 @@ pub(super) fn strip_label<'a>(bytes: &'a [u8], label: &str) -> Result<&'a [u8], 
     Ok(rest)
 }
 
-/// Reads a datagram of the cluster `label`. An error loses the whole packet; a message in it that cannot be read
-/// loses only itself.
+/// Decodes a datagram of the cluster `label`. A wrong label or CRC fails the whole packet. An
+/// invalid message affects only itself.
 pub fn open(bytes: &[u8], label: &str) -> Result<Opened, WireError> {
     let mut bytes = strip_label(bytes, label)?;
     if let [kind::HAS_CRC, a, b, c, d, rest @ ..] = bytes {
@@ -107,7 +108,8 @@ fn unwrap(bytes: &[u8], nesting: usize, budget: &mut usize, opened: &mut Opened)
     }
 }
 
-/// The messages of a compound: in order while they fit; that the rest is missing is noted in `opened`.
+/// Splits a compound into its messages. If it is truncated, returns the complete ones and records
+/// the error in `opened`.
 fn parts<'a>(bytes: &'a [u8], opened: &mut Opened) -> Result<Vec<&'a [u8]>, WireError> {
     let count = usize::from(*bytes.get(1).ok_or(WireError::Truncated { needed: 2 })?);
     let start = COMPOUND_OVERHEAD + PART_OVERHEAD * count;
@@ -127,7 +129,7 @@ fn parts<'a>(bytes: &'a [u8], opened: &mut Opened) -> Result<Vec<&'a [u8]>, Wire
     Ok(parts)
 }
 
-/// Reads a compressed message, `bytes` beginning with its type byte.
+/// Decompresses a message. `bytes` starts with the type byte.
 pub(super) fn decompress(bytes: &[u8], limit: usize) -> Result<Vec<u8>, WireError> {
     let mut algorithm = 0;
     let mut compressed = None;
@@ -145,7 +147,7 @@ pub(super) fn decompress(bytes: &[u8], limit: usize) -> Result<Vec<u8>, WireErro
     lzw::decompress(&compressed.unwrap_or_default(), limit)
 }
 
-/// `plain` inside a compressed message.
+/// Wraps `plain` in a compressed message.
 #[must_use]
 pub(super) fn compressed(plain: &[u8]) -> Vec<u8> {
     let data = lzw::compress(plain);
@@ -166,8 +168,8 @@ fn crc(bytes: &[u8]) -> u32 {
     crc.sum()
 }
 
-/// The packets that carry `messages` (encoded): one, unless there are more messages than a compound takes.
-/// Compressed where that is shorter.
+/// Packs encoded messages into packets, one per [`MAX_PARTS`] messages. Each packet is compressed
+/// if that makes it shorter.
 #[must_use]
 pub fn seal(messages: &[Vec<u8>], with_crc: bool, label: &str) -> Vec<Vec<u8>> {
     messages.chunks(MAX_PARTS).map(|messages| seal_one(messages, with_crc, label)).collect()

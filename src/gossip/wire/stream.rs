@@ -1,7 +1,7 @@
-//! Streams: one message per connection and direction, without a length in front.
+//! Streams: one message per connection and direction, without a length prefix.
 //!
-//! A dialler writes the label's header once; replies carry none. Go compresses every message on a stream, and
-//! reads plain ones too.
+//! Only the request has a label header. Alertmanager compresses every stream message, and also
+//! accepts uncompressed ones.
 
 use bytes::Bytes;
 
@@ -9,50 +9,48 @@ use super::message::{Ack, Alive, Ping, kind};
 use super::msgpack::{Reader, Writer};
 use super::{WireError, packet};
 
-/// The largest message on a stream, plain or compressed, in bytes.
+/// Size limit of a stream message, before and after decompression.
 pub const MAX_STREAM: usize = 40 << 20;
-/// What a stream may send before it must ask for more memory, see [`StreamDecoder::raise_limit`].
+/// Size limit until [`StreamDecoder::raise_limit`] is called.
 pub const SMALL_STREAM: usize = 64 << 10;
-/// The most nodes in a push/pull.
+/// Limit on nodes in a push/pull.
 const MAX_NODES: u64 = 65_536;
-/// The longest text of an error that is kept.
+/// Size limit of an error message.
 const MAX_ERROR: usize = 4096;
 
 /// A node in a push/pull.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct NodeState {
     pub alive: Alive,
-    /// 0 alive, 1 suspect, 2 dead, 3 left; anything else is ignored by receivers.
+    /// 0 alive, 1 suspect, 2 dead, 3 left. Receivers ignore other values.
     pub state: u8,
 }
 
-/// The exchange of whole states.
+/// A full state sync.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct PushPull {
-    /// Whether this is somebody who joins, rather than the periodic exchange.
+    /// True for a join, false for the periodic sync.
     pub join: bool,
     /// Every node the sender knows.
     pub nodes: Vec<NodeState>,
-    /// Alertmanager's `FullState`; empty where the sender shares nothing.
+    /// Alertmanager's `FullState`. Empty if the sender shares nothing.
     pub user_state: Bytes,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum StreamMessage {
-    /// A probe by a node whose packets do not arrive.
+    /// The TCP fallback for a failed UDP probe.
     Ping(Ping),
-    /// The answer to it.
     Ack(Ack),
-    /// States are exchanged.
     PushPull(PushPull),
     /// Alertmanager's payload: one `Part`.
     User(Bytes),
-    /// The other side could not read what we sent.
+    /// The peer could not decode our request.
     Error(String),
 }
 
 impl StreamMessage {
-    /// The message, not compressed and without a label.
+    /// Encodes the message without compression or label.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         let mut bytes = Vec::new();
@@ -85,7 +83,7 @@ impl StreamMessage {
         bytes
     }
 
-    /// The message as it is written to a connection: compressed, as Go does even where that is longer.
+    /// Encodes and compresses the message. Like Alertmanager, it compresses even if that is longer.
     #[must_use]
     pub fn seal(&self) -> Vec<u8> {
         packet::compressed(&self.encode())
@@ -111,27 +109,26 @@ impl PushPull {
     }
 }
 
-/// Reads one message from a connection, as its bytes arrive: it says when the message is whole, the end of the
-/// connection does not matter.
+/// Decodes one message incrementally, without waiting for the connection to close.
 #[derive(Debug)]
 pub struct StreamDecoder {
-    /// The label in front; `None` when it has been read, or for a reply.
+    /// The expected label. `None` once it has been read, and for a response.
     label: Option<String>,
     buffer: Vec<u8>,
-    /// Reading again makes no sense with fewer bytes than this.
+    /// Decoding is not retried until the buffer has this many bytes.
     wanted: usize,
     limit: usize,
     body: Body,
 }
 
 impl StreamDecoder {
-    /// For a connection that a peer opened: the label of our cluster must stand in front.
+    /// A decoder for an inbound request, which must start with `label`.
     #[must_use]
     pub fn request(label: &str) -> Self {
         Self::new(Some(label.to_owned()))
     }
 
-    /// For the answer on a connection that we opened.
+    /// A decoder for the response on an outbound connection.
     #[must_use]
     pub fn reply() -> Self {
         Self::new(None)
@@ -141,26 +138,26 @@ impl StreamDecoder {
         Self { label, buffer: Vec::new(), wanted: 1, limit: SMALL_STREAM, body: Body::default() }
     }
 
-    /// Allows a message of up to [`MAX_STREAM`] bytes. Without it, one over [`SMALL_STREAM`] gives
-    /// [`WireError::Limit`], after which this may be called and reading resumed by [`Self::push`] with no bytes:
-    /// the caller takes its share of memory in between.
+    /// Raises the size limit from [`SMALL_STREAM`] to [`MAX_STREAM`]. After a [`WireError::Limit`],
+    /// the caller can reserve memory, call this, and resume with an empty [`Self::push`].
     pub fn raise_limit(&mut self) {
         self.limit = MAX_STREAM;
     }
 
-    /// Whether [`Self::raise_limit`] can still help.
+    /// Whether the limit can still be raised.
     #[must_use]
     pub fn is_small(&self) -> bool {
         self.limit < MAX_STREAM
     }
 
-    /// Whether `more` bytes are enough to try reading again, which for a large message is work.
+    /// Whether pushing `more` bytes triggers a decoding attempt, which is expensive for a large
+    /// message.
     #[must_use]
     pub fn is_due(&self, more: usize) -> bool {
         self.buffer.len() + more >= self.wanted
     }
 
-    /// Takes the next bytes of the connection; a message when it is whole.
+    /// Appends bytes read from the connection. Returns the message once it is complete.
     pub fn push(&mut self, bytes: &[u8]) -> Result<Option<StreamMessage>, WireError> {
         self.buffer.extend_from_slice(bytes);
         if self.buffer.len() < self.wanted {
@@ -205,7 +202,7 @@ impl StreamDecoder {
     }
 }
 
-/// How far a message has been read: each node of a push/pull is read once, however the bytes arrive.
+/// Decoding progress, kept so that each node of a push/pull is decoded only once.
 #[derive(Debug, Default)]
 struct Body {
     header: Option<Header>,

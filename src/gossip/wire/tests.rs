@@ -1,5 +1,5 @@
-//! Every captured vector, both ways. The files in `tests/fixtures/gossip` were recorded between Alertmanager 0.25,
-//! and memberlist 0.6.0 set up as Alertmanager 0.34, on loopback.
+//! Round trips of captured traffic. The files in `tests/fixtures/gossip` were recorded on loopback,
+//! from Alertmanager 0.25 and from memberlist 0.6.0 configured as in Alertmanager 0.34.
 
 use std::fs;
 use std::path::PathBuf;
@@ -38,7 +38,7 @@ fn streamed(bytes: &[u8]) -> StreamMessage {
 }
 
 #[test]
-fn packets_are_read_and_written_back_to_the_byte() {
+fn packets_round_trip() {
     let packets = [
         ("01-ping.bin", 1, false),
         ("02-ack.bin", 1, false),
@@ -63,14 +63,14 @@ fn packets_are_read_and_written_back_to_the_byte() {
 }
 
 #[test]
-fn plain_packets_are_what_the_compressed_ones_hold() {
+fn compressed_packets_match_their_plain_form() {
     for name in ["04-ping-piggyback-compressed", "16-ping-suspect-compound-compressed-crc"] {
         assert_eq!(opened(&format!("{name}.bin")), opened(&format!("{name}.plain")), "{name}");
     }
 }
 
 #[test]
-fn the_first_packets_say_what_the_capture_says() {
+fn captured_packets_have_the_expected_fields() {
     let ping = Ping {
         node: A.into(),
         seq: 1,
@@ -97,7 +97,7 @@ fn the_first_packets_say_what_the_capture_says() {
 }
 
 #[test]
-fn streams_are_read_and_written_back_to_the_byte() {
+fn streams_round_trip() {
     let streams = [
         "07-pushpull-join-request",
         "08-pushpull-join-response",
@@ -134,7 +134,7 @@ fn streams_of_later_versions_differ_only_in_signed_lengths() {
 }
 
 #[test]
-fn streams_are_read_however_their_bytes_arrive() {
+fn streams_decode_byte_by_byte() {
     for name in
         ["09-pushpull-full-state.bin", "09-pushpull-full-state.plain", "21-ml060-tcp-user.bin"]
     {
@@ -148,7 +148,7 @@ fn streams_are_read_however_their_bytes_arrive() {
 }
 
 #[test]
-fn alertmanagers_state_is_read_and_written_back_to_the_byte() {
+fn alertmanager_state_round_trips() {
     let mut parts = Vec::new();
     for name in ["06-user-silence-crc.bin", "22-user-nflog-crc.bin"] {
         let [Message::User(payload)] = &opened(name)[..] else { panic!("{name}: a user message") };
@@ -190,14 +190,14 @@ fn alertmanagers_state_is_read_and_written_back_to_the_byte() {
 }
 
 #[test]
-fn lzw_is_that_of_go() {
+fn lzw_matches_go() {
     for name in ["empty", "one", "r3832", "mix20k"] {
         let (raw, packed) =
             (fixture(&format!("lzw/{name}.raw")), fixture(&format!("lzw/{name}.lzw")));
         assert_eq!(lzw::decompress(&packed, raw.len()), Ok(raw.clone()), "{name}");
         let ours = lzw::compress(&raw);
         assert_eq!(lzw::decompress(&ours, raw.len()), Ok(raw.clone()), "{name}");
-        // Around a reset of the table the two encoders differ in when they send the clear code.
+        // The two encoders emit the clear code at different points when the table fills.
         if raw.len() < 3800 {
             assert_eq!(ours, packed, "{name}");
         }
@@ -253,7 +253,7 @@ fn hex(text: &str) -> Vec<u8> {
         .collect()
 }
 
-/// The variants of reference 1.2 that memberlist 0.6.0 takes, as ping messages.
+/// Encodings of one ping that memberlist 0.6.0 accepts.
 #[test]
 fn odd_forms_of_msgpack_are_read() {
     let expected = Message::Ping(Ping {
@@ -323,7 +323,7 @@ fn labels_keep_clusters_apart() {
 }
 
 #[test]
-fn what_does_not_belong_is_refused() {
+fn invalid_messages_are_rejected() {
     let mut packet = fixture("17-suspect-crc.bin");
     packet[20] ^= 1;
     assert!(matches!(open(&packet, ""), Err(WireError::Crc { .. })));
@@ -358,7 +358,7 @@ fn what_does_not_belong_is_refused() {
 }
 
 #[test]
-fn compounds_are_read_as_far_as_they_go() {
+fn truncated_compounds_yield_their_complete_messages() {
     let nack = Message::Nack(1).encode();
     let mut packet = vec![kind::COMPOUND, 3];
     for len in [nack.len(), 2, nack.len() + 1] {
@@ -381,7 +381,7 @@ fn compounds_are_read_as_far_as_they_go() {
 }
 
 #[test]
-fn large_streams_wait_for_leave_to_be_large() {
+fn large_streams_need_a_raised_limit() {
     let exchange =
         PushPull { join: true, user_state: vec![b'x'; 300_000].into(), ..Default::default() };
     let message = StreamMessage::PushPull(exchange);

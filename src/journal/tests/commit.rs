@@ -1,4 +1,4 @@
-//! Appending and what a commit is.
+//! Appends, group commit and the directory.
 
 use super::*;
 use crate::journal::Error;
@@ -18,7 +18,7 @@ async fn records_come_back_in_order() {
     assert_eq!(report, Recovered { records: 5, last: Position(5), ..Recovered::default() });
 }
 
-/// The format of version 1 to the byte: what is released must stay readable.
+/// Released formats must stay readable, so these bytes never change.
 #[tokio::test]
 async fn the_format_of_version_1() {
     let disk = SimulatedDisk::new();
@@ -46,7 +46,7 @@ async fn the_format_of_version_1() {
 }
 
 #[tokio::test]
-async fn positions_go_on_after_a_start() {
+async fn positions_continue_after_a_restart() {
     let disk = SimulatedDisk::new();
     for start in 1..=3 {
         let disk = disk.clone();
@@ -66,7 +66,7 @@ async fn end(journal: Journal) {
 }
 
 #[tokio::test]
-async fn what_waits_is_one_commit() {
+async fn queued_records_share_one_commit() {
     let disk = SimulatedDisk::new();
     let (journal, ..) = open(disk.clone(), options());
     append_synced(&journal, "first").await;
@@ -82,7 +82,7 @@ async fn what_waits_is_one_commit() {
 }
 
 #[tokio::test]
-async fn a_record_nobody_waits_for_rides_on_the_next_commit() {
+async fn append_later_joins_the_next_commit() {
     let disk = SimulatedDisk::new();
     let long = Options { commit_delay: Duration::from_secs(60), ..options() };
     let (journal, ..) = open(disk.clone(), long);
@@ -93,7 +93,7 @@ async fn a_record_nobody_waits_for_rides_on_the_next_commit() {
 }
 
 #[tokio::test]
-async fn a_record_nobody_waits_for_is_written_on_its_own_in_the_end() {
+async fn append_later_commits_after_the_delay() {
     let disk = SimulatedDisk::new();
     let short = Options { commit_delay: Duration::from_millis(5), ..options() };
     let (journal, ..) = open(disk.clone(), short);
@@ -102,14 +102,14 @@ async fn a_record_nobody_waits_for_is_written_on_its_own_in_the_end() {
 }
 
 #[tokio::test]
-async fn who_waits_for_all_records_does_not_wait_for_their_company() {
+async fn all_durable_commits_deferred_records() {
     let (journal, ..) = open(SimulatedDisk::new(), options());
     journal.append_later(b"outcome".to_vec());
     assert_eq!(soon(journal.all_durable()).await, Durability::Synced);
 }
 
 #[tokio::test]
-async fn dropping_the_journal_writes_what_waits() {
+async fn dropping_the_journal_writes_queued_records() {
     let disk = SimulatedDisk::new();
     let (journal, ..) = open(disk.clone(), options());
     journal.append_later(b"outcome".to_vec());
@@ -118,7 +118,7 @@ async fn dropping_the_journal_writes_what_waits() {
 }
 
 #[tokio::test]
-async fn segments_end_at_their_size() {
+async fn segments_rotate_at_their_size_limit() {
     let disk = SimulatedDisk::new();
     let (journal, ..) = open(disk.clone(), Options { segment_bytes: 100, ..options() });
     for _ in 0..10 {
@@ -151,13 +151,13 @@ async fn a_real_directory_is_private_and_locked() {
 }
 
 #[tokio::test]
-async fn a_directory_that_cannot_be_made_prevents_no_start_and_is_used_once_it_can() {
+async fn directory_creation_is_retried_after_startup() {
     let parent = tempfile::tempdir().unwrap();
     let file = parent.path().join("file");
     std::fs::write(&file, "").unwrap();
     let disk = Disk::new(file.join("data"));
     let (journal, ..) = open(disk.clone(), options());
-    let Status::NotDurable { reason, .. } = journal.status() else { panic!("it is durable") };
+    let Status::NotDurable { reason, .. } = journal.status() else { panic!("still durable") };
     assert!(reason.contains(&file.display().to_string()), "{reason}");
     assert_eq!(journal.durable(append(&journal, "alert")).await, Durability::Memory);
     std::fs::remove_file(&file).unwrap();
@@ -167,19 +167,19 @@ async fn a_directory_that_cannot_be_made_prevents_no_start_and_is_used_once_it_c
 }
 
 #[tokio::test]
-async fn a_directory_that_is_deleted_is_noticed_and_made_again() {
+async fn a_deleted_directory_is_recreated() {
     let parent = tempfile::tempdir().unwrap();
     let disk = Disk::new(parent.path().join("data"));
     let (journal, ..) = open(disk.clone(), options());
     append_synced(&journal, "before").await;
     std::fs::remove_dir_all(parent.path().join("data")).unwrap();
     assert_eq!(soon(journal.durable(append(&journal, "after"))).await, Durability::Memory);
-    let Status::NotDurable { reason, .. } = journal.status() else { panic!("it is durable") };
+    let Status::NotDurable { reason, .. } = journal.status() else { panic!("still durable") };
     assert!(reason.contains("data/"), "{reason}");
     repair(&journal, "before, after").await;
     assert!(
         matches!(Journal::recover(disk.clone(), options()), Err(Error::Locked { .. })),
-        "it is ours again"
+        "the directory is locked again"
     );
     append_synced(&journal, "more").await;
     drop(journal);

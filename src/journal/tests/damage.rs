@@ -1,11 +1,12 @@
-//! Torn ends, damage in the middle, damaged snapshots: the start succeeds and loses no more than it must.
+//! Torn writes, corrupt segments and corrupt snapshots: startup succeeds and loses as little as
+//! possible.
 
 use super::*;
-use crate::journal::frame::{FILE_HEADER, FRAME_HEADER, FileKind, file_header};
+use crate::journal::frame::{FILE_HEADER_BYTES, FRAME_HEADER_BYTES, FileKind, file_header};
 
 const FIRST: &str = "00000000000000000001.log";
 
-/// A disk with one segment of three records, each its own commit.
+/// A disk with one segment of three records, each in its own commit.
 async fn three_records() -> SimulatedDisk {
     let disk = SimulatedDisk::new();
     let (journal, ..) = open(disk.clone(), options());
@@ -15,13 +16,13 @@ async fn three_records() -> SimulatedDisk {
     disk.power_cut(0)
 }
 
-/// Where in the segment of [`three_records`] the record of this number begins.
+/// The offset of record `number` in the segment of [`three_records`].
 fn offset(number: usize) -> usize {
-    FILE_HEADER + [0, 3, 6, 11][number] + number * FRAME_HEADER
+    FILE_HEADER_BYTES + [0, 3, 6, 11][number] + number * FRAME_HEADER_BYTES
 }
 
 #[tokio::test]
-async fn a_segment_cut_anywhere_gives_the_records_before_and_goes_on() {
+async fn a_truncated_segment_keeps_its_complete_records() {
     let whole = three_records().await.read(FIRST).unwrap();
     assert_eq!(whole.len(), offset(3));
     for length in 0..=whole.len() {
@@ -44,7 +45,7 @@ async fn a_segment_cut_anywhere_gives_the_records_before_and_goes_on() {
 }
 
 #[tokio::test]
-async fn a_changed_byte_anywhere_costs_one_record_at_most() {
+async fn a_corrupt_byte_loses_at_most_one_record() {
     let whole = three_records().await.read(FIRST).unwrap();
     for at in 0..whole.len() {
         let mut bytes = whole.clone();
@@ -63,7 +64,7 @@ async fn a_changed_byte_anywhere_costs_one_record_at_most() {
             assert_eq!(report.damaged, [FIRST], "byte {at}");
             assert_eq!(report.missing, u64::from(at >= offset(0)), "byte {at}");
         } else {
-            // At the very end, damage looks as a torn write does.
+            // Damage in the last commit is indistinguishable from a torn write.
             assert!(report.damaged.is_empty() && report.cut_bytes > 0, "byte {at}");
         }
     }
@@ -73,7 +74,7 @@ async fn a_changed_byte_anywhere_costs_one_record_at_most() {
 async fn damage_is_counted_and_set_aside_once_a_snapshot_replaces_it() {
     let disk = three_records().await;
     let mut bytes = disk.read(FIRST).unwrap();
-    bytes[offset(1) + FRAME_HEADER] = b'T';
+    bytes[offset(1) + FRAME_HEADER_BYTES] = b'T';
     disk.replace(FIRST, bytes.clone());
 
     let (journal, contents, report) = open(disk.clone(), options());
@@ -81,7 +82,7 @@ async fn damage_is_counted_and_set_aside_once_a_snapshot_replaces_it() {
     assert_eq!((report.missing, report.last), (1, Position(3)));
     let stats = journal.stats();
     assert_eq!((stats.damaged_records, stats.damaged_files), (1, 1));
-    assert!(journal.status().is_durable(), "damage of the past does not touch new records");
+    assert!(journal.status().is_durable(), "old damage does not affect new records");
     assert_eq!(disk.read(FIRST).unwrap(), bytes, "nothing is thrown away before a snapshot");
 
     soon(journal.snapshot_wanted()).await;
@@ -95,7 +96,7 @@ async fn damage_is_counted_and_set_aside_once_a_snapshot_replaces_it() {
 }
 
 #[tokio::test]
-async fn an_unfinished_commit_with_a_hole_is_cut_as_a_whole() {
+async fn an_unfinished_commit_with_a_hole_is_truncated() {
     let disk = SimulatedDisk::new();
     let (journal, ..) = open(disk.clone(), options());
     append_synced(&journal, "synced").await;
@@ -105,9 +106,9 @@ async fn an_unfinished_commit_with_a_hole_is_cut_as_a_whole() {
     append_synced(&journal, "c").await;
     assert_eq!(journal.stats().commits, 2);
     let mut bytes = disk.read(FIRST).unwrap();
-    // The page with "a" never reached the disk, those behind it did.
-    let hole = FILE_HEADER + FRAME_HEADER + "synced".len();
-    bytes[hole..hole + FRAME_HEADER + 1].fill(0);
+    // The page with "a" never reached the disk, but the later ones did.
+    let hole = FILE_HEADER_BYTES + FRAME_HEADER_BYTES + "synced".len();
+    bytes[hole..hole + FRAME_HEADER_BYTES + 1].fill(0);
     disk.replace(FIRST, bytes);
 
     let (contents, report) = recovered(&disk);
@@ -132,7 +133,7 @@ async fn a_missing_segment_is_counted() {
 }
 
 #[tokio::test]
-async fn a_segment_behind_a_broken_end_goes_on_without_damage() {
+async fn a_torn_end_before_the_next_segment_is_not_damage() {
     let disk = three_records().await;
     let mut bytes = disk.read(FIRST).unwrap();
     bytes.extend_from_slice(b"a commit that failed");

@@ -1,5 +1,5 @@
-//! A disk that fails, fills up or hangs: nobody waits for long, nothing is promised falsely, and when it works
-//! again everything that was accepted is on it.
+//! A disk that fails, fills up or hangs: callers do not block, nothing is falsely reported as
+//! synced, and all accepted data reaches the disk once it recovers.
 
 use std::io::{self, ErrorKind};
 use std::sync::mpsc;
@@ -15,7 +15,6 @@ fn reason(journal: &Journal) -> String {
     }
 }
 
-/// Whether a snapshot is wanted now.
 fn wants_snapshot(journal: &Journal) -> bool {
     let wanted = std::pin::pin!(journal.snapshot_wanted());
     wanted.poll(&mut Context::from_waker(Waker::noop())).is_ready()
@@ -25,7 +24,7 @@ async fn broken(journal: &Journal) {
     soon(journal.status_changes().wait_for(|status| !status.is_durable())).await.unwrap();
 }
 
-/// Breaks the disk, appends, mends it, and sees that nothing is lost.
+/// Breaks the disk, appends, repairs the disk and checks that nothing is lost.
 async fn survives(break_it: impl Fn(&SimulatedDisk, bool), expected_reason: &str) {
     let disk = SimulatedDisk::new();
     let (journal, ..) = open(disk.clone(), options());
@@ -55,13 +54,13 @@ async fn survives(break_it: impl Fn(&SimulatedDisk, bool), expected_reason: &str
 }
 
 #[tokio::test]
-async fn a_full_disk() {
+async fn a_full_disk_loses_nothing() {
     let error = |broken: bool| broken.then_some(ErrorKind::StorageFull);
     survives(|disk, broken| disk.fail_writes(error(broken)), "no storage space").await;
 }
 
 #[tokio::test]
-async fn a_sync_that_fails_is_not_tried_again_on_that_file() {
+async fn a_failed_sync_is_not_retried_on_the_same_file() {
     let error = |broken: bool| broken.then_some(ErrorKind::Other);
     survives(|disk, broken| disk.fail_syncs(error(broken)), "cannot sync memory/").await;
 }
@@ -84,7 +83,7 @@ async fn a_sync_that_failed_once_loses_nothing() {
 }
 
 #[tokio::test]
-async fn a_sync_that_hangs_is_noticed_from_outside() {
+async fn the_watchdog_detects_a_hung_sync() {
     let disk = SimulatedDisk::new();
     let limit = Duration::from_millis(500);
     let (journal, ..) = open(disk.clone(), Options { commit_limit: limit, ..options() });
@@ -95,11 +94,11 @@ async fn a_sync_that_hangs_is_noticed_from_outside() {
     let hanging = append(&journal, "while it hangs");
     assert_eq!(soon(journal.durable(hanging)).await, Durability::Memory);
     let waited = begun.elapsed();
-    assert!(waited >= limit - Duration::from_millis(10), "answered after {waited:?}");
+    assert!(waited >= limit - Duration::from_millis(10), "returned after {waited:?}");
     assert!(reason(&journal).contains("has not ended after 500ms"), "{}", reason(&journal));
     let later = append(&journal, "known to hang");
     assert_eq!(soon(journal.durable(later)).await, Durability::Memory);
-    assert!(!wants_snapshot(&journal), "the thread has not come back");
+    assert!(!wants_snapshot(&journal), "the writer is still blocked");
 
     disk.hang_syncs(false);
     repair(&journal, "before, while it hangs, known to hang").await;
@@ -111,7 +110,7 @@ async fn a_sync_that_hangs_is_noticed_from_outside() {
 }
 
 #[tokio::test]
-async fn records_that_nobody_waits_for_notice_a_hang_too() {
+async fn the_watchdog_covers_deferred_records() {
     let disk = SimulatedDisk::new();
     disk.hang_syncs(true);
     let limit = Duration::from_millis(50);
@@ -122,7 +121,7 @@ async fn records_that_nobody_waits_for_notice_a_hang_too() {
 }
 
 #[tokio::test]
-async fn a_full_buffer_keeps_nothing_until_a_snapshot() {
+async fn a_full_buffer_discards_records_until_a_snapshot() {
     let disk = SimulatedDisk::new();
     let (journal, ..) = open(disk.clone(), Options { buffer_bytes: 100, ..options() });
     append_synced(&journal, "before").await;
@@ -174,7 +173,7 @@ async fn records_behind_a_repairing_snapshot_are_kept() {
     assert_eq!(
         soon(journal.durable(behind)).await,
         Durability::Memory,
-        "not durable yet: nobody waits"
+        "returns immediately while not durable"
     );
     disk.hang_syncs(false);
     soon(journal.status_changes().wait_for(Status::is_durable)).await.unwrap();
@@ -185,13 +184,13 @@ async fn records_behind_a_repairing_snapshot_are_kept() {
     );
 }
 
-/// A snapshot that was begun before a failure does not cover what the failure lost.
+/// A snapshot started before a failure does not cover the records lost in it.
 #[tokio::test]
 async fn an_older_snapshot_repairs_nothing() {
     let disk = SimulatedDisk::new();
     let (journal, ..) = open(disk.clone(), options());
     append_synced(&journal, "one").await;
-    let (go_on, wait) = mpsc::channel::<()>();
+    let (resume, wait) = mpsc::channel::<()>();
     journal.snapshot(Box::new(move |file| {
         wait.recv().map_err(io::Error::other)?;
         file.write_all(b"one")
@@ -203,23 +202,23 @@ async fn an_older_snapshot_repairs_nothing() {
     disk.fail_syncs(None);
     soon(journal.snapshot_wanted()).await;
 
-    let (go_on_again, wait) = mpsc::channel::<()>();
+    let (resume_again, wait) = mpsc::channel::<()>();
     journal.snapshot(Box::new(move |file| {
         wait.recv().map_err(io::Error::other)?;
         file.write_all(b"one, two, three")
     }));
-    go_on.send(()).unwrap();
+    resume.send(()).unwrap();
     until(&journal, |journal| journal.stats().snapshots == 1).await;
     assert!(!journal.status().is_durable());
     assert_eq!(soon(journal.durable(lost)).await, Durability::Memory);
 
-    go_on_again.send(()).unwrap();
+    resume_again.send(()).unwrap();
     soon(journal.status_changes().wait_for(Status::is_durable)).await.unwrap();
     assert_eq!(recovered(&disk).0.snapshot.as_deref(), Some("one, two, three"));
 }
 
 #[tokio::test]
-async fn a_full_disk_at_the_start_prevents_nothing() {
+async fn a_full_disk_does_not_prevent_startup() {
     let disk = SimulatedDisk::new();
     disk.fail_writes(Some(ErrorKind::StorageFull));
     let (journal, ..) = open(disk.clone(), options());
@@ -231,7 +230,7 @@ async fn a_full_disk_at_the_start_prevents_nothing() {
 }
 
 #[tokio::test]
-async fn what_is_on_a_read_only_disk_is_recovered_and_the_directory_is_still_one_process_s() {
+async fn a_read_only_directory_is_recovered_and_locked() {
     let disk = SimulatedDisk::new();
     let (journal, ..) = open(disk.clone(), options());
     append_synced(&journal, "before").await;
@@ -248,7 +247,7 @@ async fn what_is_on_a_read_only_disk_is_recovered_and_the_directory_is_still_one
 }
 
 #[tokio::test]
-async fn a_disk_that_hangs_at_the_start_prevents_nothing() {
+async fn a_hung_disk_does_not_prevent_startup() {
     let disk = SimulatedDisk::new();
     let (journal, ..) = open(disk.clone(), options());
     append_synced(&journal, "before").await;
@@ -265,7 +264,7 @@ async fn a_disk_that_hangs_at_the_start_prevents_nothing() {
 }
 
 #[tokio::test]
-async fn a_full_disk_gives_up_history_before_durability() {
+async fn a_full_disk_deletes_obsolete_files() {
     let disk = SimulatedDisk::new();
     let (journal, ..) = open(disk.clone(), options());
     for number in 1..=4 {

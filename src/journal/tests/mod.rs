@@ -1,4 +1,4 @@
-//! The journal against simulated and real disks. What is common to all: opening, appending, reading back.
+//! Helpers for the journal's tests, which use simulated and real disks.
 
 mod commit;
 mod damage;
@@ -17,14 +17,14 @@ use super::{
     WriteSnapshot,
 };
 
-/// What recovery gave: the snapshot and the records after it.
+/// The recovered snapshot and the records after it.
 #[derive(Debug, Default, PartialEq, Eq)]
 struct Contents {
     snapshot: Option<String>,
     records: Vec<String>,
 }
 
-/// Limits that no slow machine reaches, and quick retries.
+/// Timeouts that a slow machine does not reach, and fast retries.
 fn options() -> Options {
     Options {
         commit_limit: Duration::from_secs(60),
@@ -48,7 +48,7 @@ fn open(files: impl Files, options: Options) -> (Journal, Contents, Recovered) {
     (journal, contents, recovered)
 }
 
-/// What a start on the disk as it is after a power cut finds.
+/// What recovery would find after a power loss now.
 fn recovered(disk: &SimulatedDisk) -> (Contents, Recovered) {
     let (_journal, contents, recovered) = open(disk.power_cut(0), options());
     (contents, recovered)
@@ -70,9 +70,9 @@ fn state(text: &str) -> WriteSnapshot {
     Box::new(move |file| file.write_all(text.as_bytes()))
 }
 
-/// Waits for what happens on another thread, and fails when it does not.
+/// Awaits `what`, and panics after 30s.
 async fn soon<T>(what: impl Future<Output = T>) -> T {
-    tokio::time::timeout(Duration::from_secs(30), what).await.expect("happens within 30 s")
+    tokio::time::timeout(Duration::from_secs(30), what).await.expect("timed out after 30s")
 }
 
 /// Waits until `condition` holds for the journal.
@@ -85,7 +85,7 @@ async fn until(journal: &Journal, condition: impl Fn(&Journal) -> bool) {
     .await;
 }
 
-/// Answers every wish for a snapshot with `text`, until the journal is durable.
+/// Writes `text` for every snapshot request until the journal is durable.
 async fn repair(journal: &Journal, text: &str) {
     let mut status = journal.status_changes();
     soon(async {

@@ -1,14 +1,14 @@
-//! Power cuts at every operation, with every length of torn end: what was called synced is recovered.
+//! Power loss at every operation and with every torn length: all synced records are recovered.
 
 use std::io::ErrorKind;
 
 use super::*;
 
-/// An owner whose state is the list of its records, and what the journal reported about them.
+/// An owner whose state is the list of its records.
 struct Owner {
     journal: Journal,
     appended: Vec<String>,
-    /// How many of the records are on disk, as the journal says.
+    /// Indexes of the records that the journal reported as synced.
     synced: Vec<usize>,
 }
 
@@ -37,7 +37,7 @@ impl Owner {
         }
     }
 
-    /// Single records, groups, and snapshots in their order among them.
+    /// Appends single records and batches, interleaved with snapshots.
     async fn work(&mut self) {
         for round in 0..12 {
             let group: Vec<Position> = (0..=round % 3).map(|_| self.append()).collect();
@@ -57,7 +57,7 @@ impl Owner {
         }
     }
 
-    /// Checks what a start finds after the power was cut: all that was called synced, in order, once.
+    /// Checks that recovery returns every synced record once and in order.
     fn check(&self, disk: &SimulatedDisk) -> Result<(), String> {
         let found = read_back(disk);
         let mut rest = self.appended.iter();
@@ -65,13 +65,13 @@ impl Owner {
             return Err(format!("{extra} is found twice, out of order, or was never appended"));
         }
         match self.synced.iter().find(|index| !found.contains(&self.appended[**index])) {
-            Some(index) => Err(format!("{} was called synced and is lost", self.appended[*index])),
+            Some(index) => Err(format!("{} was synced but is lost", self.appended[*index])),
             None => Ok(()),
         }
     }
 }
 
-/// The records in the snapshot and behind it.
+/// The records in the snapshot and in the log after it.
 fn read_back(disk: &SimulatedDisk) -> Vec<String> {
     let mut recovery = Journal::recover(disk.clone(), options()).unwrap();
     let mut text = String::new();
@@ -86,7 +86,7 @@ fn read_back(disk: &SimulatedDisk) -> Vec<String> {
     records
 }
 
-/// Cuts the power before every operation of the same work; the first thing that is wrong, if any.
+/// Repeats one workload with a power loss before each operation. Returns the first violation.
 async fn cut_everywhere(prepare: impl Fn(&SimulatedDisk)) -> Result<u64, String> {
     let mut cut = 0;
     loop {
@@ -109,20 +109,20 @@ async fn cut_everywhere(prepare: impl Fn(&SimulatedDisk)) -> Result<u64, String>
 }
 
 #[tokio::test]
-async fn what_was_called_synced_survives_a_power_cut_anywhere() {
+async fn synced_records_survive_a_power_loss_at_any_point() {
     let cuts = cut_everywhere(|_| {}).await.unwrap();
     assert!(cuts > 40, "only {cuts} operations to cut at");
 }
 
 #[tokio::test]
-async fn without_the_sync_the_test_above_fails() {
+async fn the_power_loss_check_detects_missing_syncs() {
     let lost = cut_everywhere(SimulatedDisk::lie_about_syncs).await.unwrap_err();
-    assert!(lost.ends_with("was called synced and is lost"), "{lost}");
+    assert!(lost.ends_with("was synced but is lost"), "{lost}");
 }
 
-/// Faults come and go at random while records and snapshots are written, then the power is cut.
+/// Injects random errors while writing records and snapshots, then cuts the power.
 #[tokio::test]
-async fn faults_and_then_a_power_cut_lose_nothing_that_was_called_synced() {
+async fn synced_records_survive_random_errors_and_a_power_loss() {
     for seed in 0..60 {
         let mut random = fastrand::Rng::with_seed(seed);
         let disk = SimulatedDisk::new();

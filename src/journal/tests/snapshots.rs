@@ -1,4 +1,4 @@
-//! Snapshots: when they are wanted, what they cover, what they let go.
+//! Snapshots: when they are requested, what they cover, and retention.
 
 use std::io;
 use std::sync::mpsc;
@@ -35,11 +35,11 @@ async fn a_snapshot_covers_what_was_appended_before_it_and_nothing_more() {
 }
 
 #[tokio::test]
-async fn commits_go_on_while_a_snapshot_is_written() {
+async fn commits_continue_while_a_snapshot_is_written() {
     let disk = SimulatedDisk::new();
     let (journal, ..) = open(disk.clone(), options());
     append_synced(&journal, "one").await;
-    let (go_on, wait) = mpsc::channel::<()>();
+    let (resume, wait) = mpsc::channel::<()>();
     journal.snapshot(Box::new(move |file| {
         file.write_all(b"on")?;
         wait.recv().map_err(io::Error::other)?;
@@ -52,7 +52,7 @@ async fn commits_go_on_while_a_snapshot_is_written() {
     );
     journal.snapshot(state("dropped: one at a time"));
     append_synced(&journal, "three").await;
-    go_on.send(()).unwrap();
+    resume.send(()).unwrap();
     written(&journal, 1).await;
     let (contents, _) = recovered(&disk);
     assert_eq!(contents.snapshot.as_deref(), Some("one"));
@@ -86,7 +86,7 @@ async fn a_snapshot_is_wanted_when_the_log_has_grown() {
     assert_eq!(
         journal.stats().log_bytes,
         4_200 + 2 * 24,
-        "the log behind the snapshot counts after a start"
+        "the log behind the snapshot counts after a restart"
     );
     soon(journal.snapshot_wanted()).await;
 }
@@ -119,7 +119,7 @@ async fn large_snapshots_are_read_back_whole() {
 }
 
 #[tokio::test]
-async fn a_clean_stop_ends_with_a_snapshot() {
+async fn close_writes_a_final_snapshot() {
     let disk = SimulatedDisk::new();
     let (journal, ..) = open(disk.clone(), options());
     journal.append_later(b"one".to_vec());
@@ -133,7 +133,7 @@ async fn a_clean_stop_ends_with_a_snapshot() {
 }
 
 #[tokio::test]
-async fn a_clean_stop_on_a_disk_that_does_not_work_ends_too() {
+async fn close_returns_on_a_failing_disk() {
     let disk = SimulatedDisk::new();
     let (journal, ..) = open(disk.clone(), options());
     disk.fail_syncs(Some(io::ErrorKind::Other));
@@ -143,7 +143,7 @@ async fn a_clean_stop_on_a_disk_that_does_not_work_ends_too() {
 }
 
 #[tokio::test]
-async fn a_clean_stop_tries_a_disk_that_failed_before_once_more() {
+async fn close_retries_a_failed_disk() {
     let disk = SimulatedDisk::new();
     let (journal, ..) = open(disk.clone(), options());
     disk.fail_syncs(Some(io::ErrorKind::Other));
@@ -155,7 +155,7 @@ async fn a_clean_stop_tries_a_disk_that_failed_before_once_more() {
 }
 
 #[tokio::test]
-async fn history_goes_by_age() {
+async fn obsolete_files_expire_by_age() {
     let disk = SimulatedDisk::new();
     let (journal, ..) =
         open(disk.clone(), Options { retention_age: Duration::from_secs(100), ..options() });
@@ -165,7 +165,7 @@ async fn history_goes_by_age() {
         journal.snapshot(state("state"));
         written(&journal, number).await;
     }
-    assert_eq!(names(&disk).len(), 8, "nothing goes by itself");
+    assert_eq!(names(&disk).len(), 8, "nothing expires until asked");
     journal.expire(at(151));
     until(&journal, |_| names(&disk).len() == 6).await;
     journal.expire(at(10_000));
@@ -190,16 +190,16 @@ async fn the_directory_never_holds_more_than_the_retention() {
         ..options()
     };
     let (journal, ..) = open(disk.clone(), limits);
-    let mut most = 0;
+    let mut peak = 0;
     for number in 0..400 {
         append_synced(&journal, &"r".repeat(500)).await;
         if number % 20 == 19 {
             journal.snapshot(state(&"s".repeat(3_000)));
             written(&journal, number / 20 + 1).await;
         }
-        most = most.max(disk.list().unwrap().iter().map(|entry| entry.bytes).sum::<u64>());
+        peak = peak.max(disk.list().unwrap().iter().map(|entry| entry.bytes).sum::<u64>());
     }
-    assert!(most <= 60_000, "{most} bytes on disk");
-    assert!(most > 40_000, "history is kept as far as there is room: {most}");
+    assert!(peak <= 60_000, "{peak} bytes on disk");
+    assert!(peak > 40_000, "old files are kept up to the limit: {peak}");
     assert!(recovered(&disk).1.damaged.is_empty());
 }

@@ -1,4 +1,4 @@
-//! The manager against Alertmanagers that do as the test says, with the engine as its store, in virtual time.
+//! Tests of the manager in virtual time, with mock Alertmanagers and the engine as the store.
 
 mod outages;
 mod probes;
@@ -26,68 +26,70 @@ use crate::model::{
     Timestamp,
 };
 
-/// How an Alertmanager of these tests answers.
+/// How a mock Alertmanager responds.
 #[derive(Debug, Clone, PartialEq)]
-enum Mood {
+enum Behavior {
     Up,
     Down,
     Status(u16),
-    /// A proxy that asks for a login, with 200.
+    /// A proxy that responds with 200 and a login page.
     LoginPage,
     Hangs,
     Slow(Duration),
     /// The request's task panics after this time.
     Panics(Duration),
-    Refuses(&'static str),
-    /// Answers whatever holds an alert whose name begins so with a status, or with none.
-    BreaksOn(&'static str, u16),
+    Rejects(&'static str),
+    /// Fails requests that contain an alert whose name has this prefix. Status 0 drops the
+    /// connection.
+    FailsOn(&'static str, u16),
     RetryAfter(Duration),
     Tocsin(&'static str),
 }
 
-/// All Alertmanagers: their moods, and what they took.
+/// All mock Alertmanagers, and what they received.
 #[derive(Default)]
 struct Network {
-    moods: Mutex<BTreeMap<String, Mood>>,
-    taken: Mutex<Vec<(String, Vec<Value>)>>,
+    behaviors: Mutex<BTreeMap<String, Behavior>>,
+    accepted: Mutex<Vec<(String, Vec<Value>)>>,
     attempts: Mutex<Vec<(String, usize, String)>>,
     changed: tokio::sync::Notify,
-    /// To whom a connection is open.
+    /// URLs with an open connection.
     open: Mutex<BTreeSet<String>>,
-    /// When the processes started, in seconds; zero by default.
+    /// Process start times in seconds; zero by default.
     started: Mutex<BTreeMap<String, i64>>,
-    /// Which alerts fire there, by their names, and since when that is known.
+    /// The `updatedAt` of each alert that the Alertmanagers list as firing, by name.
     firing: Mutex<BTreeMap<String, Timestamp>>,
-    /// Who was asked when it started.
-    asked: Mutex<Vec<String>>,
+    /// The URL of each status request.
+    status_requests: Mutex<Vec<String>>,
 }
 
 impl Network {
-    /// The Alertmanager starts anew: its connection is gone.
+    /// Restarts the Alertmanager, which closes its connection.
     fn restart(&self, host: &str) {
-        self.open.lock().expect("no panic").retain(|url| !url.contains(host));
-        *self.started.lock().expect("no panic").entry(host.to_owned()).or_default() += 1;
+        self.open.lock().expect("lock is not poisoned").retain(|url| !url.contains(host));
+        *self.started.lock().expect("lock is not poisoned").entry(host.to_owned()).or_default() +=
+            1;
     }
 
     /// The server closes the connection.
     fn disconnect(&self, host: &str) {
-        self.open.lock().expect("no panic").retain(|url| !url.contains(host));
+        self.open.lock().expect("lock is not poisoned").retain(|url| !url.contains(host));
     }
 
-    fn set(&self, host: &str, mood: Mood) {
-        self.moods.lock().expect("no panic").insert(host.to_owned(), mood);
+    fn set(&self, host: &str, behavior: Behavior) {
+        self.behaviors.lock().expect("lock is not poisoned").insert(host.to_owned(), behavior);
         self.changed.notify_waiters();
     }
 
-    fn mood(&self, url: &str) -> Mood {
-        let moods = self.moods.lock().expect("no panic");
-        moods
+    fn behavior(&self, url: &str) -> Behavior {
+        let behaviors = self.behaviors.lock().expect("lock is not poisoned");
+        behaviors
             .iter()
             .find(|(host, _)| url.contains(*host))
-            .map_or(Mood::Up, |(_, mood)| mood.clone())
+            .map_or(Behavior::Up, |(_, behavior)| behavior.clone())
     }
 
-    /// The names of the alerts that this one took, in order.
+    /// The names of the alerts that `host` accepted, in order.
     fn names(&self, host: &str) -> Vec<String> {
         self.alerts(host)
             .iter()
@@ -96,8 +98,8 @@ impl Network {
     }
 
     fn alerts(&self, host: &str) -> Vec<Value> {
-        let taken = self.taken.lock().expect("no panic");
-        taken
+        let accepted = self.accepted.lock().expect("lock is not poisoned");
+        accepted
             .iter()
             .filter(|(url, _)| url.contains(host))
             .flat_map(|(_, alerts)| alerts.clone())
@@ -105,14 +107,18 @@ impl Network {
     }
 
     fn batches(&self, host: &str) -> Vec<usize> {
-        let taken = self.taken.lock().expect("no panic");
-        taken.iter().filter(|(url, _)| url.contains(host)).map(|(_, alerts)| alerts.len()).collect()
+        let accepted = self.accepted.lock().expect("lock is not poisoned");
+        accepted
+            .iter()
+            .filter(|(url, _)| url.contains(host))
+            .map(|(_, alerts)| alerts.len())
+            .collect()
     }
 
     fn attempts(&self, host: &str) -> usize {
         self.attempts
             .lock()
-            .expect("no panic")
+            .expect("lock is not poisoned")
             .iter()
             .filter(|(url, ..)| url.contains(host))
             .count()
@@ -130,68 +136,74 @@ impl Post for Client {
         let network = Arc::clone(&self.0);
         Box::pin(async move {
             let failed = |reason: &str| PostError::Failed(reason.to_owned());
-            if !request.opens && !network.open.lock().expect("no panic").contains(&*request.url) {
+            if !request.opens
+                && !network.open.lock().expect("lock is not poisoned").contains(&*request.url)
+            {
                 return Err(PostError::NoConnection);
             }
             let alerts: Vec<Value> = serde_json::from_slice(&request.body).expect("a JSON list");
             if !alerts.is_empty() {
                 let attempt = (request.url.to_string(), alerts.len(), request.path.to_string());
-                network.attempts.lock().expect("no panic").push(attempt);
+                network.attempts.lock().expect("lock is not poisoned").push(attempt);
             }
             let has = |start: &str| {
                 let mut names =
                     alerts.iter().filter_map(|alert| alert["labels"]["alertname"].as_str());
                 names.any(|name| name.starts_with(start))
             };
-            let mut answer = status(200);
-            match network.mood(&request.url) {
-                Mood::Up => {}
-                Mood::Down => {
-                    network.open.lock().expect("no panic").remove(&*request.url);
+            let mut response = status(200);
+            match network.behavior(&request.url) {
+                Behavior::Up => {}
+                Behavior::Down => {
+                    network.open.lock().expect("lock is not poisoned").remove(&*request.url);
                     return Err(failed("connection refused"));
                 }
-                Mood::Status(code) => return Ok(status(code)),
-                Mood::LoginPage => {
+                Behavior::Status(code) => return Ok(status(code)),
+                Behavior::LoginPage => {
                     return Ok(Answer {
                         body: "\n<!DOCTYPE html><title>Sign in".to_owned(),
                         ..status(200)
                     });
                 }
-                Mood::Hangs => {
+                Behavior::Hangs => {
                     let wait = async {
-                        while network.mood(&request.url) == Mood::Hangs {
+                        while network.behavior(&request.url) == Behavior::Hangs {
                             network.changed.notified().await;
                         }
                     };
                     if tokio::time::timeout(request.timeout, wait).await.is_err() {
-                        return Err(failed("no answer"));
+                        return Err(failed("timed out"));
                     }
                 }
-                Mood::Slow(pause) => tokio::time::sleep(pause).await,
-                Mood::Panics(pause) => {
+                Behavior::Slow(pause) => tokio::time::sleep(pause).await,
+                Behavior::Panics(pause) => {
                     tokio::time::sleep(pause).await;
-                    panic!("the test asked for it");
+                    panic!("injected panic");
                 }
-                Mood::Refuses(name) if has(name) => {
+                Behavior::Rejects(name) if has(name) => {
                     return Ok(Answer { body: format!("\"bad {name}\"\n"), ..status(400) });
                 }
-                Mood::BreaksOn(name, 0) if has(name) => return Err(failed("connection lost")),
-                Mood::BreaksOn(name, code) if has(name) => return Ok(status(code)),
-                Mood::Refuses(_) | Mood::BreaksOn(..) => {}
-                Mood::RetryAfter(pause) => {
+                Behavior::FailsOn(name, 0) if has(name) => return Err(failed("connection lost")),
+                Behavior::FailsOn(name, code) if has(name) => return Ok(status(code)),
+                Behavior::Rejects(_) | Behavior::FailsOn(..) => {}
+                Behavior::RetryAfter(pause) => {
                     return Ok(Answer { retry_after: Some(pause), ..status(429) });
                 }
-                Mood::Tocsin(id) => {
-                    answer.tocsin = Some(Tocsin { id: Arc::from(id), path: Arc::from(id) });
+                Behavior::Tocsin(id) => {
+                    response.tocsin = Some(Tocsin { id: Arc::from(id), path: Arc::from(id) });
                     if request.path.split(',').any(|through| through == id) {
-                        return Ok(Answer { tocsin: answer.tocsin, ..status(508) });
+                        return Ok(Answer { tocsin: response.tocsin, ..status(508) });
                     }
                 }
             }
             if !alerts.is_empty() {
-                network.taken.lock().expect("no panic").push((request.url.to_string(), alerts));
+                network
+                    .accepted
+                    .lock()
+                    .expect("lock is not poisoned")
+                    .push((request.url.to_string(), alerts));
             }
-            Ok(answer)
+            Ok(response)
         })
     }
 
@@ -201,12 +213,12 @@ impl Post for Client {
         _timeout: Duration,
     ) -> BoxFuture<Result<Option<Timestamp>, String>> {
         let network = Arc::clone(&self.0);
-        network.asked.lock().expect("no panic").push(url.to_string());
-        if network.mood(&url) == Mood::Down {
+        network.status_requests.lock().expect("lock is not poisoned").push(url.to_string());
+        if network.behavior(&url) == Behavior::Down {
             return Box::pin(std::future::ready(Err("connection refused".to_owned())));
         }
-        network.open.lock().expect("no panic").insert(url.to_string());
-        let started = network.started.lock().expect("no panic");
+        network.open.lock().expect("lock is not poisoned").insert(url.to_string());
+        let started = network.started.lock().expect("lock is not poisoned");
         let at = started.iter().find(|(host, _)| url.contains(*host)).map_or(0, |(_, at)| *at);
         Box::pin(std::future::ready(Ok(Some(Timestamp::from_unix(at, 0)))))
     }
@@ -216,14 +228,13 @@ impl Post for Client {
         _url: Arc<str>,
         _timeout: Duration,
     ) -> BoxFuture<HashMap<LabelSet, Timestamp>> {
-        let firing = self.0.firing.lock().expect("no panic");
+        let firing = self.0.firing.lock().expect("lock is not poisoned");
         let labels = |name: &str| LabelSet::from_iter([("alertname", name)]);
         let firing = firing.iter().map(|(name, at)| (labels(name), *at)).collect();
         Box::pin(std::future::ready(firing))
     }
 }
 
-/// The engine as the store.
 struct EngineStore {
     engine: Mutex<Engine>,
     /// Whether each reported request was accepted.
@@ -232,29 +243,29 @@ struct EngineStore {
 }
 
 impl EngineStore {
-    fn happened(&self, event: Event) -> BoxFuture<()> {
-        self.engine.lock().expect("no panic").handle((self.clock)(), event);
+    fn handle(&self, event: Event) -> BoxFuture<()> {
+        self.engine.lock().expect("lock is not poisoned").handle((self.clock)(), event);
         Box::pin(std::future::ready(()))
     }
 }
 
 impl Store for EngineStore {
     fn destinations(&self, active: Vec<Destination>) -> BoxFuture<()> {
-        self.happened(Event::Destinations(active))
+        self.handle(Event::Destinations(active))
     }
 
     fn owed(
         &self,
         to: Destination,
-        works_since: Timestamp,
+        healthy_since: Timestamp,
         has_restarted: bool,
         limit: usize,
     ) -> BoxFuture<Owed> {
-        let mut engine = self.engine.lock().expect("no panic");
+        let mut engine = self.engine.lock().expect("lock is not poisoned");
         Box::pin(std::future::ready(engine.owed(
             (self.clock)(),
             &to,
-            works_since,
+            healthy_since,
             has_restarted,
             limit,
         )))
@@ -264,10 +275,10 @@ impl Store for EngineStore {
         &self,
         to: Destination,
         ids: Vec<AlertId>,
-        works_since: Timestamp,
+        healthy_since: Timestamp,
     ) -> BoxFuture<Vec<Accepted>> {
-        let engine = self.engine.lock().expect("no panic");
-        Box::pin(std::future::ready(engine.batch((self.clock)(), &to, &ids, works_since)))
+        let engine = self.engine.lock().expect("lock is not poisoned");
+        Box::pin(std::future::ready(engine.batch((self.clock)(), &to, &ids, healthy_since)))
     }
 
     fn report(
@@ -276,16 +287,16 @@ impl Store for EngineStore {
         outcomes: Vec<ForwardOutcome>,
         notifies: bool,
     ) -> BoxFuture<()> {
-        self.happened(Event::Outcomes { destination, outcomes, notifies })
+        self.handle(Event::Outcomes { destination, outcomes, notifies })
     }
 
     fn attempted(&self, destination: Destination, accepted: bool) -> BoxFuture<()> {
-        self.attempted.lock().expect("no panic").push(accepted);
-        self.happened(Event::Attempted { destination, accepted })
+        self.attempted.lock().expect("lock is not poisoned").push(accepted);
+        self.handle(Event::Attempted { destination, accepted })
     }
 
     fn reject(&self, destination: Destination, id: AlertId, reason: String) -> BoxFuture<()> {
-        self.happened(Event::Rejected { destination, id, reason })
+        self.handle(Event::Rejected { destination, id, reason })
     }
 }
 
@@ -322,7 +333,7 @@ impl Rig {
             clock: Arc::clone(&clock),
         });
         let registry = Registry::new();
-        let metrics = Metrics::new(&registry).expect("the names are free");
+        let metrics = Metrics::new(&registry).expect("unique metric names");
         let manager = Manager::new(options, Arc::clone(&store) as Arc<dyn Store>, metrics);
         let (sender, receiver) = mpsc::channel(8);
         let running = manager.clone();
@@ -338,7 +349,7 @@ impl Rig {
         }
     }
 
-    /// A rig with one set that has these Alertmanagers.
+    /// Creates a rig with one set that contains these Alertmanagers.
     async fn with(hosts: &[&str], adjust: impl FnOnce(&mut Options)) -> Self {
         let rig = Self::new(adjust);
         rig.apply(vec![set(1)]);
@@ -359,23 +370,28 @@ impl Rig {
             let group = TargetGroup::new("0".to_owned(), &addresses, LabelSet::default());
             (ConfigHash::from_bytes([*number; 16]).to_string(), vec![group])
         });
-        self.targets.as_ref().expect("open").send(groups.collect()).await.expect("it runs");
+        self.targets
+            .as_ref()
+            .expect("open")
+            .send(groups.collect())
+            .await
+            .expect("the manager is running");
     }
 
     fn push(&self, alerts: Vec<Alert>) {
-        let mut engine = self.store.engine.lock().expect("no panic");
+        let mut engine = self.store.engine.lock().expect("lock is not poisoned");
         let handled = engine.handle((self.clock)(), Event::Alerts { alerts, path: None });
         self.manager.send(handled.accepted.iter().map(|state| state.id).collect());
     }
 
     fn push_through(&self, path: &str, alerts: Vec<Alert>) {
-        let mut engine = self.store.engine.lock().expect("no panic");
+        let mut engine = self.store.engine.lock().expect("lock is not poisoned");
         let handled =
             engine.handle((self.clock)(), Event::Alerts { alerts, path: Some(Arc::from(path)) });
         self.manager.send(handled.accepted.iter().map(|state| state.id).collect());
     }
 
-    /// Firing for four minutes from now.
+    /// Alerts whose `endsAt` is four minutes from now.
     fn firing(&self, names: impl IntoIterator<Item = String>) -> Vec<Alert> {
         let now = (self.clock)();
         names
@@ -386,7 +402,7 @@ impl Rig {
             .collect()
     }
 
-    fn ended(&self, names: impl IntoIterator<Item = String>) -> Vec<Alert> {
+    fn resolved(&self, names: impl IntoIterator<Item = String>) -> Vec<Alert> {
         let now = (self.clock)();
         names
             .into_iter()
@@ -396,13 +412,13 @@ impl Rig {
 
     /// The names of the alerts that were rejected, with their reasons.
     fn rejected(&self) -> Vec<(String, String)> {
-        let engine = self.store.engine.lock().expect("no panic");
+        let engine = self.store.engine.lock().expect("lock is not poisoned");
         let rejected = engine.ledger().rejected();
         let name = |labels: &LabelSet| labels.get("alertname").unwrap_or_default().to_owned();
         rejected.map(|alert| (name(&alert.labels), alert.reason.to_string())).collect()
     }
 
-    /// Lets everything run that needs no time.
+    /// Runs all tasks that are not waiting for a timer.
     async fn settle(&self) {
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
@@ -419,8 +435,8 @@ impl Rig {
 
     async fn stop(self) -> (Arc<Network>, crate::model::Balance) {
         self.manager.stop();
-        self.task.await.expect("it ends");
-        let balance = self.store.engine.lock().expect("no panic").ledger().balance();
+        self.task.await.expect("the manager stops cleanly");
+        let balance = self.store.engine.lock().expect("lock is not poisoned").ledger().balance();
         assert!(balance.holds());
         (self.network, balance)
     }

@@ -1,15 +1,15 @@
-//! Alertmanagers that are down, or refuse: nothing is lost.
+//! No alert is lost while an Alertmanager is down or returns errors.
 
 use super::*;
 
 #[tokio::test(start_paused = true)]
-async fn after_an_outage_all_arrive_once_although_the_queue_was_too_small() {
+async fn alerts_arrive_once_after_an_outage_that_overflows_the_queue() {
     let rig = Rig::with(&["am"], |options| options.queue_capacity = 100).await;
-    rig.network.set("am", Mood::Down);
+    rig.network.set("am", Behavior::Down);
     rig.push(rig.firing(numbered(0..150)));
     tokio::time::sleep(Duration::from_secs(60)).await;
     assert!(rig.network.attempts("am") < 30, "it backs off");
-    rig.network.set("am", Mood::Up);
+    rig.network.set("am", Behavior::Up);
     tokio::time::sleep(Duration::from_secs(30)).await;
     let mut names = rig.network.names("am");
     names.sort();
@@ -19,15 +19,15 @@ async fn after_an_outage_all_arrive_once_although_the_queue_was_too_small() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_outage_of_thirty_repeats_costs_one_state_an_alert() {
+async fn resends_during_an_outage_are_coalesced() {
     let rig = Rig::with(&["am"], |options| options.queue_capacity = 100).await;
-    rig.network.set("am", Mood::Down);
+    rig.network.set("am", Behavior::Down);
     for minute in 0..30 {
         rig.push(rig.firing(numbered(0..500 - minute)));
-        rig.push(rig.ended(numbered(500 - minute..500)));
+        rig.push(rig.resolved(numbered(500 - minute..500)));
         tokio::time::sleep(Duration::from_secs(60)).await;
     }
-    rig.network.set("am", Mood::Up);
+    rig.network.set("am", Behavior::Up);
     tokio::time::sleep(Duration::from_secs(31)).await;
     let mut last = BTreeMap::new();
     let alerts = rig.network.alerts("am");
@@ -40,9 +40,9 @@ async fn an_outage_of_thirty_repeats_costs_one_state_an_alert() {
     assert_eq!(last.len(), 500);
     assert!(alerts.len() <= 600, "{} alerts", alerts.len());
     let now = (rig.clock)().to_rfc3339_millis();
-    let ended =
+    let resolved =
         last.values().filter(|ends| ends.as_str().is_some_and(|ends| ends < now.as_str())).count();
-    assert_eq!(ended, 29);
+    assert_eq!(resolved, 29);
     let (_, balance) = rig.stop().await;
     assert_eq!(balance.pending, 0);
 }
@@ -51,11 +51,11 @@ async fn an_outage_of_thirty_repeats_costs_one_state_an_alert() {
 async fn a_minute_of_401_503_or_301_loses_nothing() {
     for code in [401, 403, 404, 301, 303, 429, 503] {
         let rig = Rig::with(&["am"], |_| {}).await;
-        rig.network.set("am", Mood::Status(code));
+        rig.network.set("am", Behavior::Status(code));
         rig.push(rig.firing(numbered(0..20)));
         tokio::time::sleep(Duration::from_secs(60)).await;
         assert_eq!(rig.metric("prometheus_notifications_dropped_total", "am"), Some(0.0));
-        rig.network.set("am", Mood::Up);
+        rig.network.set("am", Behavior::Up);
         tokio::time::sleep(Duration::from_secs(30)).await;
         let mut names = rig.network.names("am");
         names.sort();
@@ -66,44 +66,43 @@ async fn a_minute_of_401_503_or_301_loses_nothing() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn retry_after_is_honoured_for_seconds_and_not_for_ever() {
+async fn retry_after_is_honored_up_to_a_limit() {
     for (asked, waits) in [(10, 10), (3600, 30)] {
         let rig = Rig::with(&["am"], |_| {}).await;
-        rig.network.set("am", Mood::RetryAfter(Duration::from_secs(asked)));
+        rig.network.set("am", Behavior::RetryAfter(Duration::from_secs(asked)));
         rig.push(rig.firing(numbered(0..1)));
         tokio::time::sleep(Duration::from_secs(waits - 1)).await;
         assert_eq!(rig.network.attempts("am"), 1);
-        rig.network.set("am", Mood::Up);
+        rig.network.set("am", Behavior::Up);
         tokio::time::sleep(Duration::from_secs(2)).await;
         assert_eq!(rig.network.names("am").len(), 1);
     }
 }
 
-/// What was acknowledged is not sent again because something else had no answer.
 #[tokio::test(start_paused = true)]
-async fn a_request_that_timed_out_repeats_only_itself() {
+async fn a_timeout_retries_only_the_alerts_of_that_request() {
     let rig = Rig::with(&["am"], |_| {}).await;
     rig.push(rig.firing(numbered(0..3)));
     rig.settle().await;
-    rig.push(rig.ended(numbered(1..2)));
+    rig.push(rig.resolved(numbered(1..2)));
     rig.settle().await;
     let known = rig.network.names("am").len();
-    rig.network.set("am", Mood::Hangs);
+    rig.network.set("am", Behavior::Hangs);
     rig.push(rig.firing(numbered(0..1)));
     tokio::time::sleep(Duration::from_secs(11)).await;
-    rig.network.set("am", Mood::Up);
+    rig.network.set("am", Behavior::Up);
     tokio::time::sleep(Duration::from_secs(20)).await;
     assert_eq!(rig.network.names("am").split_off(known), numbered(0..1));
 }
 
-/// No Alertmanager is sent a time-out, and what fired and was over meanwhile is called what it is.
+/// A timed-out alert is never sent. An alert that ended during the outage counts as unnoticed.
 #[tokio::test(start_paused = true)]
-async fn what_nobody_could_be_notified_of_is_counted_as_unnoticed() {
+async fn alerts_that_end_during_an_outage_are_unnoticed() {
     let rig = Rig::with(&["am"], |_| {}).await;
-    rig.network.set("am", Mood::Down);
+    rig.network.set("am", Behavior::Down);
     rig.push(rig.firing(numbered(0..3)));
     tokio::time::sleep(Duration::from_secs(30)).await;
-    rig.push(rig.ended(numbered(0..1)));
+    rig.push(rig.resolved(numbered(0..1)));
     rig.push(
         rig.firing(numbered(2..3))
             .into_iter()
@@ -111,11 +110,15 @@ async fn what_nobody_could_be_notified_of_is_counted_as_unnoticed() {
             .collect(),
     );
     tokio::time::sleep(Duration::from_secs(400)).await;
-    rig.network.set("am", Mood::Up);
+    rig.network.set("am", Behavior::Up);
     tokio::time::sleep(Duration::from_secs(10)).await;
     let mut names = rig.network.names("am");
     names.sort();
-    assert_eq!(names, [numbered(0..1), numbered(2..3)].concat(), "the resolve and what fires");
+    assert_eq!(
+        names,
+        [numbered(0..1), numbered(2..3)].concat(),
+        "the resolve and the firing alert"
+    );
     let (_, balance) = rig.stop().await;
     assert_eq!(
         (balance.pending, balance.count(Outcome::Unnoticed), balance.count(Outcome::Delivered)),
@@ -123,21 +126,20 @@ async fn what_nobody_could_be_notified_of_is_counted_as_unnoticed() {
     );
 }
 
-/// A minute in which it takes nothing, while alerts fire, go on with other annotations, and are resolved: of each, known
-/// to it or not, it is sent the last state once, however small its queue.
+/// During the outage alerts fire, change annotations and resolve. The queue is too small for them.
 #[tokio::test(start_paused = true)]
-async fn after_a_minute_of_refusals_each_last_state_arrives_once() {
+async fn each_latest_state_arrives_once_after_a_minute_of_errors() {
     for code in [301, 302, 303, 401, 403, 404, 429, 500, 502, 503, 504] {
         let rig = Rig::with(&["am"], |options| options.queue_capacity = 50).await;
         rig.push(rig.firing(numbered(0..40)));
         rig.settle().await;
         let known = rig.network.alerts("am").len();
         assert_eq!(known, 40);
-        rig.network.set("am", Mood::Status(code));
-        // What it knows ends from the front, what it does not know from 40 on.
-        for (round, ended) in [0, 10, 20, 20].into_iter().enumerate() {
-            let over = [numbered(0..ended), numbered(40..40 + ended)].concat();
-            let going_on = [numbered(ended..40), numbered(40 + ended..100)].concat();
+        rig.network.set("am", Behavior::Status(code));
+        // The Alertmanager knows alerts 0 to 39. Resolve some known alerts and some unknown ones.
+        for (round, resolved) in [0, 10, 20, 20].into_iter().enumerate() {
+            let resolved_names = [numbered(0..resolved), numbered(40..40 + resolved)].concat();
+            let still_firing = [numbered(resolved..40), numbered(40 + resolved..100)].concat();
             let described = |alerts: Vec<Alert>| -> Vec<Alert> {
                 let annotations = LabelSet::from_iter([("round", round.to_string())]);
                 alerts
@@ -145,17 +147,17 @@ async fn after_a_minute_of_refusals_each_last_state_arrives_once() {
                     .map(|alert| Alert { annotations: annotations.clone(), ..alert })
                     .collect()
             };
-            rig.push(described(rig.firing(going_on)));
-            rig.push(described(rig.ended(over)));
+            rig.push(described(rig.firing(still_firing)));
+            rig.push(described(rig.resolved(resolved_names)));
             tokio::time::sleep(Duration::from_secs(15)).await;
         }
-        assert_eq!(rig.network.alerts("am").len(), known, "{code} takes nothing");
+        assert_eq!(rig.network.alerts("am").len(), known, "{code} accepts nothing");
         assert!(
             (3..30).contains(&rig.network.attempts("am")),
             "{code}: {}",
             rig.network.attempts("am")
         );
-        rig.network.set("am", Mood::Up);
+        rig.network.set("am", Behavior::Up);
         tokio::time::sleep(Duration::from_secs(30)).await;
 
         let outcomes = rig.network.alerts("am").split_off(known);
@@ -166,11 +168,14 @@ async fn after_a_minute_of_refusals_each_last_state_arrives_once() {
         let now = (rig.clock)().to_rfc3339_millis();
         for alert in &outcomes {
             let name = alert["labels"]["alertname"].as_str().expect("a name");
-            let is_over = numbered(0..20).iter().chain(&numbered(40..60)).any(|over| over == name);
+            let is_resolved = numbered(0..20)
+                .iter()
+                .chain(&numbered(40..60))
+                .any(|resolved_names| resolved_names == name);
             let ends_at = alert["endsAt"].as_str().expect("a time");
             assert_eq!(
                 (&alert["annotations"]["round"], ends_at < now.as_str()),
-                (&"3".into(), is_over),
+                (&"3".into(), is_resolved),
                 "{code}: {alert}"
             );
         }

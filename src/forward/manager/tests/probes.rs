@@ -38,24 +38,26 @@ async fn accepted_alerts_replace_probes() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn failed_probes_back_off_and_notice_the_return() {
-    for mood in [Mood::Down, Mood::Status(502), Mood::Status(400), Mood::LoginPage] {
+async fn failed_probes_back_off_and_detect_recovery() {
+    for behavior in
+        [Behavior::Down, Behavior::Status(502), Behavior::Status(400), Behavior::LoginPage]
+    {
         let rig = probing().await;
-        rig.network.set("one", mood.clone());
+        rig.network.set("one", behavior.clone());
         let failed = attempts(&rig, 70).await;
         assert!(
             (15..60).contains(&failed.len()) && !failed.contains(&true),
-            "{mood:?}: {failed:?}"
+            "{behavior:?}: {failed:?}"
         );
-        rig.network.set("one", Mood::Up);
-        assert_eq!(attempts(&rig, 5).await, [true], "{mood:?}");
+        rig.network.set("one", Behavior::Up);
+        assert_eq!(attempts(&rig, 5).await, [true], "{behavior:?}");
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn an_alertmanager_that_fails_on_every_queued_alert_is_still_probed() {
     let rig = probing().await;
-    rig.network.set("one", Mood::BreaksOn("alert", 503));
+    rig.network.set("one", Behavior::FailsOn("alert", 503));
     rig.push(rig.firing(numbered(0..1)));
     let accepted = attempts(&rig, 60).await.into_iter().filter(|accepted| *accepted).count();
     assert!(accepted >= 4, "{accepted}");
@@ -64,8 +66,8 @@ async fn an_alertmanager_that_fails_on_every_queued_alert_is_still_probed() {
 #[tokio::test(start_paused = true)]
 async fn a_tocsin_that_relies_on_this_one_does_not_count() {
     let rig = probing().await;
-    rig.network.set("one", Mood::Tocsin("them"));
+    rig.network.set("one", Behavior::Tocsin("them"));
     assert_eq!(attempts(&rig, 15).await, [true]);
-    rig.network.set("one", Mood::Tocsin("them,us"));
+    rig.network.set("one", Behavior::Tocsin("them,us"));
     assert_eq!(attempts(&rig, 10).await, [false]);
 }

@@ -1,17 +1,18 @@
-//! Alertmanagers that start anew, and entries whose configuration changes: what is sent again, and what is not.
+//! What is resent after an Alertmanager restarts or its config entry changes.
 
 use super::*;
 use crate::engine::{Cluster, DeliveryEvent};
 
-/// It has forgotten its alerts, but not whom it paged: a resolve that comes before what fires would close the incident.
+/// A restarted Alertmanager has lost its alerts but not its notification log. A resolve that
+/// arrives before the firing alerts would close the incident.
 #[tokio::test(start_paused = true)]
-async fn an_alertmanager_that_started_anew_hears_first_what_fires() {
+async fn a_restarted_alertmanager_gets_firing_alerts_first() {
     let rig = Rig::with(&["am"], |_| {}).await;
     rig.push(rig.firing(numbered(0..3)));
     rig.settle().await;
     let known = rig.network.names("am").len();
     rig.network.restart("am");
-    rig.push(rig.ended(numbered(0..1)));
+    rig.push(rig.resolved(numbered(0..1)));
     rig.settle().await;
     assert_eq!(rig.network.names("am").split_off(known), numbered(1..3));
     tokio::time::sleep(Duration::from_secs(1)).await;
@@ -20,36 +21,36 @@ async fn an_alertmanager_that_started_anew_hears_first_what_fires() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_closed_connection_is_no_restart() {
+async fn a_closed_connection_is_not_a_restart() {
     let rig = Rig::with(&["am"], |_| {}).await;
     rig.push(rig.firing(numbered(0..3)));
     rig.settle().await;
     let known = rig.network.names("am").len();
     for _ in 0..3 {
         rig.network.disconnect("am");
-        rig.push(rig.ended(numbered(0..1)));
+        rig.push(rig.resolved(numbered(0..1)));
         rig.settle().await;
     }
     assert_eq!(rig.network.names("am").split_off(known), vec![numbered(0..1); 3].concat());
     assert_eq!(
-        rig.network.asked.lock().expect("no panic").len(),
+        rig.network.status_requests.lock().expect("lock is not poisoned").len(),
         4,
-        "it is asked at each connection"
+        "one status request per connection"
     );
 }
 
-/// An alert without `endsAt` gets its time anew with each receipt.
+/// Alertmanager restarts the `resolve_timeout` of such an alert each time it receives it.
 #[tokio::test(start_paused = true)]
-async fn what_one_has_without_an_end_is_not_given_to_another_later() {
+async fn an_alert_without_ends_at_is_not_retried_once_accepted_elsewhere() {
     let rig = Rig::with(&["one", "two"], |_| {}).await;
-    rig.network.set("two", Mood::Down);
+    rig.network.set("two", Behavior::Down);
     let endless = |name: &str| {
         let alert = rig.firing([name.to_owned()]).remove(0);
         vec![Alert { ends_at: alert.ends_at + Duration::from_secs(60), timeout: true, ..alert }]
     };
     rig.push(endless("a"));
     tokio::time::sleep(Duration::from_secs(60)).await;
-    rig.network.set("two", Mood::Up);
+    rig.network.set("two", Behavior::Up);
     rig.network.restart("one");
     rig.push(rig.firing(["b".to_owned()]));
     tokio::time::sleep(Duration::from_secs(10)).await;
@@ -57,21 +58,21 @@ async fn what_one_has_without_an_end_is_not_given_to_another_later() {
     assert_eq!(rig.network.names("one"), ["a", "b"]);
 }
 
-/// Another time-out or password is no reason to send anything, and what is pending goes on being pending.
+/// A new timeout or password causes no resend, and pending alerts stay pending.
 #[tokio::test(start_paused = true)]
-async fn a_changed_entry_takes_over_what_its_alertmanagers_were_owed_and_had() {
+async fn a_changed_entry_keeps_its_delivery_state() {
     let rig = Rig::with(&["am", "dead"], |_| {}).await;
-    rig.network.set("dead", Mood::Down);
+    rig.network.set("dead", Behavior::Down);
     rig.push(rig.firing(numbered(0..3)));
     rig.settle().await;
     let changed = SetConfig { discovery: ConfigHash::from_bytes([1; 16]), ..set(2) };
     rig.apply(vec![changed]);
     rig.settle().await;
-    assert_eq!(rig.manager.alertmanagers().active.len(), 2, "at once, not when discovery has run");
-    rig.push(rig.ended(numbered(0..1)));
+    assert_eq!(rig.manager.alertmanagers().active.len(), 2, "without waiting for discovery");
+    rig.push(rig.resolved(numbered(0..1)));
     rig.settle().await;
     assert_eq!(rig.network.names("am"), [numbered(0..3), numbered(0..1)].concat());
-    rig.network.set("dead", Mood::Up);
+    rig.network.set("dead", Behavior::Up);
     tokio::time::sleep(Duration::from_secs(10)).await;
     let mut names = rig.network.names("dead");
     names.sort();
@@ -81,15 +82,15 @@ async fn a_changed_entry_takes_over_what_its_alertmanagers_were_owed_and_had() {
     assert_eq!(balance.pending, 0);
 }
 
-/// A pod is rescheduled: while none is discovered an alert is resolved, and the next one, elsewhere, hears it.
+/// An alert resolves while the pod is being rescheduled. The new pod must get the resolve.
 #[tokio::test(start_paused = true)]
-async fn what_is_owed_waits_for_the_next_alertmanager_of_the_entry() {
+async fn pending_alerts_go_to_the_next_alertmanager_of_the_entry() {
     let rig = Rig::with(&["old"], |_| {}).await;
     rig.push(rig.firing(numbered(0..2)));
     rig.settle().await;
     rig.discover(&[(1, &[])]).await;
     rig.settle().await;
-    rig.push(rig.ended(numbered(0..1)));
+    rig.push(rig.resolved(numbered(0..1)));
     rig.settle().await;
     rig.discover(&[(1, &["new"])]).await;
     tokio::time::sleep(Duration::from_secs(2)).await;
@@ -98,27 +99,27 @@ async fn what_is_owed_waits_for_the_next_alertmanager_of_the_entry() {
     assert_eq!((balance.pending, balance.count(Outcome::Delivered)), (0, 3));
 }
 
-/// Both were resolved while it was away, and one of them fires again: somebody else has said so.
+/// Two alerts resolve during an outage. Another sender then reports one of them as firing again.
 #[tokio::test(start_paused = true)]
 async fn an_old_resolve_does_not_follow_a_newer_firing() {
     let rig = Rig::with(&["am"], |_| {}).await;
-    rig.network.set("am", Mood::Down);
+    rig.network.set("am", Behavior::Down);
     let (now, all) = ((rig.clock)(), numbered(0..2));
-    for (before, alerts) in [(60, rig.firing(all.clone())), (50, rig.ended(all.clone()))] {
+    for (before, alerts) in [(60, rig.firing(all.clone())), (50, rig.resolved(all.clone()))] {
         let alerts = alerts
             .into_iter()
             .map(|alert| Alert { ends_at: alert.ends_at - Duration::from_secs(50), ..alert });
         let event = Event::Alerts { alerts: alerts.collect(), path: None };
         let at = now - Duration::from_secs(before);
-        let handled = rig.store.engine.lock().expect("no panic").handle(at, event);
+        let handled = rig.store.engine.lock().expect("lock is not poisoned").handle(at, event);
         rig.manager.send(handled.accepted.iter().map(|state| state.id).collect());
     }
     rig.network
         .firing
         .lock()
-        .expect("no panic")
+        .expect("lock is not poisoned")
         .insert(all[0].clone(), now - Duration::from_secs(10));
-    rig.network.set("am", Mood::Up);
+    rig.network.set("am", Behavior::Up);
     rig.push(rig.firing(["new".to_owned()]));
     tokio::time::sleep(Duration::from_secs(10)).await;
     let names = rig.network.names("am");
@@ -126,19 +127,19 @@ async fn an_old_resolve_does_not_follow_a_newer_firing() {
     rig.stop().await;
 }
 
-/// `a` and `b` fire. The Alertmanager stops, `b` resolves, and both programs restart. Returns how many alerts the
-/// Alertmanager had received until then.
+/// `a` and `b` fire. The Alertmanager stops, `b` resolves, and both programs restart. Returns how
+/// many alerts the Alertmanager had received until then.
 async fn both_restart_with_a_pending_resolve() -> (Rig, usize) {
     let rig = Rig::with(&["am"], |_| {}).await;
     rig.push(rig.firing(["a", "b"].map(String::from)));
     rig.settle().await;
-    rig.network.set("am", Mood::Down);
-    rig.push(rig.ended(["b".to_owned()]));
+    rig.network.set("am", Behavior::Down);
+    rig.push(rig.resolved(["b".to_owned()]));
     rig.settle().await;
     let started = DeliveryEvent::Started { cluster: Cluster::default(), stopped_at: (rig.clock)() };
-    rig.store.happened(Event::Delivery(started)).await;
+    rig.store.handle(Event::Delivery(started)).await;
     rig.network.restart("am");
-    rig.network.set("am", Mood::Up);
+    rig.network.set("am", Behavior::Up);
     let received = rig.network.names("am").len();
     (rig, received)
 }
@@ -149,10 +150,10 @@ async fn resolves_wait_until_the_restored_firing_alerts_are_resent() {
     for seconds in [60, 400] {
         let (rig, received) = both_restart_with_a_pending_resolve().await;
         tokio::time::sleep(Duration::from_secs(seconds)).await;
-        rig.push([rig.ended(["b".to_owned()]), rig.firing(["new".to_owned()])].concat());
+        rig.push([rig.resolved(["b".to_owned()]), rig.firing(["new".to_owned()])].concat());
         tokio::time::sleep(Duration::from_secs(5)).await;
         assert_eq!(rig.network.names("am").split_off(received), ["new"], "only resolves wait");
-        rig.push([rig.ended(["b".to_owned()]), rig.firing(["a".to_owned()])].concat());
+        rig.push([rig.resolved(["b".to_owned()]), rig.firing(["a".to_owned()])].concat());
         tokio::time::sleep(Duration::from_millis(299)).await;
         assert_eq!(rig.network.names("am").split_off(received), ["new", "a"]);
         tokio::time::sleep(Duration::from_secs(2)).await;
@@ -166,10 +167,10 @@ async fn resolves_follow_when_the_restored_firing_alert_is_rejected_or_resolves(
         let (rig, received) = both_restart_with_a_pending_resolve().await;
         tokio::time::sleep(Duration::from_secs(10)).await;
         if is_rejected {
-            rig.network.set("am", Mood::Refuses("a"));
+            rig.network.set("am", Behavior::Rejects("a"));
             rig.push(rig.firing(["a".to_owned()]));
         } else {
-            rig.push(rig.ended(["a".to_owned()]));
+            rig.push(rig.resolved(["a".to_owned()]));
         }
         tokio::time::sleep(Duration::from_secs(2)).await;
         assert_eq!(rig.network.names("am").get(received).map(String::as_str), Some("b"));
@@ -189,7 +190,7 @@ async fn resolves_follow_when_the_restored_firing_alerts_time_out() {
 async fn checking_the_hold_on_resolves_keeps_the_order_of_a_full_queue() {
     let rig = Rig::with(&["am"], |options| options.queue_capacity = 10).await;
     rig.network.restart("am");
-    rig.network.set("am", Mood::Slow(Duration::from_secs(2)));
+    rig.network.set("am", Behavior::Slow(Duration::from_secs(2)));
     rig.push(rig.firing(["first".to_owned()]));
     rig.settle().await;
     rig.push(rig.firing(numbered(0..15)));

@@ -1,13 +1,12 @@
-//! Who is sent what: batches, relabelling, full queues, neighbours, other tocsins.
+//! Batching, relabeling, full queues, isolation between Alertmanagers, and chains of tocsins.
 
 use super::*;
 
-/// TestHandlerSendAll: failing Alertmanagers hold up nobody, and get what they missed.
 #[tokio::test(start_paused = true)]
 async fn sends_to_all_and_again_to_those_that_failed() {
     let rig = Rig::with(&["one", "two", "three"], |_| {}).await;
-    rig.network.set("two", Mood::Status(404));
-    rig.network.set("three", Mood::Status(500));
+    rig.network.set("two", Behavior::Status(404));
+    rig.network.set("three", Behavior::Status(500));
     rig.push(rig.firing(numbered(0..10)));
     rig.settle().await;
     assert_eq!(rig.network.names("one"), numbered(0..10));
@@ -17,7 +16,7 @@ async fn sends_to_all_and_again_to_those_that_failed() {
     assert!(errors.is_some_and(|errors| errors >= 10.0), "{errors:?}");
     assert_eq!(rig.metric("prometheus_notifications_dropped_total", "two"), Some(0.0));
     for host in ["two", "three"] {
-        rig.network.set(host, Mood::Up);
+        rig.network.set(host, Behavior::Up);
     }
     tokio::time::sleep(Duration::from_secs(2)).await;
     for host in ["one", "two", "three"] {
@@ -29,7 +28,6 @@ async fn sends_to_all_and_again_to_those_that_failed() {
     assert_eq!((balance.pending, balance.count(Outcome::Delivered)), (0, 30));
 }
 
-/// TestHandlerSendAllRemapPerAm, TestAlerstRelabelingIsIsolated.
 #[tokio::test(start_paused = true)]
 async fn every_set_relabels_for_itself() {
     let rig = Rig::new(|_| {});
@@ -59,7 +57,6 @@ async fn every_set_relabels_for_itself() {
     );
 }
 
-/// TestHandlerQueuing: the batch in flight is not counted; the one that left the full queue arrives last.
 #[tokio::test(start_paused = true)]
 async fn a_full_queue_keeps_the_newest_and_the_rest_follows() {
     let rig = Rig::with(&["am"], |options| {
@@ -67,7 +64,7 @@ async fn a_full_queue_keeps_the_newest_and_the_rest_follows() {
         options.max_batch_size = 10;
     })
     .await;
-    rig.network.set("am", Mood::Hangs);
+    rig.network.set("am", Behavior::Hangs);
     for batch in 0..5 {
         rig.push(rig.firing(numbered(batch * 10..batch * 10 + 10)));
         rig.settle().await;
@@ -76,7 +73,7 @@ async fn a_full_queue_keeps_the_newest_and_the_rest_follows() {
     assert_eq!((queue.length, queue.capacity, queue.in_flight, queue.behind), (30, 30, 10, true));
     assert_eq!(rig.metric("prometheus_notifications_queue_length", "am"), Some(30.0));
     assert_eq!(rig.metric("prometheus_notifications_queue_capacity", "am"), Some(30.0));
-    rig.network.set("am", Mood::Up);
+    rig.network.set("am", Behavior::Up);
     rig.settle().await;
     let order: Vec<String> =
         [0..10, 20..30, 30..40, 40..50, 10..20].into_iter().flat_map(numbered).collect();
@@ -86,27 +83,26 @@ async fn a_full_queue_keeps_the_newest_and_the_rest_follows() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn while_a_request_hangs_the_newest_stay_queued_and_the_others_follow() {
+async fn a_full_queue_keeps_the_newest_alerts_and_sends_the_rest_later() {
     let rig = Rig::with(&["am"], |options| options.queue_capacity = 100).await;
-    rig.network.set("am", Mood::Hangs);
+    rig.network.set("am", Behavior::Hangs);
     rig.push(rig.firing(["first".to_owned()]));
     rig.settle().await;
     rig.push(rig.firing(numbered(0..150)));
     rig.settle().await;
     assert_eq!(rig.manager.queues().await[0].length, 100);
-    rig.network.set("am", Mood::Up);
+    rig.network.set("am", Behavior::Up);
     rig.settle().await;
     let order = [vec!["first".to_owned()], numbered(50..150), numbered(0..50)].concat();
     assert_eq!(rig.network.names("am"), order);
 }
 
-/// TestNotifierQueueIndependentOfFailedAlertmanager, and the slow, dead and hanging neighbours.
 #[tokio::test(start_paused = true)]
-async fn a_slow_a_dead_and_a_hanging_neighbour_delay_nobody() {
+async fn slow_dead_and_hanging_alertmanagers_do_not_delay_a_healthy_one() {
     let rig = Rig::with(&["healthy", "slow", "dead", "hanging"], |_| {}).await;
-    rig.network.set("slow", Mood::Slow(Duration::from_secs(5)));
-    rig.network.set("dead", Mood::Down);
-    rig.network.set("hanging", Mood::Hangs);
+    rig.network.set("slow", Behavior::Slow(Duration::from_secs(5)));
+    rig.network.set("dead", Behavior::Down);
+    rig.network.set("hanging", Behavior::Hangs);
     for batch in 0..40 {
         rig.push(rig.firing(numbered(batch * 100..batch * 100 + 100)));
     }
@@ -115,36 +111,45 @@ async fn a_slow_a_dead_and_a_hanging_neighbour_delay_nobody() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn signals_are_not_doubled() {
+async fn set_more_signals_coalesce() {
     let rig = Rig::new(|_| {});
     for _ in 0..1000 {
         rig.manager.set_more();
     }
-    let mut more =
-        rig.manager.0.more_receiver.lock().expect("no panic").take().expect("it has not run");
+    let mut more = rig
+        .manager
+        .0
+        .more_receiver
+        .lock()
+        .expect("lock is not poisoned")
+        .take()
+        .expect("the task has not started");
     assert!(more.try_recv().is_ok());
     assert!(more.try_recv().is_err());
 }
 
 #[tokio::test(start_paused = true)]
-async fn alerts_wait_while_there_is_no_alertmanager_and_are_seen_to() {
+async fn alerts_stay_pending_until_an_alertmanager_is_discovered() {
     let rig = Rig::new(|_| {});
     rig.apply(vec![set(1)]);
     rig.settle().await;
     rig.push(rig.firing(numbered(0..3)));
     rig.settle().await;
-    assert_eq!(rig.store.engine.lock().expect("no panic").ledger().balance().pending, 3);
+    assert_eq!(
+        rig.store.engine.lock().expect("lock is not poisoned").ledger().balance().pending,
+        3
+    );
     rig.discover(&[(1, &["am"])]).await;
     rig.settle().await;
     assert_eq!(rig.network.names("am"), numbered(0..3));
 }
 
-/// Chains deliver everything; only what comes back to where it was is left out, and not tried again.
+/// An alert that loops back to a tocsin it came through is suppressed and not retried.
 #[tokio::test(start_paused = true)]
-async fn what_came_from_a_tocsin_goes_to_all_but_that_one() {
+async fn alerts_from_a_tocsin_go_to_every_other_target() {
     let rig = Rig::with(&["peer", "other", "am"], |_| {}).await;
-    rig.network.set("peer", Mood::Tocsin("them"));
-    rig.network.set("other", Mood::Tocsin("others"));
+    rig.network.set("peer", Behavior::Tocsin("them"));
+    rig.network.set("other", Behavior::Tocsin("others"));
     rig.push(rig.firing(numbered(0..1)));
     rig.settle().await;
     rig.push_through("them", rig.firing(numbered(1..2)));
@@ -160,7 +165,7 @@ async fn what_came_from_a_tocsin_goes_to_all_but_that_one() {
         assert_eq!(names, expected, "{host}");
         assert_eq!(rig.network.attempts(host), 3, "{host}: alerts of two paths are two requests");
     }
-    let attempts = rig.network.attempts.lock().expect("no panic").clone();
+    let attempts = rig.network.attempts.lock().expect("lock is not poisoned").clone();
     let paths: BTreeSet<&str> = attempts.iter().map(|(_, _, path)| path.as_str()).collect();
     assert_eq!(paths, BTreeSet::from(["us", "them,us"]));
     let (_, balance) = rig.stop().await;
@@ -169,9 +174,9 @@ async fn what_came_from_a_tocsin_goes_to_all_but_that_one() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_answer_from_ourselves_drops_the_target() {
+async fn a_response_with_our_own_id_drops_the_target() {
     let rig = Rig::with(&["alias", "am"], |_| {}).await;
-    rig.network.set("alias", Mood::Tocsin("us"));
+    rig.network.set("alias", Behavior::Tocsin("us"));
     rig.push(rig.firing(numbered(0..1)));
     rig.settle().await;
     let shown = rig.manager.alertmanagers();

@@ -1,9 +1,9 @@
-//! Alertmanagers that come and go: discovery, reload, stop.
+//! Adding and removing Alertmanagers: discovery, reload and shutdown.
 
 use super::*;
 
 #[tokio::test(start_paused = true)]
-async fn a_new_alertmanager_gets_all_that_fires_at_once() {
+async fn a_new_alertmanager_gets_all_firing_alerts_immediately() {
     let rig = Rig::with(&["one"], |_| {}).await;
     rig.push(rig.firing(numbered(0..500)));
     rig.settle().await;
@@ -13,7 +13,7 @@ async fn a_new_alertmanager_gets_all_that_fires_at_once() {
     assert_eq!(rig.network.names("one").len(), 500);
 }
 
-/// TestHangingNotifier: discovery is heard while one hangs and the other has much to do.
+/// Discovery updates apply while one Alertmanager hangs and another has a long queue.
 #[tokio::test(start_paused = true)]
 async fn a_hanging_alertmanager_can_be_removed() {
     let rig = Rig::with(&["healthy", "hanging"], |options| {
@@ -21,8 +21,8 @@ async fn a_hanging_alertmanager_can_be_removed() {
         options.drain_on_shutdown = false;
     })
     .await;
-    rig.network.set("hanging", Mood::Hangs);
-    rig.network.set("healthy", Mood::Slow(Duration::from_millis(100)));
+    rig.network.set("hanging", Behavior::Hangs);
+    rig.network.set("healthy", Behavior::Slow(Duration::from_millis(100)));
     rig.push(rig.firing(numbered(0..100)));
     rig.settle().await;
     rig.discover(&[(1, &["healthy"])]).await;
@@ -32,7 +32,6 @@ async fn a_hanging_alertmanager_can_be_removed() {
     assert_eq!(rig.metric("prometheus_notifications_alertmanagers_discovered", ""), Some(1.0));
 }
 
-/// TestReload, TestDroppedAlertmanagers.
 #[tokio::test(start_paused = true)]
 async fn targets_become_urls_and_dropped_ones_are_listed() {
     let rig =
@@ -54,7 +53,6 @@ async fn targets_become_urls_and_dropped_ones_are_listed() {
     );
 }
 
-/// TestStop_DrainingDisabled, TestStop_DrainingEnabled.
 #[tokio::test(start_paused = true)]
 async fn stopping_drains_the_queue_unless_that_is_off() {
     for (draining, expected) in [(true, 2), (false, 1)] {
@@ -63,7 +61,7 @@ async fn stopping_drains_the_queue_unless_that_is_off() {
             options.drain_on_shutdown = draining;
         })
         .await;
-        rig.network.set("am", Mood::Slow(Duration::from_secs(1)));
+        rig.network.set("am", Behavior::Slow(Duration::from_secs(1)));
         rig.push(rig.firing(numbered(0..2)));
         rig.settle().await;
         let (network, balance) = rig.stop().await;
@@ -77,10 +75,10 @@ async fn stopping_drains_the_queue_unless_that_is_off() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn stopping_does_not_wait_for_the_dead() {
+async fn shutdown_does_not_wait_for_dead_alertmanagers() {
     let rig = Rig::with(&["dead", "hanging"], |_| {}).await;
-    rig.network.set("dead", Mood::Down);
-    rig.network.set("hanging", Mood::Hangs);
+    rig.network.set("dead", Behavior::Down);
+    rig.network.set("hanging", Behavior::Hangs);
     rig.push(rig.firing(numbered(0..2)));
     rig.settle().await;
     let started = Instant::now();
@@ -89,11 +87,11 @@ async fn stopping_does_not_wait_for_the_dead() {
     assert_eq!(balance.pending, 4);
 }
 
-/// TestQueuesDrainingOnApplyConfig: a request that is under way ends, and what was queued has its outcome.
+/// The request in flight finishes, and the queued alerts are counted as expired.
 #[tokio::test(start_paused = true)]
 async fn a_removed_entry_is_sent_nothing_more() {
     let rig = Rig::with(&["am"], |options| options.max_batch_size = 10).await;
-    rig.network.set("am", Mood::Slow(Duration::from_secs(1)));
+    rig.network.set("am", Behavior::Slow(Duration::from_secs(1)));
     rig.push(rig.firing(numbered(0..20)));
     rig.settle().await;
     rig.apply(Vec::new());
@@ -101,7 +99,7 @@ async fn a_removed_entry_is_sent_nothing_more() {
     assert_eq!(rig.network.names("am").len(), 10);
     assert!(rig.manager.alertmanagers().active.is_empty());
     assert!(rig.manager.queues().await.is_empty());
-    assert_eq!(rig.metric("prometheus_notifications_sent_total", "am"), None, "its series is gone");
+    assert_eq!(rig.metric("prometheus_notifications_sent_total", "am"), None, "series removed");
     let (_, balance) = rig.stop().await;
     let gone = Outcome::Expired(crate::model::Expiry::DestinationGone);
     assert_eq!(
@@ -110,15 +108,13 @@ async fn a_removed_entry_is_sent_nothing_more() {
     );
 }
 
-/// TestApplyConfig, TestApplyConfigSendLoopsNotStoppedOnKeyChange, TestApplyConfigDuplicateHashSharesSendLoops,
-/// TestApplyConfigHashChangeLeaksSendLoops.
 #[tokio::test(start_paused = true)]
 async fn sets_survive_a_reload_wherever_their_entries_move() {
     let rig = Rig::new(|_| {});
     rig.apply(vec![set(1), set(2)]);
     rig.discover(&[(1, &["one"]), (2, &["two"])]).await;
     rig.settle().await;
-    rig.network.set("one", Mood::Hangs);
+    rig.network.set("one", Behavior::Hangs);
     rig.push(rig.firing(numbered(0..5)));
     rig.settle().await;
     rig.push(rig.firing(numbered(5..10)));
@@ -127,23 +123,22 @@ async fn sets_survive_a_reload_wherever_their_entries_move() {
     rig.settle().await;
     assert_eq!(rig.manager.alertmanagers().active.len(), 2, "the same entry twice is one set");
     let queues = rig.manager.queues().await;
-    assert_eq!(queues.iter().map(|queue| queue.length).sum::<usize>(), 5, "the queue moved along");
-    // Either copy goes away: the queue stays.
+    assert_eq!(queues.iter().map(|queue| queue.length).sum::<usize>(), 5, "the queue is kept");
+    // Removing one of two identical entries keeps the queue.
     rig.apply(vec![set(1), set(2)]);
-    rig.network.set("one", Mood::Up);
+    rig.network.set("one", Behavior::Up);
     rig.settle().await;
     assert_eq!(rig.network.names("one"), numbered(0..10), "each once");
 
-    // At another path there is an Alertmanager that was never heard of.
+    // A different path means a different Alertmanager, which needs all firing alerts.
     rig.apply(vec![SetConfig { path_prefix: "/new".to_owned(), ..set(3) }, set(2)]);
     rig.discover(&[(3, &["one"]), (2, &["two"])]).await;
     rig.settle().await;
     assert_eq!(rig.network.names("one:9093/new").len(), 10);
 }
 
-/// TestManagerClosedTargetSetsChannel.
 #[tokio::test(start_paused = true)]
-async fn the_end_of_discovery_is_not_the_end() {
+async fn forwarding_continues_after_discovery_stops() {
     let mut rig = Rig::with(&["am"], |_| {}).await;
     rig.targets = None;
     rig.settle().await;
@@ -153,9 +148,8 @@ async fn the_end_of_discovery_is_not_the_end() {
     assert!(!rig.task.is_finished());
 }
 
-/// TestMetrics: series exist from the start, are removed with the Alertmanager, and can come again.
 #[tokio::test(start_paused = true)]
-async fn series_come_and_go_with_their_alertmanager() {
+async fn series_are_added_and_removed_with_their_alertmanager() {
     let rig = Rig::with(&["am"], |_| {}).await;
     let names = ["sent_total", "errors_total", "dropped_total", "queue_length"];
     let values =
@@ -178,12 +172,12 @@ async fn series_come_and_go_with_their_alertmanager() {
 #[tokio::test(start_paused = true)]
 async fn a_panic_while_an_alertmanager_is_removed_does_not_disable_its_url() {
     let rig = Rig::with(&["am"], |_| {}).await;
-    rig.network.set("am", Mood::Panics(Duration::from_secs(1)));
+    rig.network.set("am", Behavior::Panics(Duration::from_secs(1)));
     rig.push(rig.firing(numbered(0..1)));
     rig.settle().await;
     rig.discover(&[(1, &[])]).await;
     tokio::time::sleep(Duration::from_secs(2)).await;
-    rig.network.set("am", Mood::Up);
+    rig.network.set("am", Behavior::Up);
     rig.discover(&[(1, &["am"])]).await;
     rig.settle().await;
     assert_eq!(rig.network.names("am"), numbered(0..1));

@@ -5,14 +5,18 @@ use crate::engine::{Cluster, DeliveryEvent};
 
 /// A load balancer alternates between two Alertmanagers at one address.
 #[tokio::test(start_paused = true)]
-async fn an_uptime_that_is_not_the_latest_is_no_restart() {
+async fn an_earlier_uptime_is_not_a_restart() {
     let rig = Rig::with(&["am"], |_| {}).await;
     rig.push(rig.firing(numbered(0..2)));
     rig.settle().await;
     for (started_at, expected) in [(10, numbered(0..2)), (0, numbered(1..2)), (10, numbered(1..2))]
     {
         let known = rig.network.names("am").len();
-        rig.network.started.lock().expect("no panic").insert("am".to_owned(), started_at);
+        rig.network
+            .started
+            .lock()
+            .expect("lock is not poisoned")
+            .insert("am".to_owned(), started_at);
         rig.network.disconnect("am");
         rig.push(rig.firing(numbered(1..2)));
         tokio::time::sleep(Duration::from_secs(1)).await;
@@ -23,24 +27,25 @@ async fn an_uptime_that_is_not_the_latest_is_no_restart() {
 async fn restart_tocsin(rig: &Rig) {
     tokio::time::sleep(Duration::from_secs(1)).await;
     let started = DeliveryEvent::Started { cluster: Cluster::default(), stopped_at: (rig.clock)() };
-    rig.store.happened(Event::Delivery(started)).await;
+    rig.store.handle(Event::Delivery(started)).await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_resent_resolve_waits_for_the_restored_firing_alerts() {
     let rig = Rig::with(&["am"], |_| {}).await;
-    rig.push([rig.firing(["a".to_owned()]), rig.ended(["b".to_owned()])].concat());
+    rig.push([rig.firing(["a".to_owned()]), rig.resolved(["b".to_owned()])].concat());
     restart_tocsin(&rig).await;
     assert_eq!(rig.network.names("am"), ["a", "b"]);
     rig.network.restart("am");
-    rig.push(rig.ended(["b".to_owned()]));
+    rig.push(rig.resolved(["b".to_owned()]));
     tokio::time::sleep(Duration::from_secs(10)).await;
     rig.push(rig.firing(["a".to_owned()]));
     tokio::time::sleep(Duration::from_secs(10)).await;
     assert_eq!(rig.network.names("am").split_off(2), ["a", "b"]);
 }
 
-/// A restored alert times out 15 minutes after tocsin's startup, however late the Alertmanager restarts.
+/// A restored alert times out 15 minutes after tocsin's startup, however late the Alertmanager
+/// restarts.
 #[tokio::test(start_paused = true)]
 async fn resolves_wait_no_longer_than_the_restored_alerts_fire() {
     let rig = Rig::with(&["am"], |_| {}).await;
@@ -48,7 +53,7 @@ async fn resolves_wait_no_longer_than_the_restored_alerts_fire() {
     restart_tocsin(&rig).await;
     tokio::time::sleep(Duration::from_secs(600)).await;
     rig.network.restart("am");
-    rig.push(rig.ended(["b".to_owned()]));
+    rig.push(rig.resolved(["b".to_owned()]));
     tokio::time::sleep(Duration::from_secs(299)).await;
     assert_eq!(rig.network.names("am").len(), 2);
     tokio::time::sleep(Duration::from_secs(3)).await;
