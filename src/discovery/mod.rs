@@ -9,6 +9,7 @@
 //! they keep changing.
 
 mod consul;
+#[cfg(feature = "dns-sd")]
 mod dns;
 mod error;
 mod file;

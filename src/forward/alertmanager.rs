@@ -7,10 +7,10 @@ use serde::Serialize;
 use tokio::time::Instant;
 use tracing::{error, info};
 
+use super::bisect::Bisector;
+use super::chain::Tocsin;
 use super::post::PostVerdict;
 use super::queue::Queue;
-use super::suspects::Bisector;
-use super::tocsin::Tocsin;
 use crate::backoff::Backoff;
 use crate::model::{AlertId, Destination, Owed, Sequence, Timestamp};
 

@@ -9,10 +9,9 @@ use serde::Deserialize;
 use tokio::time::Instant;
 use url::Url;
 
+use super::chain::{TOCSIN_PATH, Tocsin};
 use super::post::{Answer, BoxFuture, Post, PostError, PostRequest};
-use super::set::SetConfig;
-use super::tocsin::{TOCSIN_PATH, Tocsin};
-use crate::config::{AlertmanagerConfig, ConfigHash};
+use crate::config::AlertmanagerConfig;
 use crate::model::{GettableAlert, LabelSet, Timestamp};
 use crate::net::{ClientOptions, HttpClient, NetError, Request, SendError};
 
@@ -144,21 +143,6 @@ const MAX_ALERTS_BYTES: usize = 64 << 20;
 #[derive(Deserialize)]
 struct Status {
     uptime: String,
-}
-
-impl From<&AlertmanagerConfig> for SetConfig {
-    fn from(config: &AlertmanagerConfig) -> Self {
-        Self {
-            hash: config.hash(),
-            position: config.position.to_string(),
-            discovery: ConfigHash::of(&config.service_discovery),
-            scheme: config.scheme.clone(),
-            path_prefix: config.path_prefix.clone(),
-            timeout: config.timeout,
-            relabel_configs: config.relabel_configs.rules().to_vec(),
-            alert_relabel_configs: config.alert_relabel_configs.rules().to_vec(),
-        }
-    }
 }
 
 #[cfg(test)]

@@ -1,8 +1,9 @@
 //! The notifier manager: its handle, and the task that owns every set, queue and backoff.
 
-mod answers;
 mod drain;
 mod probe;
+mod publish;
+mod responses;
 mod sets;
 mod state;
 

@@ -8,6 +8,9 @@
 //! when it is sent. The store tracks which alerts are pending for each Alertmanager.
 
 mod alertmanager;
+mod bisect;
+mod chain;
+mod config;
 mod http;
 mod json;
 mod manager;
@@ -16,19 +19,17 @@ mod post;
 mod queue;
 mod set;
 mod store;
-mod suspects;
 mod target;
-mod tocsin;
 mod view;
 
+pub use chain::{TOCSIN_ID, TOCSIN_PATH, Tocsin, leads_through, tocsin_path};
+pub use config::SetConfig;
 pub use http::HttpPost;
 pub use manager::Manager;
 pub use metrics::Metrics;
 #[cfg(test)]
 pub use post::{Answer, PostError, PostRequest};
 pub use post::{BoxFuture, Post};
-pub use set::SetConfig;
 pub use store::{Options, Prepared, Store};
 pub use target::{alertmanagers_from_group, is_own};
-pub use tocsin::{TOCSIN_ID, TOCSIN_PATH, Tocsin, leads_through, tocsin_path};
 pub use view::QueueView;

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use super::tocsin::Tocsin;
+use super::chain::Tocsin;
 use crate::model::{LabelSet, Timestamp};
 
 /// The return type of async methods in traits that are used as `dyn`.

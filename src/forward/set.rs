@@ -3,35 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::Duration;
 
 use super::alertmanager::Alertmanager;
+use super::config::SetConfig;
 use super::post::Post;
 use super::target::{alertmanagers_from_group, is_own};
-use crate::config::ConfigHash;
 use crate::discovery::TargetGroup;
-use crate::model::{Accepted, Alert, RelabelRule, Relabelled, relabel};
-
-/// The settings that a set takes from `config::AlertmanagerConfig`.
-#[derive(Debug, Clone)]
-pub struct SetConfig {
-    /// Identifies the entry across reloads.
-    pub hash: ConfigHash,
-    /// The entry's location, as `file:line:column`.
-    pub position: String,
-    /// Identifies the entry's service discovery sections.
-    pub discovery: ConfigHash,
-    /// `__scheme__` of each target.
-    pub scheme: String,
-    /// Goes into `__alerts_path__` of each target.
-    pub path_prefix: String,
-    /// Timeout of one request.
-    pub timeout: Duration,
-    /// Applied to targets.
-    pub relabel_configs: Vec<RelabelRule>,
-    /// Applied to alerts that go to this set.
-    pub alert_relabel_configs: Vec<RelabelRule>,
-}
+use crate::model::{Accepted, Alert, Relabelled, relabel};
 
 /// The changes found by [`AlertmanagerSet::sync`].
 #[derive(Debug, Default, PartialEq, Eq)]

@@ -5,8 +5,8 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::config::SetConfig;
 use super::post::{BoxFuture, Post};
-use super::set::SetConfig;
 use crate::model::{Accepted, AlertId, Destination, ForwardOutcome, Owed, Timestamp};
 
 /// The wall clock.

@@ -3,7 +3,7 @@
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
-use super::set::SetConfig;
+use super::config::SetConfig;
 use super::view::Discovered;
 use crate::model::{LabelSet, LabelSetBuilder, relabel_builder};
 

@@ -6,7 +6,7 @@ use serde::Serialize;
 use tokio::time::Instant;
 
 use super::alertmanager::{Alertmanager, LastResponse};
-use super::tocsin::{Tocsin, leads_through};
+use super::chain::{Tocsin, leads_through};
 use crate::model::Timestamp;
 
 /// The push URLs of all Alertmanagers, ordered by set and then by URL.

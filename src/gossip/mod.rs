@@ -15,6 +15,7 @@
 mod advertise;
 pub mod cluster;
 mod error;
+mod histograms;
 pub mod membership;
 mod metrics;
 mod name;
@@ -28,7 +29,8 @@ pub mod wire;
 
 pub use cluster::Status;
 pub use error::GossipError;
-pub use metrics::{ClusterCollector, Metrics};
+pub use histograms::Metrics;
+pub use metrics::ClusterCollector;
 pub use name::{fallback_name, ulid};
 pub use options::{ClusterOptions, Context};
 pub use peer::{Channel, ClusterView, Peer};

@@ -15,8 +15,8 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use super::cluster::{self, Cluster, DialId, Now, Output, Status};
+use super::histograms::Metrics;
 use super::membership::{self, Event};
-use super::metrics::Metrics;
 use super::pending::Pending;
 use super::resolve::{resolve, wait_for_peers};
 use super::state::{Entry, StateKey};

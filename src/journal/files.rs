@@ -9,7 +9,9 @@ use std::thread;
 use std::time::{Duration, SystemTime};
 
 use super::Error;
-use super::aside::SET_ASIDE_PREFIX;
+
+/// A set-aside directory is named with this prefix and a number.
+pub(super) const SET_ASIDE_PREFIX: &str = "set-aside-";
 
 /// A segment is extended with this many zeros at a time. That pays off only for small commits.
 const PREALLOCATE_BYTES: usize = 256 << 10;

@@ -67,12 +67,13 @@
 //! bytes before a commit are damage. The active segment may end in preallocated zeros, which are
 //! truncated the same way.
 
-mod aside;
+mod epoch;
 mod error;
 mod files;
 mod frame;
 mod handle;
 mod options;
+mod quarantine;
 mod reader;
 mod recovery;
 mod retention;
@@ -82,17 +83,17 @@ mod simulated;
 mod snapshot;
 mod state;
 mod status;
-mod stretch;
 mod writer;
 
 #[cfg(test)]
 mod tests;
 
-pub use aside::{SetAside, unreadable_files};
+pub use epoch::Stretch;
 pub use error::Error;
 pub use files::{Disk, Files, ask_disk};
 pub use handle::Journal;
 pub use options::Options;
+pub use quarantine::{SetAside, unreadable_files};
 #[cfg(test)]
 pub use recovery::Recovered;
 pub use recovery::Recovery;
@@ -100,4 +101,3 @@ pub use recovery::Recovery;
 pub use simulated::SimulatedDisk;
 pub use snapshot::WriteSnapshot;
 pub use status::{Durability, Position, Stats, Status};
-pub use stretch::Stretch;

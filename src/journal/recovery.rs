@@ -6,9 +6,9 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::aside::set_aside;
 use super::files::{Entry, Files, Lock, ask_disk};
 use super::frame::{FileHeader, FileKind, FrameKind, VERSION};
+use super::quarantine::set_aside;
 use super::reader::{Reader, Step};
 use super::snapshot::{self, SnapshotReader};
 use super::state::InitialState;

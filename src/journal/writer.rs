@@ -7,9 +7,9 @@ use std::thread::{self, JoinHandle};
 use std::time::{Duration, SystemTime};
 
 use super::Error;
-use super::aside::{rename_damaged, set_aside};
 use super::files::{Lock, Output};
 use super::frame::{FileKind, FrameKind, file_header, push_frame};
+use super::quarantine::{rename_damaged, set_aside};
 use super::retention::{Retention, deletable};
 use super::shared::Shared;
 use super::snapshot;

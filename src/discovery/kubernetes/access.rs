@@ -1,12 +1,11 @@
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use url::Url;
 
+use super::http_config::{bearer, proxy_from_environment};
 use super::kubeconfig;
 use crate::config::{
-    Authentication, Authorization, HttpClientConfig, KubernetesAccess, KubernetesSdConfig,
-    Position, Proxy, ProxyAddress, Source, TlsConfig,
+    HttpClientConfig, KubernetesAccess, KubernetesSdConfig, Position, Source, TlsConfig,
 };
 use crate::net::{ClientOptions, HttpClient, NetError};
 
@@ -113,21 +112,4 @@ fn unreadable(
     position: &Position,
 ) -> NetError {
     NetError::File { position: position.clone(), what, path: path.to_owned(), source }
-}
-
-pub(super) fn bearer(
-    credentials: Source<crate::config::Secret>,
-    position: &Position,
-) -> Authentication {
-    let position = position.clone();
-    Authentication::Authorization(Authorization {
-        scheme: "Bearer".to_owned(),
-        credentials,
-        position,
-    })
-}
-
-/// Kubernetes clients use the proxy environment variables by default.
-pub(super) fn proxy_from_environment() -> Proxy {
-    Proxy { address: ProxyAddress::Environment, connect_header: BTreeMap::new() }
 }

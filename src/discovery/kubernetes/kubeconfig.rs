@@ -6,7 +6,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use url::Url;
 
-use super::access::{bearer, proxy_from_environment};
+use super::http_config::{bearer, proxy_from_environment};
 use crate::config::yaml::{self, Decode, Fields};
 use crate::config::{
     Authentication, BasicAuth, ClientCertificate, HttpClientConfig, Position, ProxyAddress, Secret,

@@ -7,6 +7,7 @@ mod access;
 mod cluster;
 mod collection;
 mod endpoints;
+mod http_config;
 mod ingress;
 mod kubeconfig;
 mod labels;

@@ -10,10 +10,10 @@ use tokio::time::Instant;
 use crate::config::ConfigHash;
 use crate::discovery::TargetSets;
 use crate::forward::alertmanager::{Alertmanager, Batch};
+use crate::forward::chain::Tocsin;
 use crate::forward::post::PostVerdict;
 use crate::forward::set::{AlertmanagerSet, Entry};
 use crate::forward::store::Store;
-use crate::forward::tocsin::Tocsin;
 use crate::forward::view::QueueView;
 use crate::model::{AlertId, Destination, Owed, Timestamp};
 

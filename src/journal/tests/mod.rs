@@ -2,8 +2,8 @@
 
 mod commit;
 mod damage;
-mod faults;
-mod power;
+mod disk_errors;
+mod power_loss;
 mod snapshots;
 
 use std::future::Future;

@@ -2,7 +2,7 @@
 
 mod outages;
 mod probes;
-mod refusals;
+mod rejections;
 mod restarts;
 mod sending;
 mod sets;
@@ -17,10 +17,10 @@ use serde_json::Value;
 use super::*;
 use crate::discovery::TargetGroup;
 use crate::engine::{Engine, Event, StoreLimits};
+use crate::forward::chain::Tocsin;
+use crate::forward::config::SetConfig;
 use crate::forward::post::{BoxFuture, Post};
-use crate::forward::set::SetConfig;
 use crate::forward::store::Clock;
-use crate::forward::tocsin::Tocsin;
 use crate::model::{
     Alert, Destination, LabelSet, NameValidation, Owed, RelabelAction, RelabelConfig, RelabelRule,
     Timestamp,

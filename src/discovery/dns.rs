@@ -10,10 +10,10 @@ use hickory_resolver::net::{DnsError, NetError, NoRecords};
 use hickory_resolver::proto::op::ResponseCode;
 use hickory_resolver::proto::rr::{Name, RData, Record, RecordType};
 
+use super::metrics::{Metrics, RefreshMetrics};
+use super::refresh::{Updates, poll};
+use super::target_group::{ADDRESS, TargetGroup, join_host_port};
 use crate::config::{DnsRecordType, DnsSdConfig};
-use crate::discovery::metrics::{Metrics, RefreshMetrics};
-use crate::discovery::refresh::{Updates, poll};
-use crate::discovery::target_group::{ADDRESS, TargetGroup, join_host_port};
 use crate::model::LabelSet;
 
 const META: &str = "__meta_dns_name";
@@ -27,7 +27,7 @@ type ReadConfig = dyn Fn() -> Result<(ResolverConfig, ResolverOpts), NetError> +
 
 /// Discovers targets from DNS records (`dns_sd_configs`).
 #[derive(Clone)]
-pub(in crate::discovery) struct DnsDiscovery {
+pub(super) struct DnsDiscovery {
     config: Arc<DnsSdConfig>,
     metrics: Metrics,
     read_config: Arc<ReadConfig>,
@@ -41,7 +41,7 @@ impl fmt::Debug for DnsDiscovery {
 
 impl DnsDiscovery {
     /// Uses the servers in `/etc/resolv.conf`, which is reread on every refresh.
-    pub(in crate::discovery) fn new(config: &DnsSdConfig, metrics: Metrics) -> Self {
+    pub(super) fn new(config: &DnsSdConfig, metrics: Metrics) -> Self {
         Self::with_servers(
             config,
             metrics,
@@ -49,7 +49,7 @@ impl DnsDiscovery {
         )
     }
 
-    pub(in crate::discovery) fn with_servers(
+    pub(super) fn with_servers(
         config: &DnsSdConfig,
         metrics: Metrics,
         read_config: Arc<ReadConfig>,
@@ -57,13 +57,13 @@ impl DnsDiscovery {
         Self { config: Arc::new(config.clone()), metrics, read_config }
     }
 
-    pub(in crate::discovery) async fn run(self, refresh: RefreshMetrics, updates: Updates) {
+    pub(super) async fn run(self, refresh: RefreshMetrics, updates: Updates) {
         poll(self.config.refresh_interval, refresh, updates, || async { Ok(self.refresh().await) })
             .await;
     }
 
     /// Looks up all names concurrently. A failed name is omitted, so it keeps its previous targets.
-    pub(in crate::discovery) async fn refresh(&self) -> Vec<TargetGroup> {
+    pub(super) async fn refresh(&self) -> Vec<TargetGroup> {
         let mut lookups = tokio::task::JoinSet::new();
         for (index, name) in self.config.names.iter().enumerate() {
             let (discovery, name) = (self.clone(), name.clone());

@@ -4,12 +4,9 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use super::files::{Disk, Files};
+use super::files::{Disk, Files, SET_ASIDE_PREFIX};
 use super::frame::FileKind;
 use super::retention::DAMAGED_SUFFIX;
-
-/// A set-aside directory is named with this prefix and a number.
-pub(super) const SET_ASIDE_PREFIX: &str = "set-aside-";
 
 /// The directory of a journal that was set aside.
 #[derive(Debug)]

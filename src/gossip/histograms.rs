@@ -1,0 +1,50 @@
+//! Cluster latency histograms, under Alertmanager's names.
+
+use std::time::Duration;
+
+use prometheus::{HistogramOpts, HistogramVec, Registry};
+
+use super::state::StateKey;
+
+/// The buckets of `alertmanager_cluster_pings_seconds`.
+const PING_BUCKETS: [f64; 7] = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5];
+
+/// Histograms that the node updates as events happen. Counters and gauges are read at scrape time
+/// by [`ClusterCollector`](super::ClusterCollector).
+#[derive(Debug, Clone)]
+pub struct Metrics {
+    pings: HistogramVec,
+    oversize: HistogramVec,
+}
+
+impl Metrics {
+    pub fn new(registry: &Registry) -> Result<Self, prometheus::Error> {
+        let pings = HistogramOpts::new(
+            "alertmanager_cluster_pings_seconds",
+            "Histogram of latencies for ping messages.",
+        )
+        .buckets(PING_BUCKETS.to_vec());
+        let oversize = HistogramOpts::new(
+            "alertmanager_oversize_gossip_message_duration_seconds",
+            "Duration of oversized gossip message requests.",
+        );
+        let metrics = Self {
+            pings: HistogramVec::new(pings, &["peer"])?,
+            oversize: HistogramVec::new(oversize, &["key"])?,
+        };
+        registry.register(Box::new(metrics.pings.clone()))?;
+        registry.register(Box::new(metrics.oversize.clone()))?;
+        for key in StateKey::ALL {
+            metrics.oversize.with_label_values(&[key.as_str()]);
+        }
+        Ok(metrics)
+    }
+
+    pub(super) fn observe_ping(&self, peer: &str, after: Duration) {
+        self.pings.with_label_values(&[peer]).observe(after.as_secs_f64());
+    }
+
+    pub(super) fn observe_oversize(&self, key: StateKey, after: Duration) {
+        self.oversize.with_label_values(&[key.as_str()]).observe(after.as_secs_f64());
+    }
+}
