@@ -43,93 +43,102 @@ impl Metrics {
         let metrics = Self {
             failed_configs: IntGauge::with_opts(manager(
                 "prometheus_sd_failed_configs",
-                "Service discovery sections that could not be set up at the last load.",
+                "Discovery sections that could not be set up in the last config load.",
             ))?,
             discovered_targets: IntGaugeVec::new(
-                manager("prometheus_sd_discovered_targets", "Targets discovered now."),
+                manager(
+                    "prometheus_sd_discovered_targets",
+                    "Targets of each Alertmanager entry, before relabeling.",
+                ),
                 &["config"],
             )?,
             received_updates: IntCounter::with_opts(manager(
                 "prometheus_sd_received_updates_total",
-                "Updates received from the providers of service discovery.",
+                "Batches of target groups that discovery providers have reported.",
             ))?,
             delayed_updates: IntCounter::with_opts(manager(
                 "prometheus_sd_updates_delayed_total",
-                "Updates that could not be handed on at once because the last one was not taken yet.",
+                "Times that publishing targets was postponed because the notifier was busy.",
             ))?,
             sent_updates: IntCounter::with_opts(manager(
                 "prometheus_sd_updates_total",
-                "Updates handed on.",
+                "Times that the discovered targets were published to the notifier.",
             ))?,
             last_update: GaugeVec::new(
                 manager(
                     "prometheus_sd_last_update_timestamp_seconds",
-                    "When the last update was handed on.",
+                    "Unix time at which the targets were last published to the notifier.",
                 ),
                 &["config"],
             )?,
             file_read_errors: IntCounter::new(
                 "prometheus_sd_file_read_errors_total",
-                "Files of target groups that could not be read.",
+                "Attempts to read or parse a file_sd file that failed.",
             )?,
             file_watcher_errors: IntCounter::new(
                 "prometheus_sd_file_watcher_errors_total",
-                "Failures to watch the directories of files of target groups.",
+                "Errors from the file system watcher of file_sd.",
             )?,
             file_scan_duration: SummaryVec::new(
                 "prometheus_sd_file_scan_duration_seconds",
-                "How long reading all files of target groups took.",
+                "Time taken to read all files of a file_sd section.",
                 &[],
             )?,
             file_mtime: GaugeVec::new(
                 Opts::new(
                     "prometheus_sd_file_mtime_seconds",
-                    "When the file was changed, as of its last reading.",
+                    "Unix modification time of each file_sd file at its last successful read.",
                 ),
                 &["filename"],
             )?,
             http_failures: IntCounter::new(
                 "prometheus_sd_http_failures_total",
-                "Failed requests for target groups.",
+                "http_sd requests that failed or returned an invalid target list.",
             )?,
-            dns_lookups: IntCounter::new("prometheus_sd_dns_lookups_total", "Names looked up.")?,
+            dns_lookups: IntCounter::new(
+                "prometheus_sd_dns_lookups_total",
+                "Lookups of dns_sd names, one per name and refresh.",
+            )?,
             dns_lookup_failures: IntCounter::new(
                 "prometheus_sd_dns_lookup_failures_total",
-                "Names that could not be looked up.",
+                "Lookups of dns_sd names that failed. NXDOMAIN does not count.",
             )?,
             consul_failures: IntCounter::new(
                 "prometheus_sd_consul_rpc_failures_total",
-                "Failed requests to Consul.",
+                "Consul queries that failed or returned an invalid response.",
             )?,
             consul_duration: SummaryVec::new(
                 "prometheus_sd_consul_rpc_duration_seconds",
-                "How long requests to Consul took.",
+                "Time taken by Consul queries, including the time that they block.",
                 &["endpoint", "call"],
             )?,
             kubernetes_events: IntCounterVec::new(
                 Opts::new(
                     "prometheus_sd_kubernetes_events_total",
-                    "Objects of Kubernetes that changed.",
+                    "Kubernetes objects seen to be added, updated or deleted.",
                 ),
                 &["role", "event"],
             )?,
             kubernetes_failures: IntCounter::new(
                 "prometheus_sd_kubernetes_failures_total",
-                "Failed requests to the API of Kubernetes.",
+                "Kubernetes list and watch requests that ended in an error.",
             )?,
             refresh_failures: IntCounterVec::new(
-                Opts::new("prometheus_sd_refresh_failures_total", "Failed refreshes."),
+                Opts::new(
+                    "prometheus_sd_refresh_failures_total",
+                    "Polls of a discovery source that ended in an error.",
+                ),
                 &["mechanism", "config"],
             )?,
             refresh_duration: SummaryVec::new(
                 "prometheus_sd_refresh_duration_seconds",
-                "How long refreshes took.",
+                "Time taken to poll a discovery source, as quantiles.",
                 &["mechanism", "config"],
             )?,
             refresh_duration_histogram: HistogramVec::new(
                 HistogramOpts::new(
                     "prometheus_sd_refresh_duration_histogram_seconds",
-                    "How long refreshes took.",
+                    "Time taken to poll a discovery source, in buckets.",
                 )
                 .buckets(vec![0.01, 0.1, 1.0, 10.0]),
                 &["mechanism"],

@@ -45,29 +45,32 @@ impl Metrics {
         let gauge = |name: &str, help: &str| GaugeVec::new(Opts::new(name, help), label);
         let histogram = HistogramOpts::new(
             "prometheus_notifications_latency_histogram_seconds",
-            "Latency histogram for sending alert notifications.",
+            "Duration of requests in which the Alertmanager accepted alerts, in buckets.",
         );
         let metrics = Self {
-            sent: counter("prometheus_notifications_sent_total", "Total number of alerts sent.")?,
+            sent: counter(
+                "prometheus_notifications_sent_total",
+                "Alerts that the Alertmanager accepted, including resends.",
+            )?,
             errors: counter(
                 "prometheus_notifications_errors_total",
-                "Total number of sent alerts affected by errors, once for each failed attempt.",
+                "Alerts in failed or rejected requests. Each attempt counts.",
             )?,
             dropped: counter(
                 "prometheus_notifications_dropped_total",
-                "Total number of alerts that the Alertmanager refused for good.",
+                "Alerts that the Alertmanager rejected permanently.",
             )?,
             queue_length: gauge(
                 "prometheus_notifications_queue_length",
-                "The number of alert notifications in the queue.",
+                "Alerts waiting for the Alertmanager, excluding those in flight.",
             )?,
             queue_capacity: gauge(
                 "prometheus_notifications_queue_capacity",
-                "The capacity of the alert notifications queue.",
+                "Queue size at which further alerts overflow to the store.",
             )?,
             latency: SummaryVec::new(
                 "prometheus_notifications_latency_seconds",
-                "Latency quantiles for sending alert notifications.",
+                "Duration of requests in which the Alertmanager accepted alerts, as quantiles.",
                 &["alertmanager"],
             )?,
             latency_histogram: HistogramVec::new(
@@ -77,21 +80,21 @@ impl Metrics {
             discovered: IntGaugeVec::new(
                 Opts::new(
                     "prometheus_notifications_alertmanagers_discovered",
-                    "The number of alertmanagers discovered and active.",
+                    "Targets that alerts are forwarded to, reachable or not.",
                 ),
                 &[],
             )?,
             behind: gauge(
                 "tocsin_alertmanager_behind",
-                "Whether alerts that belong to this Alertmanager wait in the store because its queue was full.",
+                "1 if the queue overflowed and pending alerts are waiting in the store.",
             )?,
             failing: gauge(
                 "tocsin_alertmanager_failing",
-                "Whether the last request to this Alertmanager failed and is being retried.",
+                "1 if the last request to the Alertmanager failed and will be retried.",
             )?,
             inbox_overflows: IntCounter::new(
                 "tocsin_forward_inbox_overflows_total",
-                "How often alerts arrived faster than they could be queued, so that the rest followed from the store.",
+                "Times that alerts arrived too fast to queue and were sent from the store later.",
             )?,
             users: Mutex::default(),
         };

@@ -21,12 +21,12 @@ impl Metrics {
     pub fn new(registry: &Registry) -> Result<Self, prometheus::Error> {
         let pings = HistogramOpts::new(
             "alertmanager_cluster_pings_seconds",
-            "Histogram of latencies for ping messages.",
+            "Round-trip time of successful probes, by peer.",
         )
         .buckets(PING_BUCKETS.to_vec());
         let oversize = HistogramOpts::new(
             "alertmanager_oversize_gossip_message_duration_seconds",
-            "Duration of oversized gossip message requests.",
+            "Time taken to send one oversized change to all peers over TCP.",
         );
         let metrics = Self {
             pings: HistogramVec::new(pings, &["peer"])?,

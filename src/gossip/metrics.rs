@@ -8,6 +8,8 @@ use prometheus::proto::{Counter, Gauge, LabelPair, Metric, MetricFamily, MetricT
 use super::peer::{Peer, Snapshot};
 use super::transport::TlsCounters;
 
+const MEMBERS_HELP: &str = "Peers in the cluster as this instance sees it, including itself.";
+
 /// Reads a node's counters and gauges at scrape time.
 #[derive(Debug)]
 pub struct ClusterCollector {
@@ -18,9 +20,12 @@ pub struct ClusterCollector {
 impl ClusterCollector {
     /// Creates a collector for `peer`. The caller registers it.
     pub fn new(peer: Peer) -> Result<Self, prometheus::Error> {
-        let help = "Number indicating current number of members in cluster.";
-        let desc =
-            Desc::new("alertmanager_cluster_members".into(), help.into(), vec![], HashMap::new())?;
+        let desc = Desc::new(
+            "alertmanager_cluster_members".into(),
+            MEMBERS_HELP.into(),
+            vec![],
+            HashMap::new(),
+        )?;
         Ok(Self { peer, desc })
     }
 }
@@ -35,10 +40,10 @@ impl Collector for ClusterCollector {
         let mut families = Families::default();
         families.gauge(
             "alertmanager_cluster_enabled",
-            "Indicates whether the clustering is enabled or not.",
+            "1 if this instance runs with clustering.",
             1.0,
         );
-        let help = "A metric with a constant '1' value labeled by peer name.";
+        let help = "Always 1. The peer label holds this instance's name in the cluster.";
         families.add(
             "alertmanager_cluster_peer_info",
             help,
@@ -114,29 +119,25 @@ fn sample(kind: MetricType, labels: Vec<(&str, &str)>, value: f64) -> Metric {
 
 fn gauges(families: &mut Families, snapshot: &Snapshot) {
     let gauges = [
-        (
-            "cluster_members",
-            "Number indicating current number of members in cluster.",
-            snapshot.members as f64,
-        ),
+        ("cluster_members", MEMBERS_HELP, snapshot.members as f64),
         (
             "cluster_failed_peers",
-            "Number indicating the current number of failed peers in the cluster.",
+            "Unreachable peers that this instance is trying to reconnect to.",
             snapshot.failed_peers as f64,
         ),
         (
             "cluster_health_score",
-            "Health score of the cluster. Lower values are better and zero means 'totally healthy'.",
+            "Rises when this instance misses probe responses or is suspected. 0 is healthy.",
             f64::from(snapshot.health_score),
         ),
         (
             "cluster_messages_queued",
-            "Number of cluster messages which are queued.",
+            "State changes waiting to be gossiped.",
             snapshot.messages_queued as f64,
         ),
         (
             "peer_position",
-            "Position the Alertmanager instance believes it's in. The position determines a peer's behavior in the cluster.",
+            "Peers ahead of this one. Each delays notifications by --cluster.peer-timeout.",
             snapshot.position as f64,
         ),
     ];
@@ -152,25 +153,25 @@ fn messages(families: &mut Families, snapshot: &Snapshot) {
     let metrics = [
         (
             "received_total",
-            "Total number of cluster messages received.",
+            "Full states and single updates that arrived from peers.",
             cluster.full_states_received,
             cluster.updates_received,
         ),
         (
             "received_size_total",
-            "Total size of cluster messages received.",
+            "Bytes of the full states and single updates that arrived from peers.",
             cluster.full_state_bytes_received,
             cluster.update_bytes_received,
         ),
         (
             "sent_total",
-            "Total number of cluster messages sent.",
+            "Full states and single updates sent to peers.",
             cluster.full_states_sent,
             updates_sent,
         ),
         (
             "sent_size_total",
-            "Total size of cluster messages sent.",
+            "Bytes of the full states and single updates sent to peers.",
             cluster.full_state_bytes_sent,
             update_bytes_sent,
         ),
@@ -184,7 +185,7 @@ fn messages(families: &mut Families, snapshot: &Snapshot) {
             &values,
         );
     }
-    let help = "Total number of cluster messages pruned.";
+    let help = "State changes discarded from the gossip queue because it was full.";
     families.counter("alertmanager_cluster_messages_pruned_total", help, snapshot.messages_pruned);
 }
 
@@ -193,42 +194,38 @@ fn peers(families: &mut Families, snapshot: &Snapshot) {
     let counters = [
         (
             "peers_joined_total",
-            "A counter of the number of peers that have joined.",
+            "Times that a peer joined or rejoined the cluster.",
             cluster.peers_joined,
         ),
         (
             "peers_left_total",
-            "A counter of the number of peers that have left.",
+            "Times that a peer left the cluster or was declared dead.",
             cluster.peers_left,
         ),
-        (
-            "peers_update_total",
-            "A counter of the number of peers that have updated metadata.",
-            cluster.peers_updated,
-        ),
+        ("peers_update_total", "Times that a peer announced new metadata.", cluster.peers_updated),
         (
             "reconnections_total",
-            "A counter of the number of cluster peer reconnections.",
+            "Attempts to rejoin a failed peer that succeeded.",
             cluster.reconnections,
         ),
         (
             "reconnections_failed_total",
-            "A counter of the number of failed cluster peer reconnection attempts.",
+            "Attempts to rejoin a failed peer that did not succeed.",
             cluster.reconnections_failed,
         ),
         (
             "refresh_join_total",
-            "A counter of the number of cluster peer joined via refresh.",
+            "Successful joins of addresses found by resolving --cluster.peer again.",
             cluster.refresh_joins,
         ),
         (
             "refresh_join_failed_total",
-            "A counter of the number of failed cluster peer joined attempts via refresh.",
+            "Failed joins of addresses found by resolving --cluster.peer again.",
             cluster.refresh_joins_failed,
         ),
         (
             "peer_name_conflicts_total",
-            "Total number of times memberlist has noticed conflicting peer names.",
+            "Announcements of a known peer name from a different address.",
             membership.name_conflicts,
         ),
     ];
@@ -237,27 +234,27 @@ fn peers(families: &mut Families, snapshot: &Snapshot) {
     }
     let alive: Vec<(&str, u64)> =
         membership.alive_messages.iter().map(|(peer, count)| (&**peer, *count)).collect();
-    let help = "Total number of received alive messages.";
+    let help = "Announcements that a peer is alive, by the peer that they name.";
     families.by_label("alertmanager_cluster_alive_messages_total", help, "peer", &alive);
     let own = [
         (
             "tocsin_cluster_packets_dropped_total",
-            "Packets dropped because this node was too busy to read them.",
+            "Inbound packets dropped because the receive queue was full.",
             snapshot.packets_dropped,
         ),
         (
             "tocsin_cluster_packets_refused_total",
-            "Packets, and messages in them, that could not be read or belong to another cluster.",
+            "Inbound packets and messages that were invalid or had another cluster's label.",
             membership.packets_refused,
         ),
         (
             "tocsin_cluster_nodes_refused_total",
-            "Rumours about nodes that were refused: bad versions or addresses, or too many nodes.",
+            "Peer announcements rejected for their version or address, or at the peer limit.",
             membership.nodes_refused,
         ),
         (
             "tocsin_cluster_probes_failed_total",
-            "Probes that nobody answered.",
+            "Probes that got no response, directly or through other peers.",
             membership.probes_failed,
         ),
     ];
@@ -274,22 +271,22 @@ fn states(families: &mut Families, snapshot: &Snapshot) {
     for (name, help, values) in [
         (
             "alertmanager_oversized_gossip_message_sent_total",
-            "Number of oversized gossip message sent.",
+            "TCP sends of changes too large for UDP, one per change and peer.",
             of(|state| state.oversize_sent),
         ),
         (
             "alertmanager_oversized_gossip_message_failure_total",
-            "Number of oversized gossip message sends that failed.",
+            "TCP sends of changes too large for UDP that ended in an error.",
             of(|state| state.oversize_failed),
         ),
         (
             "alertmanager_oversized_gossip_message_dropped_total",
-            "Number of oversized gossip messages that were dropped due to a full message queue.",
+            "Changes too large for UDP that were left to the next full sync: the queue was full.",
             of(|state| state.oversize_dropped),
         ),
         (
             "tocsin_cluster_entries_refused_total",
-            "Entries of peers that were refused.",
+            "Entries from peers that were invalid or exceeded the state's size limit.",
             of(|state| state.rejected),
         ),
     ] {
@@ -301,34 +298,30 @@ fn transport(families: &mut Families, tls: &TlsCounters) {
     let counters = [
         (
             "packet_bytes_sent_total",
-            "The number of packet bytes sent to outgoing connections (excluding internal metadata).",
+            "Bytes of gossip packets written over TLS, including framing.",
             tls.packet_bytes_sent,
         ),
         (
             "packet_bytes_received_total",
-            "The number of packet bytes received from incoming connections (excluding internal metadata).",
+            "Bytes of gossip packets read over TLS, excluding framing.",
             tls.packet_bytes_received,
         ),
         (
             "stream_connections_sent_total",
-            "The number of stream connections sent.",
+            "TLS connections opened to peers for a request, such as a full sync.",
             tls.stream_connections_sent,
         ),
         (
             "stream_connections_received_total",
-            "The number of stream connections received.",
+            "TLS connections that peers opened for a request, such as a full sync.",
             tls.stream_connections_received,
         ),
-        (
-            "read_errors_total",
-            "The number of errors encountered while reading from incoming connections.",
-            tls.read_errors,
-        ),
+        ("read_errors_total", "Inbound TLS connections that ended in an error.", tls.read_errors),
     ];
     for (name, help, value) in counters {
         families.counter(&format!("alertmanager_tls_transport_{name}"), help, value);
     }
-    let help = "The number of errors encountered while writing to outgoing connections.";
+    let help = "Failures to send a packet or open a stream to a peer over TLS.";
     let values = [("packet", tls.packet_write_errors), ("stream", tls.stream_write_errors)];
     families.by_label(
         "alertmanager_tls_transport_write_errors_total",
