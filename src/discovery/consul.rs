@@ -167,7 +167,7 @@ impl ConsulDiscovery {
                 component = "discovery manager notify",
                 services = selected.len(),
                 followed = MAX_SERVICES,
-                "Consul has too many services: name those that are wanted, or choose by filter"
+                "Too many Consul services; narrow them down with services, tags or filter"
             );
         }
         selected.into_iter().take(MAX_SERVICES).collect()
@@ -259,8 +259,10 @@ impl ConsulDiscovery {
         let mut request = Request::new(Method::GET, url, BLOCKING_WAIT + RESPONSE_TIMEOUT);
         request.max_answer = MAX_BODY_BYTES;
         if !self.config.token.is_empty() {
-            let mut token = HeaderValue::from_str(self.config.token.expose())
-                .map_err(|_error| "the token holds a character that no header may".to_owned())?;
+            let mut token =
+                HeaderValue::from_str(self.config.token.expose()).map_err(|_error| {
+                    "the token contains a character that is invalid in an HTTP header".to_owned()
+                })?;
             token.set_sensitive(true);
             request.headers.insert("x-consul-token", token);
         }
@@ -269,7 +271,7 @@ impl ConsulDiscovery {
             return Err(format!("server returned HTTP status {}", response.status_text()));
         }
         if response.truncated {
-            return Err(format!("the answer is larger than {} MiB", MAX_BODY_BYTES >> 20));
+            return Err(format!("the response is larger than {} MiB", MAX_BODY_BYTES >> 20));
         }
         let index = response
             .headers

@@ -85,7 +85,12 @@ impl DnsDiscovery {
             Ok(records) => Some(group(&self.config, name, &records)),
             Err(error) => {
                 self.metrics.dns_lookup_failures.inc();
-                tracing::error!(component = "discovery manager notify", name = %name, err = %error, "Error refreshing DNS targets");
+                tracing::error!(
+                    component = "discovery manager notify",
+                    name = %name,
+                    err = %error,
+                    "Error refreshing DNS targets"
+                );
                 None
             }
         }
@@ -173,7 +178,12 @@ fn group(config: &DnsSdConfig, name: &str, records: &[Record]) -> TargetGroup {
             RData::AAAA(aaaa) => (aaaa.0.to_string(), config.port, Vec::new()),
             RData::CNAME(_) => continue,
             other => {
-                tracing::warn!(component = "discovery manager notify", name = %name, record = %other.record_type(), "Invalid record");
+                tracing::warn!(
+                    component = "discovery manager notify",
+                    name = %name,
+                    record = %other.record_type(),
+                    "Invalid record"
+                );
                 continue;
             }
         };

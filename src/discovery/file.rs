@@ -67,22 +67,32 @@ impl FileDiscovery {
     /// `refresh_interval`.
     fn watcher(&self, changed: &Arc<Notify>) -> Option<RecommendedWatcher> {
         let (changed, errors) = (Arc::clone(changed), self.metrics.file_watcher_errors.clone());
-        let watcher = ::notify::recommended_watcher(
-            move |event: ::notify::Result<::notify::Event>| match event {
-                Ok(event) if is_change(&event.kind) => changed.notify_one(),
-                Ok(_) => {}
-                Err(error) => {
-                    errors.inc();
-                    tracing::error!(component = "discovery manager notify", err = %error, "Error watching file");
-                    changed.notify_one();
+        let watcher =
+            ::notify::recommended_watcher(move |event: ::notify::Result<::notify::Event>| {
+                match event {
+                    Ok(event) if is_change(&event.kind) => changed.notify_one(),
+                    Ok(_) => {}
+                    Err(error) => {
+                        errors.inc();
+                        tracing::error!(
+                            component = "discovery manager notify",
+                            err = %error,
+                            "Error watching file"
+                        );
+                        changed.notify_one();
+                    }
                 }
-            },
-        );
-        watcher.inspect_err(|error| {
-            self.metrics.file_watcher_errors.inc();
-            tracing::error!(component = "discovery manager notify", err = %error, "Error adding file watcher");
-        })
-        .ok()
+            });
+        watcher
+            .inspect_err(|error| {
+                self.metrics.file_watcher_errors.inc();
+                tracing::error!(
+                    component = "discovery manager notify",
+                    err = %error,
+                    "Error adding file watcher"
+                );
+            })
+            .ok()
     }
 
     /// Watches the directory of each pattern. Called before every read, because a directory may
@@ -93,7 +103,12 @@ impl FileDiscovery {
             self.config.files.iter().map(|pattern| directory(pattern)).collect();
         for directory in directories {
             if let Err(error) = watcher.watch(directory, RecursiveMode::NonRecursive) {
-                tracing::error!(component = "discovery manager notify", path = %directory.display(), err = %error, "Error adding file watch");
+                tracing::error!(
+                    component = "discovery manager notify",
+                    path = %directory.display(),
+                    err = %error,
+                    "Error adding file watch"
+                );
             }
         }
     }
@@ -105,7 +120,11 @@ impl FileDiscovery {
         let scan = match tokio::task::spawn_blocking(move || scan(&patterns)).await {
             Ok(scan) => scan,
             Err(error) => {
-                tracing::error!(component = "discovery manager notify", err = %error, "Error reading files");
+                tracing::error!(
+                    component = "discovery manager notify",
+                    err = %error,
+                    "Error reading files"
+                );
                 return Vec::new();
             }
         };
@@ -140,7 +159,12 @@ impl FileDiscovery {
                 Err(error) => {
                     self.metrics.file_read_errors.inc();
                     if errors.get(&path) != Some(&error) {
-                        tracing::error!(component = "discovery manager notify", file = %name, err = %error, "Error reading file");
+                        tracing::error!(
+                            component = "discovery manager notify",
+                            file = %name,
+                            err = %error,
+                            "Error reading file"
+                        );
                     }
                     self.errors.insert(path.clone(), error);
                     if let Some(known) = known {

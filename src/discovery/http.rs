@@ -84,7 +84,7 @@ fn decode(response: &Response) -> Result<Vec<TargetGroup>, String> {
         return Err(format!("unsupported content type {content_type:?}"));
     }
     if response.truncated {
-        return Err(format!("the answer is larger than {} MiB", MAX_BODY_BYTES >> 20));
+        return Err(format!("the response is larger than {} MiB", MAX_BODY_BYTES >> 20));
     }
     TargetGroup::from_json(&response.body).map_err(|error| error.to_string())
 }

@@ -27,7 +27,12 @@ impl Outage {
     pub(super) fn failed(&mut self, source: &str, error: &str, severity: Severity) -> Duration {
         let should_log = self.failures > 0 || severity == Severity::Persistent;
         if should_log && self.reported.as_deref() != Some(error) {
-            tracing::error!(component = "discovery manager notify", source, err = %error, "Service discovery fails; its targets stay as they are");
+            tracing::error!(
+                component = "discovery manager notify",
+                source,
+                err = %error,
+                "Service discovery failed; keeping the previous targets"
+            );
             self.reported = Some(error.to_owned());
         }
         let pause = RETRY_BACKOFF.pause(self.failures, fastrand::f64());
@@ -41,7 +46,7 @@ impl Outage {
             tracing::info!(
                 component = "discovery manager notify",
                 source,
-                "Service discovery works again"
+                "Service discovery recovered"
             );
         }
     }

@@ -58,7 +58,11 @@ pub(super) async fn poll<F>(
         match result {
             Ok(groups) => updates.send(groups).await,
             Err(error) => {
-                tracing::error!(component = "discovery manager notify", err = %error, "Unable to refresh target groups")
+                tracing::error!(
+                    component = "discovery manager notify",
+                    err = %error,
+                    "Unable to refresh target groups"
+                )
             }
         }
     }

@@ -117,7 +117,7 @@ fn yaml_group(value: &Value<'_>) -> Option<TargetGroup> {
                         labels.push((name.to_owned(), String::new()))
                     }
                     Some(scalar) => labels.push((name.to_owned(), scalar.text.clone())),
-                    None => value.fault("a label's value must be a text"),
+                    None => value.fault("a label value must be a string"),
                 }
             }
             labels
@@ -188,7 +188,7 @@ impl<'de> Visitor<'de> for LabelsVisitor {
     type Value = Labels;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("labels: an object of texts")
+        f.write_str("labels: an object of strings")
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Labels, A::Error> {

@@ -345,7 +345,11 @@ impl Alertmanager {
         if self.is_failing() {
             self.healthy_since = now;
             if self.outage_logged_at.is_some() {
-                info!(component = "notifier", alertmanager = %self.destination.url, "Alertmanager answers again");
+                info!(
+                    component = "notifier",
+                    alertmanager = %self.destination.url,
+                    "Alertmanager is reachable again"
+                );
             }
         }
         self.failures = 0;
@@ -362,9 +366,20 @@ impl Alertmanager {
             self.outage_logged_at = Some(instant);
             let (alertmanager, count) = (&self.destination.url, self.len());
             if count > 0 {
-                error!(component = "notifier", %alertmanager, count, err = reason, "Error sending alerts, they follow when the Alertmanager takes them");
+                error!(
+                    component = "notifier",
+                    %alertmanager,
+                    count,
+                    err = reason,
+                    "Error sending alerts; retrying"
+                );
             } else {
-                error!(component = "notifier", %alertmanager, err = reason, "The Alertmanager does not answer; nothing waits for it");
+                error!(
+                    component = "notifier",
+                    %alertmanager,
+                    err = reason,
+                    "Alertmanager is unreachable; no alerts are pending for it"
+                );
             }
         }
     }

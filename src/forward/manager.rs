@@ -233,7 +233,7 @@ impl Manager {
                     component = "notifier",
                     alertmanager = %alertmanager.destination.url,
                     count,
-                    "Alert notification queue full, the oldest alerts follow later"
+                    "Alert notification queue full; the oldest alerts will be sent later"
                 );
             }
             if inbox.overflowed {

@@ -117,7 +117,7 @@ impl PostVerdict {
         match response.status {
             200..300 if response.is_web_page() => {
                 let reason =
-                    "answered with a web page, as a proxy does that asks for a login".to_owned();
+                    "the response is a web page; is a proxy asking for a login?".to_owned();
                 Self::Failed { reason, is_server_error: false, retry_after: None }
             }
             200..300 => Self::Delivered,

@@ -15,21 +15,21 @@ pub enum GossipError {
     },
     /// No address to advertise was found.
     #[error(
-        "no private IP address found, and explicit IP not provided: set --cluster.listen-address= to do without a \
-         cluster, or --cluster.advertise-address, or --cluster.allow-insecure-public-advertise-address-discovery"
+        "no private IP address found, and explicit IP not provided: set --cluster.listen-address= to disable \
+         clustering, or set --cluster.advertise-address or --cluster.allow-insecure-public-advertise-address-discovery"
     )]
     NoAdvertiseAddress,
     /// `--cluster.label` does not fit its one-byte length prefix.
-    #[error("--cluster.label of {0} bytes is over the limit of 255")]
+    #[error("--cluster.label is {0} bytes long; the limit is 255")]
     LabelTooLong(usize),
     /// `--cluster.peer-name` is empty or longer than peers accept.
-    #[error("--cluster.peer-name of {0} bytes: 1 to 512 are possible")]
+    #[error("--cluster.peer-name is {0} bytes long; it must be 1 to 512")]
     BadName(usize),
     /// A flag has an invalid address.
     #[error("{flag} {text:?} is not IP:PORT")]
     BadAddress { flag: &'static str, text: String },
     /// An interval flag is zero, which would cause a busy loop.
-    #[error("{0} must be longer than nothing")]
+    #[error("{0} must be greater than zero")]
     ZeroInterval(&'static str),
     /// A `--cluster.peer` is not `host:port`.
     #[error("--cluster.peer {0:?} is not host:port")]

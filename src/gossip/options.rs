@@ -15,19 +15,22 @@ use crate::model::{
 };
 use crate::net::PeerTls;
 
+/// Set on each flag, because `next_help_heading` would also apply to the flags that follow these.
+const HEADING: &str = "Cluster";
+
 /// The `--cluster.*` flags.
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
-#[command(next_help_heading = "Cluster")]
 pub struct ClusterOptions {
     /// IP:PORT to listen on for cluster traffic. An empty value disables clustering. Default:
     /// 0.0.0.0:9094 in standalone mode or with --cluster.peer, otherwise disabled.
-    #[arg(long = "cluster.listen-address", value_name = "ADDRESS")]
+    #[arg(long = "cluster.listen-address", help_heading = HEADING, value_name = "ADDRESS")]
     pub listen_address: Option<String>,
 
     /// IP:PORT at which peers reach this instance. Default: the listen address, or a private IP of
     /// this host if that is a wildcard.
     #[arg(
         long = "cluster.advertise-address",
+        help_heading = HEADING,
         value_name = "ADDRESS",
         default_value = "",
         hide_default_value = true
@@ -35,13 +38,14 @@ pub struct ClusterOptions {
     pub advertise_address: String,
 
     /// HOST:PORT of a peer to join. Repeatable.
-    #[arg(long = "cluster.peer", value_name = "ADDRESS")]
+    #[arg(long = "cluster.peer", help_heading = HEADING, value_name = "ADDRESS")]
     pub peers: Vec<String>,
 
     /// Unique name of this instance. Peers notify in order of their names. Default: a ULID
     /// generated at startup, so the oldest instance notifies first.
     #[arg(
         long = "cluster.peer-name",
+        help_heading = HEADING,
         value_name = "NAME",
         default_value = "",
         hide_default_value = true
@@ -51,6 +55,7 @@ pub struct ClusterOptions {
     /// Cluster name. Traffic from peers with a different label is ignored.
     #[arg(
         long = "cluster.label",
+        help_heading = HEADING,
         value_name = "LABEL",
         default_value = "",
         hide_default_value = true
@@ -58,54 +63,121 @@ pub struct ClusterOptions {
     pub label: String,
 
     /// How long to delay a notification for each peer that is ahead of this one.
-    #[arg(long = "cluster.peer-timeout", value_name = "DURATION", default_value = "15s", value_parser = parse_duration)]
+    #[arg(
+        long = "cluster.peer-timeout",
+        help_heading = HEADING,
+        value_name = "DURATION",
+        default_value = "15s",
+        value_parser = parse_duration
+    )]
     pub peer_timeout: Duration,
 
     /// How long to retry DNS lookups of --cluster.peer at startup.
-    #[arg(long = "cluster.peers-resolve-timeout", value_name = "DURATION", default_value = "15s",
-        value_parser = parse_duration)]
+    #[arg(
+        long = "cluster.peers-resolve-timeout",
+        help_heading = HEADING,
+        value_name = "DURATION",
+        default_value = "15s",
+        value_parser = parse_duration
+    )]
     pub peers_resolve_timeout: Duration,
 
     /// Interval between gossip messages, which carry changes to a few random peers.
-    #[arg(long = "cluster.gossip-interval", value_name = "DURATION", default_value = "200ms", value_parser = parse_positive)]
+    #[arg(
+        long = "cluster.gossip-interval",
+        help_heading = HEADING,
+        value_name = "DURATION",
+        default_value = "200ms",
+        value_parser = parse_positive
+    )]
     pub gossip_interval: Duration,
 
     /// Interval between full state syncs with a random peer.
-    #[arg(long = "cluster.pushpull-interval", value_name = "DURATION", default_value = "1m", value_parser = parse_positive)]
+    #[arg(
+        long = "cluster.pushpull-interval",
+        help_heading = HEADING,
+        value_name = "DURATION",
+        default_value = "1m",
+        value_parser = parse_positive
+    )]
     pub push_pull_interval: Duration,
 
     /// Timeout for a TCP exchange with a peer, from connecting to the response.
-    #[arg(long = "cluster.tcp-timeout", value_name = "DURATION", default_value = "10s", value_parser = parse_positive)]
+    #[arg(
+        long = "cluster.tcp-timeout",
+        help_heading = HEADING,
+        value_name = "DURATION",
+        default_value = "10s",
+        value_parser = parse_positive
+    )]
     pub tcp_timeout: Duration,
 
     /// How long to wait for a peer to respond to a health probe.
-    #[arg(long = "cluster.probe-timeout", value_name = "DURATION", default_value = "500ms", value_parser = parse_positive)]
+    #[arg(
+        long = "cluster.probe-timeout",
+        help_heading = HEADING,
+        value_name = "DURATION",
+        default_value = "500ms",
+        value_parser = parse_positive
+    )]
     pub probe_timeout: Duration,
 
     /// Interval between health probes. Each probe checks one peer.
-    #[arg(long = "cluster.probe-interval", value_name = "DURATION", default_value = "1s", value_parser = parse_positive)]
+    #[arg(
+        long = "cluster.probe-interval",
+        help_heading = HEADING,
+        value_name = "DURATION",
+        default_value = "1s",
+        value_parser = parse_positive
+    )]
     pub probe_interval: Duration,
 
     /// Maximum time to delay notifications at startup while the number of peers stabilizes.
-    #[arg(long = "cluster.settle-timeout", value_name = "DURATION", default_value = "1m", value_parser = parse_duration)]
+    #[arg(
+        long = "cluster.settle-timeout",
+        help_heading = HEADING,
+        value_name = "DURATION",
+        default_value = "1m",
+        value_parser = parse_duration
+    )]
     pub settle_timeout: Duration,
 
     /// Interval between attempts to reconnect to a failed peer.
-    #[arg(long = "cluster.reconnect-interval", value_name = "DURATION", default_value = "10s", value_parser = parse_positive)]
+    #[arg(
+        long = "cluster.reconnect-interval",
+        help_heading = HEADING,
+        value_name = "DURATION",
+        default_value = "10s",
+        value_parser = parse_positive
+    )]
     pub reconnect_interval: Duration,
 
     /// How long to keep trying to reconnect to a failed peer.
-    #[arg(long = "cluster.reconnect-timeout", value_name = "DURATION", default_value = "6h", value_parser = parse_duration)]
+    #[arg(
+        long = "cluster.reconnect-timeout",
+        help_heading = HEADING,
+        value_name = "DURATION",
+        default_value = "6h",
+        value_parser = parse_duration
+    )]
     pub reconnect_timeout: Duration,
 
     /// Config file that enables mutual TLS for all cluster traffic.
-    #[arg(long = "cluster.tls-config", value_name = "FILE")]
+    #[arg(long = "cluster.tls-config", help_heading = HEADING, value_name = "FILE")]
     pub tls_config: Option<PathBuf>,
 
     /// Advertise a public IP if this host has no private one. Without --cluster.tls-config, cluster
     /// traffic is not authenticated.
-    #[arg(long = "cluster.allow-insecure-public-advertise-address-discovery", num_args = 0..=1, require_equals = true,
-        default_missing_value = "true", default_value_t = false, action = clap::ArgAction::Set, value_name = "BOOL")]
+    #[arg(
+        long = "cluster.allow-insecure-public-advertise-address-discovery",
+        help_heading = HEADING,
+        num_args = 0..=1,
+        require_equals = true,
+        default_missing_value = "true",
+        default_value_t = false,
+        action = clap::ArgAction::Set,
+        value_name = "BOOL"
+    )]
     pub allow_public_advertise: bool,
 }
 
@@ -306,6 +378,6 @@ mod tests {
         let peers = ["a:1", "10.0.0.1:9094", "[::1]:9094"].map(str::to_owned).to_vec();
         ClusterOptions { peers, ..listening(":9094") }.peer_options(&context()).unwrap();
         let idle = ClusterOptions { probe_interval: Duration::ZERO, ..listening(":9094") };
-        assert_eq!(error(idle), "--cluster.probe-interval must be longer than nothing");
+        assert_eq!(error(idle), "--cluster.probe-interval must be greater than zero");
     }
 }

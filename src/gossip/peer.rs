@@ -506,7 +506,13 @@ impl Node {
             }
             Event::Left { name, addr, gracefully } => {
                 self.only_tcp.remove(name);
-                tracing::info!(component = "cluster", peer = %name, address = %addr, gracefully, "peer left");
+                tracing::info!(
+                    component = "cluster",
+                    peer = %name,
+                    address = %addr,
+                    gracefully,
+                    "peer left"
+                );
             }
             Event::Updated { name } => {
                 tracing::debug!(component = "cluster", peer = %name, "peer updated")
@@ -516,15 +522,19 @@ impl Node {
             }
             Event::Conflict { name, known, other } => tracing::warn!(
                 component = "cluster", peer = %name, address = %known, other = %other,
-                "two peers have one name; the other is ignored until the first is gone"
+                "two peers have the same name; ignoring the second until the first leaves"
             ),
             Event::OnlyTcp { name } if self.only_tcp.insert(Arc::clone(name)) => tracing::warn!(
                 component = "cluster", peer = %name,
-                "peer answers over TCP but not over UDP: is UDP blocked between us, or does one of us listen on 127.0.0.1 alone?"
+                "peer responds over TCP but not over UDP; check firewalls and --cluster.listen-address"
             ),
             Event::OnlyTcp { .. } => {}
             Event::Refuted { incarnation, .. } => {
-                tracing::debug!(component = "cluster", incarnation, "refuted an accusation");
+                tracing::debug!(
+                    component = "cluster",
+                    incarnation,
+                    "refuted a claim that this peer is down"
+                );
             }
             Event::Acked { name, after } => {
                 if let Some(metrics) = &self.metrics {

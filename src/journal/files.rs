@@ -293,7 +293,7 @@ impl Output for NewFile {
         if self.file.is_held() {
             Ok(())
         } else {
-            Err(io::Error::new(io::ErrorKind::NotFound, "somebody has deleted it"))
+            Err(io::Error::new(io::ErrorKind::NotFound, "the file was deleted"))
         }
     }
 }

@@ -85,9 +85,9 @@ pub(super) fn set_aside(files: &dyn Files, reason: &str) -> io::Result<Option<St
         component = "journal",
         kept_as = location,
         err = reason,
-        "The journal cannot be read: it is set aside, and an empty one begins"
+        "Cannot read the journal; setting it aside and starting an empty one"
     );
     Ok(Some(format!(
-        "the one before could not be read ({reason}); it is kept in {location} until you delete it"
+        "the previous journal could not be read ({reason}); it is kept in {location} until you delete it"
     )))
 }

@@ -91,7 +91,12 @@ impl Journal {
                 Some((FileKind::Snapshot, position)) => recovery.snapshots.push(position),
                 None if entry.name.ends_with(".tmp") => {
                     if let Err(err) = recovery.files.remove(&entry.name) {
-                        tracing::warn!(component = "journal", file = entry.name, %err, "Cannot remove a temporary file");
+                        tracing::warn!(
+                            component = "journal",
+                            file = entry.name,
+                            %err,
+                            "Cannot remove a temporary file"
+                        );
                     }
                 }
                 None => {}
@@ -122,7 +127,7 @@ fn open_directory(files: &Arc<dyn Files>, limit: Duration) -> Result<Directory, 
     let shared = Arc::clone(files);
     let opened = ask_disk(limit, move || Directory::open(&*shared)).map_err(Error::Thread)?;
     opened.unwrap_or_else(|| {
-        let reason = Some(format!("{} has not answered within {limit:?}", files.location()));
+        let reason = Some(format!("{} did not respond within {limit:?}", files.location()));
         Ok(Directory {
             lock: None,
             entries: Vec::new(),
@@ -238,7 +243,7 @@ impl Recovery {
                 component = "journal",
                 missing = self.report.missing,
                 files = ?self.report.damaged,
-                "The journal is damaged; what could be read is recovered and the files are kept with the ending .damaged"
+                "The journal is damaged; recovered the readable records and kept the files as *.damaged"
             );
         }
         let start = InitialState {
@@ -266,7 +271,7 @@ impl Recovery {
             let opened = self.files.open(&file).and_then(|input| Reader::new(input, kind, position));
             let Ok((_, FileHeader::Newer(version))) = opened else { return None };
             Some(format!(
-                "{file} was written by a newer version, in format {version}; this one reads {VERSION}"
+                "{file} was written by a newer version, in format {version}; this version reads format {VERSION}"
             ))
         })
     }
@@ -293,7 +298,7 @@ impl Recovery {
             component = "journal",
             file = name,
             err = reason,
-            "Cannot use a snapshot; taking the one before"
+            "Cannot use a snapshot; falling back to the previous one"
         );
         self.damaged.insert(name);
         self.snapshots.retain(|&other| other != position);
@@ -400,11 +405,18 @@ impl Recovery {
                     file = name,
                     at,
                     bytes,
-                    "Cut what followed the last commit"
+                    "Truncated the segment after its last complete commit"
                 )
             }
             Err(err) => {
-                tracing::warn!(component = "journal", file = name, at, bytes, %err, "Cannot cut what follows the last commit; it is skipped")
+                tracing::warn!(
+                    component = "journal",
+                    file = name,
+                    at,
+                    bytes,
+                    %err,
+                    "Cannot truncate an unfinished commit; skipping it"
+                )
             }
         }
     }

@@ -75,7 +75,7 @@ impl Shared {
         if bytes > self.options.buffer_bytes || payload.len() > super::frame::MAX_PAYLOAD_BYTES {
             state.stats.not_kept += 1;
             let reason =
-                format!("more than {} bytes wait to be written", self.options.buffer_bytes);
+                format!("more than {} bytes are waiting to be written", self.options.buffer_bytes);
             self.mark_not_durable(&mut state, reason);
             return position;
         }
@@ -311,7 +311,7 @@ impl Shared {
                 self.options.commit_limit.checked_sub(waited).filter(|rest| !rest.is_zero())
             else {
                 let reason =
-                    format!("a commit has not ended after {:?}", self.options.commit_limit);
+                    format!("a commit did not finish within {:?}", self.options.commit_limit);
                 self.mark_not_durable(&mut state, reason);
                 continue;
             };
@@ -338,7 +338,7 @@ impl Shared {
                     component = "journal",
                     directory = self.files.location(),
                     err = reason,
-                    "Accepted alerts are kept in memory only, until the disk works again"
+                    "Accepted alerts are kept in memory only until the disk works again"
                 );
                 Instant::now().into()
             }
@@ -363,7 +363,7 @@ impl Shared {
             tracing::info!(
                 component = "journal",
                 duration = ?Instant::now().saturating_duration_since(since.into()),
-                "The disk works again: accepted alerts are on disk before they are answered"
+                "The disk works again; accepted alerts are durable"
             );
         }
     }

@@ -134,9 +134,9 @@ impl SnapshotReader {
                 Err(damaged(&format!("format {version} is newer than this program")))
             }
             FileHeader::Damaged if reader.end() < FILE_HEADER_BYTES as u64 => {
-                Err(damaged("its header is cut off"))
+                Err(damaged("its header is truncated"))
             }
-            FileHeader::Damaged => Err(damaged("its header is broken")),
+            FileHeader::Damaged => Err(damaged("its header is corrupt")),
         }
     }
 
@@ -153,13 +153,13 @@ impl SnapshotReader {
             }
             Step::Frame { kind: FrameKind::End, position, .. } if position == self.number => {
                 if self.reader.at() != self.reader.end() {
-                    return Err(damaged("something follows its end"));
+                    return Err(damaged("it has trailing data"));
                 }
                 self.ended = true;
                 Ok(false)
             }
             Step::End => Err(damaged("its end is missing")),
-            _ => Err(damaged(&format!("block {} at byte {at} is broken", self.number))),
+            _ => Err(damaged(&format!("block {} at byte {at} is corrupt", self.number))),
         }
     }
 }

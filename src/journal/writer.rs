@@ -205,7 +205,12 @@ impl Writer {
             let written = snapshot::write(&*shared.files, position, request.write);
             if let Err(err) = &written {
                 let file = FileKind::Snapshot.name(position);
-                tracing::warn!(component = "journal", file, %err, "Cannot write a snapshot; the log goes on");
+                tracing::warn!(
+                    component = "journal",
+                    file,
+                    %err,
+                    "Cannot write a snapshot; the log is unaffected"
+                );
             }
             shared.snapshot_ends(position, replaced, begun.elapsed(), &written);
         };
@@ -271,7 +276,12 @@ impl Writer {
             // A file that cannot be renamed stays in the set, which protects it from retention.
             self.damaged.retain(|name| {
                 let kept = rename_damaged(&*self.shared.files, name).inspect_err(|err| {
-                    tracing::warn!(component = "journal", file = name, %err, "Cannot set a damaged file aside");
+                    tracing::warn!(
+                        component = "journal",
+                        file = name,
+                        %err,
+                        "Cannot rename a damaged file"
+                    );
                 });
                 kept.is_err_and(|err| err.kind() != io::ErrorKind::NotFound)
             });
@@ -310,7 +320,12 @@ impl Writer {
                     bytes = bytes.saturating_sub(freed);
                 }
                 Err(err) => {
-                    tracing::warn!(component = "journal", file = name, %err, "Cannot delete an old file")
+                    tracing::warn!(
+                        component = "journal",
+                        file = name,
+                        %err,
+                        "Cannot delete an old file"
+                    )
                 }
             }
         }

@@ -111,7 +111,7 @@ fn credentials(
     position: &Position,
 ) -> (Option<Authentication>, Option<ClientCertificate>) {
     let programs = ["exec", "auth-provider", "as", "as-uid", "as-groups", "as-user-extra"];
-    let help = "use a token, a user name with a password, or a certificate";
+    let help = "use a token, a username and password, or a client certificate";
     fields.refuse(&programs, "not supported by tocsin", help);
     let token_file: Option<PathBuf> = fields.get_if_set("tokenFile");
     let token: Option<Secret> = fields.get_if_set("token");
@@ -149,7 +149,7 @@ fn data_or_file(
     let decoded =
         STANDARD.decode(text.expose().trim()).ok().and_then(|bytes| String::from_utf8(bytes).ok());
     if decoded.is_none() {
-        value.secret_fault("must be a text in base64");
+        value.secret_fault("must be base64-encoded text");
     }
     decoded.map(Source::Inline)
 }

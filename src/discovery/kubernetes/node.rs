@@ -17,7 +17,11 @@ pub(super) fn targets(metadata: &Metadata, node: &Node, group: &mut Labels) -> V
     let addresses = &node.status.addresses;
     let first = |kind: &str| addresses.iter().find(|address| address.kind == kind);
     let Some(NodeAddress { address, .. }) = ADDRESS_TYPES.into_iter().find_map(first) else {
-        tracing::warn!(component = "discovery manager notify", node = %metadata.name, "No node address found");
+        tracing::warn!(
+            component = "discovery manager notify",
+            node = %metadata.name,
+            "No node address found"
+        );
         return Vec::new();
     };
     let mut target =

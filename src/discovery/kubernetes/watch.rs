@@ -62,7 +62,7 @@ enum WatchError {
     #[error("{0}")]
     Unavailable(String),
     /// The resource version has expired, so a new list is needed.
-    #[error("the version is too old")]
+    #[error("the resource version has expired")]
     Expired,
     /// The server rejected the request, or its response is invalid.
     #[error("{0}")]
@@ -185,7 +185,7 @@ impl Watcher {
 
     fn read(&self, object: &RawValue) -> Result<Object, WatchError> {
         Object::read(self.collection.kind, object.get())
-            .map_err(|error| WatchError::Rejected(format!("an object cannot be read: {error}")))
+            .map_err(|error| WatchError::Rejected(format!("invalid object: {error}")))
     }
 
     /// Sends changes until the watch ends.
@@ -212,14 +212,16 @@ impl Watcher {
             has_events = true;
         }
         if !has_events && begin.elapsed() < MIN_WATCH_DURATION {
-            return Err(WatchError::Unavailable("a watch ended at once".to_owned()));
+            return Err(WatchError::Unavailable(
+                "the server closed the watch immediately".to_owned(),
+            ));
         }
         Ok(())
     }
 
     async fn event(&self, line: &[u8], cursor: &mut Cursor) -> Result<(), WatchError> {
         let event: Event<'_> = serde_json::from_slice(line)
-            .map_err(|error| WatchError::Rejected(format!("an event cannot be read: {error}")))?;
+            .map_err(|error| WatchError::Rejected(format!("invalid watch event: {error}")))?;
         if event.r#type == "ERROR" {
             let status: Status = serde_json::from_str(event.object.get()).unwrap_or_default();
             return Err(failure(status.code, status.message));
@@ -250,7 +252,7 @@ impl Watcher {
 
 fn too_many() -> WatchError {
     WatchError::Rejected(format!(
-        "more than {MAX_OBJECTS} objects or {} GiB: choose among them with namespaces or selectors",
+        "more than {MAX_OBJECTS} objects or {} GiB: narrow them down with namespaces or selectors",
         MAX_LIST_BYTES >> 30
     ))
 }

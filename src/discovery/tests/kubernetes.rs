@@ -341,7 +341,7 @@ async fn kubeconfig_uses_the_current_context() {
     let account = ServiceAccount::default();
     for (user, message) in [
         ("exec: {command: aws}", "exec: not supported by tocsin"),
-        ("client-certificate-data: '?', client-key-data: aGk=", "must be a text in base64"),
+        ("client-certificate-data: '?', client-key-data: aGk=", "must be base64-encoded text"),
     ] {
         write(user);
         let error = discovery(&config, &account).unwrap_err().to_string();

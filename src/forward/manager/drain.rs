@@ -33,7 +33,7 @@ impl Manager {
                     component = "notifier",
                     alertmanager = %alertmanager.destination.url,
                     count,
-                    "Alert notification queue not drained on shutdown, it follows after the next start"
+                    "Alert notification queue not drained on shutdown; the rest is sent after restart"
                 );
             }
         }

@@ -77,7 +77,11 @@ impl Manager {
                 }
             }
             Err(err) => {
-                error!(component = "notifier", %err, "A request ended by a fault of ours");
+                error!(
+                    component = "notifier",
+                    %err,
+                    "Internal error while sending alerts; retrying"
+                );
                 let is_same_task = |in_flight: super::InFlight| in_flight.task == err.id();
                 if let Some(alertmanager) =
                     state.active_mut().find(|am| am.in_flight.is_some_and(is_same_task))
@@ -118,7 +122,12 @@ impl Manager {
         let RejectedAlert { id, sequence, reason, is_repeat } = rejected;
         self.0.metrics.dropped.with_label_values(&[&*destination.url]).inc();
         if !is_repeat {
-            warn!(component = "notifier", alertmanager = %destination.url, err = reason, "Alert rejected, `tocsin rejected` names it");
+            warn!(
+                component = "notifier",
+                alertmanager = %destination.url,
+                err = reason,
+                "Alert rejected by Alertmanager; see `tocsin rejected`"
+            );
         }
         let store = &self.0.store;
         store.reject(destination.clone(), id, reason).await;
@@ -132,6 +141,10 @@ impl Manager {
 fn drop_self(state: &mut State, destination: &Destination) {
     let set = state.sets.get_mut(&ConfigHash::from_bytes(destination.set));
     if set.is_some_and(|set| set.drop_own(&Arc::clone(&destination.url)).is_some()) {
-        error!(component = "notifier", alertmanager = %destination.url, "Not forwarding to ourselves. If this is the prometheus.yml that Prometheus reads, give tocsin a file of its own");
+        error!(
+            component = "notifier",
+            alertmanager = %destination.url,
+            "Not forwarding to ourselves. Give tocsin its own config file, separate from Prometheus's"
+        );
     }
 }

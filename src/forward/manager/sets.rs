@@ -27,7 +27,11 @@ impl Manager {
             error!(component = "notifier", err, "Creating discovered Alertmanagers failed");
         }
         for url in &synced.own {
-            error!(component = "notifier", alertmanager = %url, "Not forwarding to ourselves. If this is the prometheus.yml that Prometheus reads, give tocsin a file of its own");
+            error!(
+                component = "notifier",
+                alertmanager = %url,
+                "Not forwarding to ourselves. Give tocsin its own config file, separate from Prometheus's"
+            );
         }
         let removed: Vec<Alertmanager> =
             synced.disappeared.iter().filter_map(|url| set.remove(url)).collect();
@@ -49,7 +53,13 @@ impl Manager {
             let hash = config.hash;
             if let Some(first) = positions.get(&hash) {
                 let entry = &config.position;
-                warn!(component = "notifier", set = %hash, %entry, %first, "Two entries of alerting.alertmanagers are the same: they are one");
+                warn!(
+                    component = "notifier",
+                    set = %hash,
+                    %entry,
+                    %first,
+                    "Ignoring a duplicate entry in alerting.alertmanagers"
+                );
                 continue;
             }
             positions.insert(hash, config.position.clone());

@@ -111,7 +111,7 @@ impl Cluster {
                     tracing::debug!(
                         component = "cluster",
                         err,
-                        "sharing a piece of the state failed"
+                        "failed to send a chunk of the state"
                     );
                 }
                 self.next_chunk();
@@ -133,9 +133,12 @@ impl Cluster {
                 Ok(())
             }
             Ok(Some(StreamMessage::Error(text))) => {
-                Err(format!("the peer could not read us: {text}"))
+                Err(format!("the peer could not decode the request: {text}"))
             }
-            Ok(_) => Err("the peer did not answer with its state; is its label ours?".to_owned()),
+            Ok(_) => {
+                Err("the peer did not respond with its state; check that --cluster.label matches"
+                    .to_owned())
+            }
             Err(err) => Err(err),
         };
         let was_stale = outcome.is_ok() && std::mem::take(&mut self.merge_first);
@@ -168,7 +171,7 @@ impl Cluster {
                 }
             }
             Err(err) => {
-                tracing::warn!(component = "cluster", %err, "a peer's full state cannot be read");
+                tracing::warn!(component = "cluster", %err, "failed to decode a peer's full state");
             }
         }
     }
@@ -180,7 +183,7 @@ impl Cluster {
         match Part::decode(payload) {
             Ok(part) => self.merge_part(now, part),
             Err(err) => {
-                tracing::warn!(component = "cluster", %err, "a peer's update cannot be read")
+                tracing::warn!(component = "cluster", %err, "failed to decode a peer's update")
             }
         }
     }
@@ -192,7 +195,7 @@ impl Cluster {
             tracing::warn!(
                 component = "cluster",
                 key = part.key,
-                "a peer shares a state that is not known here"
+                "ignoring an unknown state from a peer"
             );
             return;
         };
@@ -202,7 +205,12 @@ impl Cluster {
                 Ok(entry) => (self.replica(key).merge(now.wall, entry.clone()), entry),
                 Err(err) => {
                     self.state_counters(key).rejected += 1;
-                    tracing::warn!(component = "cluster", key = %key, %err, "an entry of a peer was refused");
+                    tracing::warn!(
+                        component = "cluster",
+                        key = %key,
+                        %err,
+                        "rejected an invalid entry from a peer"
+                    );
                     continue;
                 }
             };

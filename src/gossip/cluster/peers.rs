@@ -105,17 +105,32 @@ impl Cluster {
                 tracing::info!(component = "cluster", peer = %to, "joined cluster")
             }
             (JoinReason::Start, Some(err)) => {
-                tracing::warn!(component = "cluster", peer = %to, err, "could not join peer; it is tried again");
+                tracing::warn!(
+                    component = "cluster",
+                    peer = %to,
+                    err,
+                    "could not join peer; retrying"
+                );
             }
             (JoinReason::Reconnect, None) => counters.reconnections += 1,
             (JoinReason::Reconnect, Some(err)) => {
                 counters.reconnections_failed += 1;
-                tracing::debug!(component = "cluster", peer = %to, err, "reconnecting to peer failed");
+                tracing::debug!(
+                    component = "cluster",
+                    peer = %to,
+                    err,
+                    "reconnecting to peer failed"
+                );
             }
             (JoinReason::Refresh, None) => counters.refresh_joins += 1,
             (JoinReason::Refresh, Some(err)) => {
                 counters.refresh_joins_failed += 1;
-                tracing::warn!(component = "cluster", peer = %to, err, "joining a resolved peer failed");
+                tracing::warn!(
+                    component = "cluster",
+                    peer = %to,
+                    err,
+                    "joining a resolved peer failed"
+                );
             }
         }
     }

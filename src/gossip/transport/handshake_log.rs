@@ -27,7 +27,12 @@ impl HandshakeLog {
     /// Reports a failed connection from `peer`.
     pub(super) fn inbound_failed(&self, peer: SocketAddr, err: &io::Error) {
         if is_tls_error(err) && self.is_due(peer.ip(), Direction::Inbound, Instant::now()) {
-            tracing::warn!(component = "cluster", %peer, %err, "A peer's connection was refused: its TLS handshake failed");
+            tracing::warn!(
+                component = "cluster",
+                %peer,
+                %err,
+                "Rejected a peer's connection: TLS handshake failed"
+            );
         }
     }
 

@@ -159,7 +159,7 @@ impl Transport {
             };
             match tokio::time::timeout(timeout, exchange).await {
                 Ok(outcome) => outcome,
-                Err(_) => Err(format!("no answer within {timeout:?}")),
+                Err(_) => Err(format!("no response within {timeout:?}")),
             }
         }
     }
@@ -230,7 +230,11 @@ fn accept(
             let (connection, from) = match listener.accept().await {
                 Ok((connection, from)) => (connection, canonical(from)),
                 Err(err) => {
-                    tracing::warn!(component = "cluster", %err, "accepting a peer's connection failed");
+                    tracing::warn!(
+                        component = "cluster",
+                        %err,
+                        "accepting a peer's connection failed"
+                    );
                     tokio::time::sleep(ACCEPT_RETRY_DELAY).await;
                     continue;
                 }
@@ -242,7 +246,12 @@ fn accept(
                     Some(tls) => tls.serve(&shared, from, connection).await,
                 };
                 if let Err(err) = outcome {
-                    tracing::debug!(component = "cluster", peer = %from, err, "connection of a peer failed");
+                    tracing::debug!(
+                        component = "cluster",
+                        peer = %from,
+                        err,
+                        "inbound connection failed"
+                    );
                 }
                 drop(slot);
             });
@@ -255,7 +264,7 @@ async fn serve(shared: &Shared, from: SocketAddr, connection: TcpStream) -> Resu
         .await
     {
         Ok(outcome) => outcome,
-        Err(_) => Err(format!("not done within {:?}", shared.timeout)),
+        Err(_) => Err(format!("timed out after {:?}", shared.timeout)),
     }
 }
 

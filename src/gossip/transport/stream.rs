@@ -96,7 +96,7 @@ enum ReadError {
     Wire(#[from] WireError),
     #[error(transparent)]
     Io(#[from] std::io::Error),
-    #[error("decoding was cut short: {0}")]
+    #[error("decoding was interrupted: {0}")]
     Task(String),
 }
 

@@ -171,7 +171,7 @@ async fn send_packets(
     if let Err(err) = outcome {
         add(&connector.counts.packet_write_errors, 1);
         connector.handshake_log.outbound_failed(to, &err);
-        tracing::debug!(component = "cluster", peer = %to, %err, "connection for packets failed");
+        tracing::debug!(component = "cluster", peer = %to, %err, "packet connection failed");
     }
 }
 
@@ -265,7 +265,7 @@ impl Acceptor {
         from: SocketAddr,
         connection: TcpStream,
     ) -> Result<(), String> {
-        let timed_out = |_| format!("not done within {:?}", shared.timeout);
+        let timed_out = |_| format!("timed out after {:?}", shared.timeout);
         let handshake = tokio::time::timeout(shared.timeout, self.tls.accept(connection));
         let mut connection = handshake.await.map_err(timed_out)?.map_err(|err| {
             self.handshake_log.inbound_failed(from, &err);

@@ -26,7 +26,7 @@ pub enum WireError {
     #[error("a name is not UTF-8")]
     NotUtf8,
     /// A message type that is unknown, or invalid on this transport.
-    #[error("message type {0} does not belong here")]
+    #[error("message type {0} is not valid here")]
     Type(u8),
     /// A message without any bytes.
     #[error("empty message")]

@@ -193,7 +193,7 @@ impl<'a> Reader<'a> {
         match self.byte()? {
             0xc0 | 0xc2 => Ok(false),
             0xc3 => Ok(true),
-            byte => Err(WireError::Marker { byte, expected: "a truth value" }),
+            byte => Err(WireError::Marker { byte, expected: "a boolean" }),
         }
     }
 

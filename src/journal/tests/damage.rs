@@ -216,12 +216,11 @@ async fn a_journal_of_a_newer_format_is_set_aside_and_an_empty_one_begins() {
     repair(&journal, "state").await;
     append_synced(&journal, "alert").await;
     let aside = journal.stats().set_aside.unwrap();
-    let reason =
-        "00000000000000000001.log was written by a newer version, in format 2; this one reads 1";
+    let reason = "00000000000000000001.log was written by a newer version, in format 2; this version reads format 1";
     assert_eq!(
         aside,
         format!(
-            "the one before could not be read ({reason}); it is kept in memory/set-aside-1 until you delete it"
+            "the previous journal could not be read ({reason}); it is kept in memory/set-aside-1 until you delete it"
         )
     );
     assert_eq!(disk.read(&format!("set-aside-1/{FIRST}")), Some(bytes));

@@ -95,7 +95,7 @@ async fn the_watchdog_detects_a_hung_sync() {
     assert_eq!(soon(journal.durable(hanging)).await, Durability::Memory);
     let waited = begun.elapsed();
     assert!(waited >= limit - Duration::from_millis(10), "returned after {waited:?}");
-    assert!(reason(&journal).contains("has not ended after 500ms"), "{}", reason(&journal));
+    assert!(reason(&journal).contains("did not finish within 500ms"), "{}", reason(&journal));
     let later = append(&journal, "known to hang");
     assert_eq!(soon(journal.durable(later)).await, Durability::Memory);
     assert!(!wants_snapshot(&journal), "the writer is still blocked");
@@ -133,7 +133,7 @@ async fn a_full_buffer_discards_records_until_a_snapshot() {
     let over = append(&journal, &"y".repeat(60));
     assert_eq!(soon(journal.durable(queued)).await, Durability::Memory);
     assert_eq!(soon(journal.durable(over)).await, Durability::Memory);
-    assert_eq!(reason(&journal), "more than 100 bytes wait to be written");
+    assert_eq!(reason(&journal), "more than 100 bytes are waiting to be written");
     let stats = journal.stats();
     assert_eq!((stats.not_kept, stats.queued_bytes), (2, 0));
     disk.hang_syncs(false);
@@ -256,7 +256,7 @@ async fn a_hung_disk_does_not_prevent_startup() {
     let (journal, contents, _) =
         open(disk.clone(), Options { start_limit: Duration::from_millis(10), ..options() });
     assert_eq!(contents, Contents::default());
-    assert_eq!(reason(&journal), "memory has not answered within 10ms");
+    assert_eq!(reason(&journal), "memory did not respond within 10ms");
     disk.hang_syncs(false);
     repair(&journal, "after").await;
     assert!(journal.stats().set_aside.is_some_and(|aside| aside.contains("memory/set-aside-1")));
