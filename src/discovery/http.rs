@@ -106,26 +106,25 @@ mod tests {
     use super::*;
 
     #[test]
-    fn content_types() {
-        for good in [
-            "application/json",
-            "application/json; charset=utf-8",
-            "application/json;charset=utf-8",
-            "application/json;charset=\"utf-8\"",
-            "application/JSON;charset=\"utf-8\"",
-            "Application/JSON;charset=\"Utf-8\" ",
-            "  application/json  ",
-        ] {
-            assert!(is_json(good), "{good:?}");
-        }
-        for bad in [
-            "",
-            "application/vnd.test+json",
-            "text/html",
-            "application/json; charset=utf-8; x=y",
-            "application/json;",
-        ] {
-            assert!(!is_json(bad), "{bad:?}");
+    fn only_json_with_at_most_a_utf8_charset_is_accepted() {
+        let media_types =
+            [("application/json", true), ("application/jsonl", false), ("json", false)];
+        let parameters = [
+            ("", true),
+            (" charset=utf-8", true),
+            ("charset=\"utf-8\"", true),
+            (" charset=utf-16", false),
+            ("  charset=utf-8", false),
+            (" charset=utf-8; version=2", false),
+        ];
+        for (media_type, is_valid_type) in media_types {
+            for (parameter, is_valid_parameter) in parameters {
+                let separator = if parameter.is_empty() { "" } else { ";" };
+                let header = format!("{media_type}{separator}{parameter}");
+                for header in [header.to_uppercase(), format!("\t{header} "), header] {
+                    assert_eq!(is_json(&header), is_valid_type && is_valid_parameter, "{header:?}");
+                }
+            }
         }
     }
 }

@@ -222,13 +222,13 @@ mod tests {
 
     #[test]
     fn json_is_strict_except_for_key_case() {
-        let expected = vec![group(&["a:9093", "b:9093"], &[("my", "label")])];
+        let expected = vec![group(&["a:9093", "b:9093"], &[("zone", "eu")])];
         assert_eq!(
-            json(r#"[{"targets":["a:9093","b:9093"],"labels":{"my":"label"}}]"#),
+            json(r#"[{"targets":["a:9093","b:9093"],"labels":{"zone":"eu"}}]"#),
             Ok(expected.clone())
         );
         assert_eq!(
-            json(r#"[{"Targets":["a:9093","b:9093"],"LABELS":{"my":"label"}}]"#),
+            json(r#"[{"Targets":["a:9093","b:9093"],"LABELS":{"zone":"eu"}}]"#),
             Ok(expected)
         );
         assert_eq!(json("null"), Ok(vec![]));
@@ -252,9 +252,9 @@ mod tests {
 
     #[test]
     fn yaml_is_strict() {
-        let expected = vec![group(&["a:9093", "b:9093"], &[("my", "label"), ("n", "1")])];
+        let expected = vec![group(&["a:9093", "b:9093"], &[("zone", "eu"), ("n", "1")])];
         assert_eq!(
-            yaml("- targets: ['a:9093', 'b:9093']\n  labels: {my: label, n: 1}\n"),
+            yaml("- targets: ['a:9093', 'b:9093']\n  labels: {zone: eu, n: 1}\n"),
             Ok(expected)
         );
         assert_eq!(yaml(""), Ok(vec![]));

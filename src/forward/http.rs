@@ -180,8 +180,7 @@ mod tests {
     async fn posts_what_alertmanager_expects() {
         let server =
             Server::start(|_| (200, vec![(TOCSIN_ID, "them".to_owned())], String::new())).await;
-        let response =
-            post(&server, "basic_auth: {username: prometheus, password: testing_password}").await;
+        let response = post(&server, "basic_auth: {username: oncall, password: sesame}").await;
         let response = response.expect("a response");
         assert_eq!(
             (response.status, response.tocsin.map(|tocsin| tocsin.id).as_deref()),
@@ -193,10 +192,7 @@ mod tests {
         assert_eq!(seen.header(TOCSIN_PATH), Some("them,us"));
         assert_eq!(seen.header("content-length"), Some("4"));
         assert_eq!(seen.header("accept-encoding"), None);
-        assert_eq!(
-            seen.header("authorization"),
-            Some("Basic cHJvbWV0aGV1czp0ZXN0aW5nX3Bhc3N3b3Jk")
-        );
+        assert_eq!(seen.header("authorization"), Some("Basic b25jYWxsOnNlc2FtZQ=="));
         assert_eq!(seen.body, &b"[{}]"[..]);
     }
 

@@ -169,16 +169,13 @@ mod tests {
     }
 
     #[test]
-    fn a_full_queue_loses_its_oldest_and_says_so() {
-        let mut queue = Queue::new(30);
-        for batch in 0..3 {
-            assert_eq!(queue.push(&ids(batch * 10..batch * 10 + 10), Timestamp::ZERO), 0);
-        }
-        assert!(!queue.is_behind());
-        assert_eq!(queue.push(&ids(30..40), Timestamp::ZERO), 10);
-        assert!(queue.is_behind());
-        assert_eq!(queue.next_batch(15), ids(10..25));
-        assert_eq!(queue.next_batch(100), ids(25..40));
+    fn only_new_ids_evict_from_a_full_queue() {
+        let mut queue = Queue::new(4);
+        queue.push(&ids(0..4), Timestamp::ZERO);
+        assert_eq!((queue.push(&ids(1..3), Timestamp::ZERO), queue.is_behind()), (0, false));
+        assert_eq!((queue.push(&ids(3..7), Timestamp::ZERO), queue.is_behind()), (3, true));
+        assert_eq!(queue.next_batch(3), ids(3..6));
+        assert_eq!(queue.next_batch(3), ids(6..7));
     }
 
     proptest! {

@@ -131,36 +131,88 @@ pub fn is_own(url: &str, listeners: &[SocketAddr]) -> bool {
     })
 }
 
+/// The expected URLs are those that Prometheus 3.5.3 lists in `/api/v1/alertmanagers`.
 #[cfg(test)]
 mod tests {
+    use std::path::Path;
+
     use super::*;
+    use crate::config::PrometheusConfig;
+
+    fn config(path_prefix: &str, relabel_configs: &str) -> SetConfig {
+        let entry =
+            format!("{{path_prefix: '{path_prefix}', relabel_configs: [{relabel_configs}]}}");
+        let text = format!("alerting: {{alertmanagers: [{entry}]}}");
+        let config =
+            PrometheusConfig::parse(Path::new("prometheus.yml"), &text, &|_| None).unwrap();
+        SetConfig::from(&config.alerting.alertmanagers[0])
+    }
+
+    fn set_label(name: &str, value: &str) -> String {
+        format!("{{target_label: {name}, replacement: '{value}'}}")
+    }
+
+    fn discover(config: &SetConfig, labels: &[(&str, &str)]) -> Result<Discovered, AddressError> {
+        let target = LabelSet::from_iter([(ADDRESS, "localhost:7100")]);
+        alertmanagers_from_group(&[target], &labels.iter().copied().collect(), config)
+    }
 
     #[test]
-    fn paths_are_cleaned() {
-        for (prefix, path) in [
-            ("", "/api/v2/alerts"),
-            ("/", "/api/v2/alerts"),
-            ("/prefix", "/prefix/api/v2/alerts"),
-            ("/prefix//", "/prefix/api/v2/alerts"),
-            ("prefix//", "/prefix/api/v2/alerts"),
-            ("/a/../b/.", "/b/api/v2/alerts"),
+    fn path_prefixes_are_normalized_and_escaped() {
+        for (prefix, expected) in [
+            ("team/db", "/team/db"),
+            ("/eu//west/", "/eu/west"),
+            ("/ops/old/../new", "/ops/new"),
+            ("../..", ""),
+            ("./edge/./1", "/edge/1"),
+            ("/on call", "/on%20call"),
+            ("/büro", "/b%C3%BCro"),
+            ("/50%", "/50%25"),
+            ("/find?q=1#top", "/find%3Fq=1%23top"),
+            ("/v=2;a,b@c:d", "/v=2;a,b@c:d"),
+            ("/[blue]*", "/%5Bblue%5D%2A"),
         ] {
-            assert_eq!(post_path(prefix), path, "{prefix:?}");
+            let active = discover(&config(prefix, ""), &[]).unwrap().active;
+            assert_eq!(*active[0], format!("http://localhost:7100{expected}/api/v2/alerts"));
         }
     }
 
     #[test]
-    fn urls_are_what_go_prints() {
-        for (scheme, address, path, url) in [
-            ("http", "am:9093", "/api/v2/alerts", "http://am:9093/api/v2/alerts"),
-            ("http", "am", "api?x#y", "http://am/api%3Fx%23y"),
-            ("https", "[::1]:9093", "/%41", "https://[::1]:9093/%2541"),
-            ("http", "am:9093", "", "http://am:9093"),
-            ("http", "user:pass@host", "/ü (1)", "http://user:pass%40host/%C3%BC%20%281%29"),
+    fn relabeling_replaces_each_part_of_the_url() {
+        for (label, value, expected) in [
+            (SCHEME, "https", "https://localhost:7100/api/v2/alerts"),
+            (ALERTS_PATH, "hooks//in/../x", "http://localhost:7100/hooks//in/../x"),
+            (ALERTS_PATH, "", "http://localhost:7100"),
+            (ADDRESS, "localhost", "http://localhost/api/v2/alerts"),
+            (ADDRESS, "[::1]:7300", "http://[::1]:7300/api/v2/alerts"),
+            (ADDRESS, "ops@localhost:7200", "http://ops%40localhost:7200/api/v2/alerts"),
         ] {
-            let labels = [(SCHEME, scheme), (ADDRESS, address), (ALERTS_PATH, path)];
-            assert_eq!(&*push_url(&labels.into_iter().collect()), url);
+            let active = discover(&config("", &set_label(label, value)), &[]).unwrap().active;
+            assert_eq!(&*active[0], expected);
         }
+    }
+
+    #[test]
+    fn group_labels_override_the_scheme_and_path() {
+        let labels = [(SCHEME, "https"), (ALERTS_PATH, "/from/group")];
+        let active = discover(&config("", ""), &labels).unwrap().active;
+        assert_eq!(&*active[0], "https://localhost:7100/from/group");
+    }
+
+    #[test]
+    fn a_dropped_target_is_listed_with_its_original_url() {
+        let drop = "{action: drop, source_labels: [__address__], regex: '.*:7500'}";
+        let rules = format!("{}, {drop}", set_label(ADDRESS, "localhost:7500"));
+        let found = discover(&config("/gone", &rules), &[]).unwrap();
+        assert!(found.active.is_empty());
+        assert_eq!(&*found.dropped[0], "http://localhost:7100/gone/api/v2/alerts");
+    }
+
+    #[test]
+    fn an_address_with_a_path_is_an_error() {
+        let error =
+            discover(&config("", &set_label(ADDRESS, "localhost:7400/am")), &[]).unwrap_err();
+        assert_eq!(error.to_string(), r#""localhost:7400/am" is not a valid hostname"#);
     }
 
     #[test]

@@ -1,12 +1,12 @@
 use std::collections::HashMap;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};
 
 use hickory_resolver::config::{NameServerConfig, ResolverConfig, ResolverOpts};
 use hickory_resolver::proto::op::{Message, ResponseCode};
 use hickory_resolver::proto::rr::rdata::{A, AAAA, CNAME, MX, NS, SRV};
-use hickory_resolver::proto::rr::{Name, RData, Record};
+use hickory_resolver::proto::rr::{Name, RData, Record, RecordType};
 use tokio::net::UdpSocket;
 
 use super::*;
@@ -20,22 +20,24 @@ fn name(text: &str) -> Name {
 /// Records by name. Any other name is NXDOMAIN.
 type Zone = HashMap<&'static str, Vec<RData>>;
 
+/// One name with records of every type, as a headless service might have, and a few special cases.
 fn zone() -> Zone {
-    let srv = |port, target: &str| RData::SRV(SRV::new(0, 0, port, name(target)));
+    let a = |last| RData::A(A(Ipv4Addr::new(127, 0, 7, last)));
+    let srv = |priority, port| RData::SRV(SRV::new(priority, 5, port, name("pod.example.")));
+    let records = vec![
+        a(1),
+        a(2),
+        RData::AAAA(AAAA(Ipv6Addr::LOCALHOST)),
+        srv(10, 7001),
+        srv(20, 7002),
+        RData::MX(MX::new(30, name("relay.example."))),
+        RData::NS(NS(name("auth.example."))),
+    ];
     HashMap::from([
-        ("_am._tcp.example.", vec![srv(9093, "am1.example."), srv(9094, "am2.example.")]),
-        (
-            "am.example.",
-            vec![
-                RData::CNAME(CNAME(name("real.example."))),
-                RData::A(A(Ipv4Addr::new(192, 0, 2, 2))),
-            ],
-        ),
-        ("six.example.", vec![RData::AAAA(AAAA("2001:db8::1".parse().unwrap()))]),
-        ("mail.example.", vec![RData::MX(MX::new(0, name("smtp.example.")))]),
-        ("zone.example.", vec![RData::NS(NS(name("ns1.example.")))]),
+        ("am.example.", records),
+        ("alias.example.", vec![RData::CNAME(CNAME(name("pod.example."))), a(3)]),
+        ("short.search.", vec![a(4)]),
         ("empty.example.", vec![]),
-        ("short.search.", vec![RData::A(A(Ipv4Addr::new(192, 0, 2, 9)))]),
     ])
 }
 
@@ -60,7 +62,8 @@ async fn serve(zone: Zone) -> (SocketAddr, Arc<AtomicU8>) {
             match (switch.load(Ordering::Relaxed), known) {
                 (BROKEN, _) => response.metadata.response_code = ResponseCode::ServFail,
                 (HEALTHY, Some(records)) => {
-                    for data in records {
+                    let types = [query.query_type(), RecordType::CNAME];
+                    for data in records.iter().filter(|data| types.contains(&data.record_type())) {
                         response.add_answer(Record::from_rdata(
                             query.name().clone(),
                             60,
@@ -85,7 +88,7 @@ fn discovery(
     let config = DnsSdConfig {
         names: names.iter().map(|&name| name.to_owned()).collect(),
         record_type,
-        port: 80,
+        port: 9093,
         refresh_interval: NEVER,
         position: Position::default(),
     };
@@ -103,81 +106,47 @@ fn discovery(
     DnsDiscovery::with_servers(&config, metrics, Arc::new(read))
 }
 
-fn target(labels: &[(&str, &str)]) -> LabelSet {
-    labels.iter().copied().collect()
+/// Looks up one name. Returns each target as its address followed by its record-specific labels.
+async fn lookup(server: SocketAddr, record_type: DnsRecordType, name: &str) -> Vec<String> {
+    let groups = discovery(server, record_type, &[name], metrics().0).refresh().await;
+    assert_eq!((groups.len(), groups[0].source.as_str()), (1, name));
+    let format = |target: &LabelSet| {
+        assert_eq!(target.get("__meta_dns_name"), Some(name));
+        let labels = target.iter().filter(|(label, _)| *label != "__meta_dns_name");
+        let labels: Vec<_> = labels.map(|(label, value)| format!("{label}={value}")).collect();
+        labels.join(" ").replace("__address__=", "").replace("__meta_dns_", "")
+    };
+    groups[0].targets.iter().map(format).collect()
 }
 
 #[tokio::test]
-async fn records_become_targets() {
+async fn the_record_type_selects_addresses_ports_and_labels() {
     let (server, _) = serve(zone()).await;
-    let (srv, port) = ("__meta_dns_srv_record_target", "__meta_dns_srv_record_port");
-    for (kind, requested, targets) in [
-        (
-            DnsRecordType::A,
-            "am.example.",
-            vec![target(&[("__address__", "192.0.2.2:80"), ("__meta_dns_name", "am.example.")])],
-        ),
-        (
-            DnsRecordType::A,
-            "am.example",
-            vec![target(&[("__address__", "192.0.2.2:80"), ("__meta_dns_name", "am.example")])],
-        ),
-        (
-            DnsRecordType::A,
-            "short",
-            vec![target(&[("__address__", "192.0.2.9:80"), ("__meta_dns_name", "short")])],
-        ),
-        (
-            DnsRecordType::Aaaa,
-            "six.example.",
-            vec![target(&[
-                ("__address__", "[2001:db8::1]:80"),
-                ("__meta_dns_name", "six.example."),
-            ])],
-        ),
-        (
-            DnsRecordType::Srv,
-            "_am._tcp.example.",
-            vec![
-                target(&[
-                    ("__address__", "am1.example:9093"),
-                    ("__meta_dns_name", "_am._tcp.example."),
-                    (srv, "am1.example."),
-                    (port, "9093"),
-                ]),
-                target(&[
-                    ("__address__", "am2.example:9094"),
-                    ("__meta_dns_name", "_am._tcp.example."),
-                    (srv, "am2.example."),
-                    (port, "9094"),
-                ]),
-            ],
-        ),
-        (
-            DnsRecordType::Mx,
-            "mail.example.",
-            vec![target(&[
-                ("__address__", "smtp.example:80"),
-                ("__meta_dns_name", "mail.example."),
-                ("__meta_dns_mx_record_target", "smtp.example."),
-            ])],
-        ),
-        (
-            DnsRecordType::Ns,
-            "zone.example.",
-            vec![target(&[
-                ("__address__", "ns1.example:80"),
-                ("__meta_dns_name", "zone.example."),
-                ("__meta_dns_ns_record_target", "ns1.example."),
-            ])],
-        ),
-        (DnsRecordType::A, "empty.example.", vec![]),
-        (DnsRecordType::A, "unknown.example", vec![]),
-    ] {
-        let groups = discovery(server, kind, &[requested], metrics().0).refresh().await;
-        let expected =
-            TargetGroup { source: requested.to_owned(), targets, labels: LabelSet::default() };
-        assert_eq!(groups, [expected], "{kind:?} {requested}");
+    let of_type = |record_type| lookup(server, record_type, "am.example.");
+    let srv = |port: u16| {
+        format!("pod.example:{port} srv_record_port={port} srv_record_target=pod.example.")
+    };
+    assert_eq!(of_type(DnsRecordType::Srv).await, [srv(7001), srv(7002)]);
+    assert_eq!(of_type(DnsRecordType::A).await, ["127.0.7.1:9093", "127.0.7.2:9093"]);
+    assert_eq!(of_type(DnsRecordType::Aaaa).await, ["[::1]:9093"]);
+    assert_eq!(
+        of_type(DnsRecordType::Mx).await,
+        ["relay.example:9093 mx_record_target=relay.example."]
+    );
+    assert_eq!(
+        of_type(DnsRecordType::Ns).await,
+        ["auth.example:9093 ns_record_target=auth.example."]
+    );
+}
+
+#[tokio::test]
+async fn names_resolve_through_aliases_and_search_domains() {
+    let (server, _) = serve(zone()).await;
+    let addresses = |name| lookup(server, DnsRecordType::A, name);
+    assert_eq!(addresses("alias.example").await, ["127.0.7.3:9093"]);
+    assert_eq!(addresses("short").await, ["127.0.7.4:9093"]);
+    for name in ["short.", "empty.example.", "unknown.example"] {
+        assert!(addresses(name).await.is_empty(), "{name}");
     }
 }
 

@@ -1,5 +1,8 @@
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::PathBuf;
+
+use serde_json::{Value, json};
 
 use super::follower::Follower;
 use super::*;
@@ -12,15 +15,15 @@ struct WatchedDirectory {
     follower: Follower,
 }
 
-const VALID: &str = r#"[{"targets":["a:1","b:1"],"labels":{"foo":"bar"}},{"targets":["c:1"]}]"#;
-const CHANGED: &str = r#"[{"targets":["d:1"]}]"#;
+const OLD: &str = r#"[{"targets":["old:9093"]}]"#;
+const NEW: &str = r#"[{"targets":["new:9093"]}]"#;
 
 impl WatchedDirectory {
-    fn start(patterns: &[&str], refresh_interval: Duration) -> Self {
+    fn start(patterns: &[&str]) -> Self {
         let directory = tempfile::tempdir().unwrap();
         let files: Vec<PathBuf> =
             patterns.iter().map(|pattern| directory.path().join(pattern)).collect();
-        let config = FileSdConfig { files, refresh_interval, position: Position::default() };
+        let config = FileSdConfig { files, refresh_interval: NEVER, position: Position::default() };
         let follower = Follower::start(ConfigHash::of(&config), |metrics, updates| {
             FileDiscovery::new(&config, metrics).run(updates)
         });
@@ -47,103 +50,75 @@ impl WatchedDirectory {
     }
 }
 
-/// Upstream's TestInitialUpdate, for both formats.
+/// Rewrites, truncates and deletes files at random. The groups must always be those of the last
+/// valid version of each existing file.
 #[tokio::test]
-async fn files_are_read_at_the_start() {
-    for (name, text) in [
-        ("t.json", VALID),
-        ("t.yml", "- targets: ['a:1', 'b:1']\n  labels: {foo: bar}\n- targets: ['c:1']\n"),
-    ] {
-        let mut watched = WatchedDirectory::start(&["t.*[nl]"], NEVER);
-        watched.put(name, text);
-        watched.follower.expect(&["a:1", "b:1", "c:1"]).await;
-        let path = file_name(&watched.path(name));
-        let expected = group(
-            &format!("{path}:0"),
-            &["a:1", "b:1"],
-            &[("foo", "bar"), ("__meta_filepath", &path)],
-        );
-        assert_eq!(watched.follower.groups[&format!("{path}:0")], expected);
-        let mtime = metric_lines(&watched.follower.registry, "prometheus_sd_file_mtime_seconds");
-        assert!(
-            mtime.starts_with(&format!("prometheus_sd_file_mtime_seconds{{filename=\"{path}\"}} ")),
-            "{mtime}"
-        );
-    }
-}
+async fn groups_match_the_last_valid_version_of_each_file() {
+    let directory = tempfile::tempdir().unwrap();
+    let files = vec![directory.path().join("*.json"), directory.path().join("*.yml")];
+    let config = FileSdConfig { files, refresh_interval: NEVER, position: Position::default() };
+    let (metrics, registry) = metrics();
+    let mut discovery = FileDiscovery::new(&config, metrics);
+    let mut random = fastrand::Rng::with_seed(1);
+    let mut expected: BTreeMap<String, Vec<TargetGroup>> = BTreeMap::new();
+    let mut actual = BTreeMap::new();
 
-/// Upstream's TestInvalidFile and TestInvalidFileUpdate.
-#[tokio::test]
-async fn an_invalid_file_keeps_its_groups() {
-    let mut watched = WatchedDirectory::start(&["*.json"], NEVER);
-    watched.put("t.json", VALID);
-    watched.follower.expect(&["a:1", "b:1", "c:1"]).await;
-    for bad in ["[", "[null]", r#"[{"targets":["x:1"],"more":1}]"#, ""] {
-        watched.put("t.json", bad);
-        watched.follower.next_update().await;
-        assert_eq!(watched.follower.addresses(), ["a:1", "b:1", "c:1"], "{bad:?}");
-    }
-    let errors = metric_lines(&watched.follower.registry, "prometheus_sd_file_read_errors_total");
-    assert_ne!(errors, "prometheus_sd_file_read_errors_total 0");
-    // A file that was never valid beside one that is.
-    watched.put("u.json", "[");
-    watched.put("t.json", CHANGED);
-    watched.follower.expect(&["d:1"]).await;
-}
-
-/// Upstream's TestFileUpdate and TestNoopFileUpdate.
-#[tokio::test]
-async fn changes_are_seen_and_repeats_change_nothing() {
-    let mut watched = WatchedDirectory::start(&["t.json"], NEVER);
-    watched.put("t.json", VALID);
-    watched.follower.expect(&["a:1", "b:1", "c:1"]).await;
-    watched.put("t.json", VALID);
-    watched.follower.next_update().await;
-    assert_eq!(watched.follower.addresses(), ["a:1", "b:1", "c:1"]);
-    watched.put("t.json", CHANGED);
-    watched.follower.expect(&["d:1"]).await;
-    assert_eq!(watched.follower.groups.len(), 1, "the second group is gone");
-}
-
-/// Upstream's TestUpdateFileWithPartialWrites: written in place, in pieces.
-#[tokio::test]
-async fn a_file_written_in_pieces_is_read_when_it_is_whole() {
-    let mut watched = WatchedDirectory::start(&["t.json"], Duration::from_millis(20));
-    watched.put("t.json", VALID);
-    watched.follower.expect(&["a:1", "b:1", "c:1"]).await;
-    for end in 1..CHANGED.len() {
-        fs::write(watched.path("t.json"), &CHANGED[..end]).unwrap();
-        if end % 7 == 0 {
-            watched.follower.next_update().await;
-            assert_eq!(watched.follower.addresses(), ["a:1", "b:1", "c:1"]);
+    for step in 0..100 {
+        let name = random.choice(["a.json", "b.json", "c.yml"]).unwrap();
+        let path = file_name(&directory.path().join(name));
+        let addresses: Vec<_> =
+            (0..random.u8(..4)).map(|n| format!("am-{step}-{n}:9093")).collect();
+        let list =
+            addresses.iter().map(|address| json!({"targets": [address], "labels": {"in": name}}));
+        let text = list.collect::<Value>().to_string();
+        fs::write(&path, &text).unwrap();
+        match random.u8(..4) {
+            0 => fs::write(&path, &text[..random.usize(1..text.len())]).unwrap(),
+            1 => {
+                fs::remove_file(&path).unwrap();
+                expected.remove(&path);
+            }
+            _ => {
+                let labels = [("in", name), ("__meta_filepath", path.as_str())];
+                let groups = addresses.iter().enumerate().map(|(index, address)| {
+                    group(&format!("{path}:{index}"), &[address.as_str()], &labels)
+                });
+                expected.insert(path.clone(), groups.collect());
+            }
         }
+
+        for group in discovery.refresh().await {
+            actual.insert(group.source.clone(), group);
+        }
+        actual.retain(|_, group| !group.targets.is_empty());
+        assert!(actual.values().eq(expected.values().flatten()), "step {step}: {actual:?}");
+        let mtimes = metric_lines(&registry, "prometheus_sd_file_mtime_seconds");
+        assert_eq!(mtimes.lines().count(), expected.len(), "step {step}");
+        assert!(expected.keys().all(|path| mtimes.contains(&format!("filename=\"{path}\""))));
     }
-    fs::write(watched.path("t.json"), CHANGED).unwrap();
-    watched.follower.expect(&["d:1"]).await;
+    let errors = "prometheus_sd_file_read_errors_total";
+    assert_ne!(metric_lines(&registry, errors), format!("{errors} 0"));
 }
 
-/// Upstream's TestRemoveFile.
 #[tokio::test]
-async fn a_removed_file_takes_its_groups_away() {
-    let mut watched = WatchedDirectory::start(&["*.json"], NEVER);
-    watched.put("t.json", VALID);
-    watched.put("u.json", CHANGED);
-    watched.follower.expect(&["a:1", "b:1", "c:1", "d:1"]).await;
-    fs::remove_file(watched.path("t.json")).unwrap();
-    watched.follower.expect(&["d:1"]).await;
-    assert!(
-        !metric_lines(&watched.follower.registry, "prometheus_sd_file_mtime_seconds")
-            .contains("t.json")
-    );
+async fn file_events_trigger_a_read_before_the_refresh_interval() {
+    let mut watched = WatchedDirectory::start(&["t.js[aeo]n"]);
+    watched.follower.next_update().await;
+    watched.put("t.json", OLD);
+    watched.follower.expect(&["old:9093"]).await;
+    fs::write(watched.path("t.json"), NEW).unwrap();
+    watched.follower.expect(&["new:9093"]).await;
+    fs::rename(watched.path("t.json"), watched.path("t.bak")).unwrap();
+    watched.follower.expect(&[]).await;
 }
 
 /// In a ConfigMap volume the file is a symlink through `..data`, which is swapped atomically.
 #[tokio::test]
 async fn swapped_symlinks_are_detected() {
-    let mut watched = WatchedDirectory::start(&["t.json"], NEVER);
-    watched.swap("..v1", VALID);
+    let mut watched = WatchedDirectory::start(&["t.json"]);
+    watched.swap("..v1", OLD);
     std::os::unix::fs::symlink("..data/t.json", watched.path("t.json")).unwrap();
-    watched.follower.expect(&["a:1", "b:1", "c:1"]).await;
-    watched.swap("..v2", CHANGED);
-    watched.follower.expect(&["d:1"]).await;
+    watched.follower.expect(&["old:9093"]).await;
+    watched.swap("..v2", NEW);
+    watched.follower.expect(&["new:9093"]).await;
 }

@@ -20,70 +20,42 @@ fn json(text: &str) -> Answer {
     (200, vec![("content-type", "application/json; charset=utf-8".to_owned())], text.to_owned())
 }
 
-/// Upstream's TestHTTPValidRefresh.
 #[tokio::test]
-async fn a_list_becomes_groups() {
-    let server = Server::start(|_| json(r#"[{"labels":{"k":"v"},"targets":["127.0.0.1"]}]"#)).await;
-    let (metrics, registry) = metrics();
-    let groups = discovery(&server, metrics).refresh().await.unwrap();
-    let url = server.url("/sd").to_string();
-    assert_eq!(
-        groups,
-        [group(&format!("{url}:0"), &["127.0.0.1"], &[("k", "v"), ("__meta_url", &url)])]
-    );
-    let seen = &server.seen()[0];
-    assert_eq!(seen.header("accept"), Some("application/json"));
-    assert_eq!(seen.header("user-agent"), Some("Prometheus/3.14.0"));
-    assert_eq!(seen.header("x-prometheus-refresh-interval-seconds"), Some("30.5"));
-    assert_eq!(
-        metric_lines(&registry, "prometheus_sd_http_failures_total"),
-        "prometheus_sd_http_failures_total 0"
-    );
-}
+async fn each_error_leaves_the_groups_for_the_next_response_to_replace() {
+    let html = (200, vec![("content-type", "text/html".to_owned())], "<p>Sign in".to_owned());
+    let errors = [
+        ((503, vec![], "[]".to_owned()), "server returned HTTP status 503 Service Unavailable"),
+        (html, "unsupported content type \"text/html\""),
+        (ok("[]"), "unsupported content type \"\""),
+        (json(r#"[{"targets":[]},null]"#), "nil target group item found (index 1)"),
+        (json("[{"), "EOF while parsing an object at line 1 column 2"),
+    ];
+    for (error, message) in errors {
+        let two_zones = r#"[{"targets":["am-0:9093","am-1:9093"],"labels":{"zone":"eu"}},
+                            {"targets":["am-2:9093"]}]"#;
+        let script = [json(two_zones), error, json(r#"[{"targets":["am-2:9093"]}]"#), json("null")];
+        let next = AtomicUsize::new(0);
+        let server =
+            Server::start(move |_| script[next.fetch_add(1, Ordering::Relaxed)].clone()).await;
+        let (metrics, registry) = metrics();
+        let discovery = discovery(&server, metrics);
+        let url = server.url("/sd").to_string();
+        let sources = [format!("{url}:0"), format!("{url}:1")];
+        let meta = ("__meta_url", url.as_str());
 
-/// Upstream's TestHTTPInvalidCode, TestHTTPInvalidFormat and TestContentTypeRegex.
-#[tokio::test]
-async fn anything_else_is_an_error() {
-    let (metrics, registry) = metrics();
-    for (response, text) in [
-        ((400, vec![], String::new()), "server returned HTTP status 400 Bad Request"),
-        (ok("{}"), "unsupported content type \"\""),
-        (
-            (200, vec![("content-type", "text/plain".to_owned())], "[]".to_owned()),
-            "unsupported content type \"text/plain\"",
-        ),
-        (json("[null]"), "nil target group item found (index 0)"),
-        (json("{}"), "invalid type: map, expected a sequence at line 1 column 0"),
-    ] {
-        let server = Server::start(move |_| response.clone()).await;
-        let error = discovery(&server, metrics.clone()).refresh().await.unwrap_err();
-        assert_eq!(error, format!("http_sd {}: {text}", server.url("/sd")));
+        let eu = group(&sources[0], &["am-0:9093", "am-1:9093"], &[meta, ("zone", "eu")]);
+        let other = |index: usize| group(&sources[index], &["am-2:9093"], &[meta]);
+        let deleted = |index: usize| group(&sources[index], &[], &[]);
+        assert_eq!(discovery.refresh().await, Ok(vec![eu, other(1)]));
+        assert_eq!(discovery.refresh().await, Err(format!("http_sd {url}: {message}")));
+        assert_eq!(discovery.refresh().await, Ok(vec![other(0), deleted(1)]));
+        assert_eq!(discovery.refresh().await, Ok(vec![deleted(0)]));
+
+        let failures = "prometheus_sd_http_failures_total";
+        assert_eq!(metric_lines(&registry, failures), format!("{failures} 1"));
+        let request = &server.seen()[0];
+        assert_eq!(request.header("accept"), Some("application/json"));
+        assert_eq!(request.header("user-agent"), Some("Prometheus/3.14.0"));
+        assert_eq!(request.header("x-prometheus-refresh-interval-seconds"), Some("30.5"));
     }
-    assert_eq!(
-        metric_lines(&registry, "prometheus_sd_http_failures_total"),
-        "prometheus_sd_http_failures_total 5"
-    );
-}
-
-/// Upstream's TestSourceDisappeared.
-#[tokio::test]
-async fn surplus_groups_are_emptied_after_a_success_only() {
-    let count = AtomicUsize::new(0);
-    let server = Server::start(move |_| match count.fetch_add(1, Ordering::Relaxed) {
-        0 => json(r#"[{"targets":["a"]},{"targets":["b"]},{"targets":["c"]}]"#),
-        1 => (500, vec![], String::new()),
-        2 => json(r#"[{"targets":["b"]}]"#),
-        _ => json("null"),
-    })
-    .await;
-    let discovery = discovery(&server, metrics().0);
-    let shape = |groups: Vec<TargetGroup>| {
-        groups.iter().map(|group| group.targets.len()).collect::<Vec<_>>()
-    };
-    assert_eq!(shape(discovery.refresh().await.unwrap()), [1, 1, 1]);
-    discovery.refresh().await.unwrap_err();
-    let groups = discovery.refresh().await.unwrap();
-    assert_eq!(groups[2].source, format!("{}:2", server.url("/sd")));
-    assert_eq!(shape(groups), [1, 0, 0]);
-    assert_eq!(shape(discovery.refresh().await.unwrap()), [0]);
 }

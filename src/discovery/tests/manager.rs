@@ -61,42 +61,30 @@ impl Running {
     }
 }
 
+/// Sets appear, disappear, and share or swap sections at random. Some have no targets.
 #[tokio::test(start_paused = true)]
-async fn targets_are_there_after_a_reload_and_a_rename() {
+async fn the_first_update_after_each_reload_matches_the_config() {
+    let sections: [&[&str]; 3] = [&[], &["eu-0:9093", "eu-1:9093"], &["us-0:9093"]];
+    let mut random = fastrand::Rng::with_seed(1);
     let mut running = Running::start();
-    running.apply(&[set("0", vec![statics(&["foo:9090"])])]);
-    running.expect(&[("0", &["foo:9090"])]).await;
-    running.apply(&[set("0", vec![statics(&["foo:9090"])])]);
-    running.expect(&[("0", &["foo:9090"])]).await;
-    running.apply(&[set("1", vec![statics(&["foo:9090"])])]);
-    running.expect(&[("1", &["foo:9090"])]).await;
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_duplicate_outlives_the_original() {
-    let mut running = Running::start();
-    let original = set("0", vec![statics(&["foo:9090"])]);
-    running.apply(std::slice::from_ref(&original));
-    running.expect(&[("0", &["foo:9090"])]).await;
-    let copy = set("1", vec![statics(&["foo:9090"])]);
-    running.apply(&[original, copy.clone()]);
-    running.expect(&[("0", &["foo:9090"]), ("1", &["foo:9090"])]).await;
-    running.apply(&[copy]);
-    running.expect(&[("1", &["foo:9090"])]).await;
-    running.apply(&[set("1", vec![statics(&["bar:9090"])])]);
-    running.expect(&[("1", &["bar:9090"])]).await;
-    assert!(
-        !metric_lines(&running.registry, "prometheus_sd_discovered_targets").contains("config-0")
-    );
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_set_without_targets_is_reported() {
-    let mut running = Running::start();
-    running.apply(&[set("0", vec![statics(&["foo:9090"])])]);
-    running.expect(&[("0", &["foo:9090"])]).await;
-    running.apply(&[set("0", vec![statics(&[])]), set("1", vec![])]);
-    running.expect(&[("0", &[]), ("1", &[])]).await;
+    for reload in 0..200 {
+        let mut sets = Vec::new();
+        let mut expected = BTreeMap::new();
+        for id in ["0", "1", "2"] {
+            if random.bool() {
+                let chosen: Vec<_> = sections.into_iter().filter(|_| random.bool()).collect();
+                sets.push(set(id, chosen.iter().copied().map(statics).collect()));
+                expected.insert(id, chosen.concat());
+            }
+        }
+        running.apply(&sets);
+        assert_eq!(running.next().await, expected, "reload {reload}");
+        let gauge = "prometheus_sd_discovered_targets";
+        let series = expected.iter().map(|(id, targets)| {
+            format!("{gauge}{{config=\"config-{id}\",name=\"notify\"}} {}", targets.len())
+        });
+        assert_eq!(metric_lines(&running.registry, gauge), series.collect::<Vec<_>>().join("\n"));
+    }
 }
 
 #[tokio::test]
@@ -155,9 +143,9 @@ async fn groups_and_their_sources_are_those_of_the_file() {
 #[tokio::test(start_paused = true)]
 async fn a_section_that_cannot_be_built_changes_nothing() {
     let mut running = Running::start();
-    let good = vec![set("0", vec![statics(&["foo:9090"])])];
+    let good = vec![set("0", vec![statics(&["am:9093"])])];
     running.apply(&good);
-    running.expect(&[("0", &["foo:9090"])]).await;
+    running.expect(&[("0", &["am:9093"])]).await;
     let broken = |port: u16| {
         let mut http_client = HttpClientConfig::default();
         http_client.tls_config.ca = Some(Source::File("/no/such/ca.crt".into()));
@@ -177,7 +165,7 @@ async fn a_section_that_cannot_be_built_changes_nothing() {
         |running: &Running| metric_lines(&running.registry, "prometheus_sd_failed_configs");
     assert_eq!(failed(&running), "prometheus_sd_failed_configs{name=\"notify\"} 2");
     running.apply(&good);
-    running.expect(&[("0", &["foo:9090"])]).await;
+    running.expect(&[("0", &["am:9093"])]).await;
     assert_eq!(failed(&running), "prometheus_sd_failed_configs{name=\"notify\"} 0");
 }
 

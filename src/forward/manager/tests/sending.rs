@@ -3,83 +3,55 @@
 use super::*;
 
 #[tokio::test(start_paused = true)]
-async fn sends_to_all_and_again_to_those_that_failed() {
-    let rig = Rig::with(&["one", "two", "three"], |_| {}).await;
-    rig.network.set("two", Behavior::Status(404));
-    rig.network.set("three", Behavior::Status(500));
-    rig.push(rig.firing(numbered(0..10)));
-    rig.settle().await;
-    assert_eq!(rig.network.names("one"), numbered(0..10));
-    assert_eq!(rig.metric("prometheus_notifications_sent_total", "one"), Some(10.0));
-    assert_eq!(rig.metric("prometheus_notifications_errors_total", "one"), Some(0.0));
-    let errors = rig.metric("prometheus_notifications_errors_total", "two");
-    assert!(errors.is_some_and(|errors| errors >= 10.0), "{errors:?}");
-    assert_eq!(rig.metric("prometheus_notifications_dropped_total", "two"), Some(0.0));
-    for host in ["two", "three"] {
-        rig.network.set(host, Behavior::Up);
-    }
-    tokio::time::sleep(Duration::from_secs(2)).await;
-    for host in ["one", "two", "three"] {
-        let mut names = rig.network.names(host);
-        names.sort();
-        assert_eq!(names, numbered(0..10), "{host}");
-    }
-    let (_, balance) = rig.stop().await;
-    assert_eq!((balance.pending, balance.count(Outcome::Delivered)), (0, 30));
-}
-
-#[tokio::test(start_paused = true)]
-async fn every_set_relabels_for_itself() {
-    let rig = Rig::new(|_| {});
-    let relabelling = |number, rules| SetConfig { alert_relabel_configs: rules, ..set(number) };
-    rig.apply(vec![
-        set(1),
-        relabelling(2, vec![rule(RelabelAction::Drop, "alertname", "alert0001", "", "$1")]),
-        relabelling(3, vec![rule(RelabelAction::Drop, "alertname", ".*", "", "$1")]),
-        relabelling(4, vec![rule(RelabelAction::Replace, "alertname", "(.*)", "parasite", "$1")]),
-        set(5),
-    ]);
-    rig.discover(&[(1, &["all"]), (2, &["half"]), (3, &["none"]), (4, &["more"]), (5, &[])]).await;
-    rig.settle().await;
-    rig.push(rig.firing(numbered(0..2)));
-    rig.settle().await;
-    assert_eq!(rig.network.names("all"), numbered(0..2));
-    assert_eq!(rig.network.names("half"), numbered(0..1));
-    assert_eq!(rig.network.attempts("none"), 0);
-    assert_eq!(rig.network.alerts("more")[0]["labels"]["parasite"], "alert0000");
-    assert_eq!(rig.network.alerts("all")[0]["labels"].get("parasite"), None);
-    let suppressed = Outcome::Suppressed(Suppression::Relabel);
-    let (_, balance) = rig.stop().await;
-    assert_eq!(
-        (balance.pending, balance.count(suppressed), balance.count(Outcome::Delivered)),
-        (2, 3, 5),
-        "the fifth entry has nobody yet"
-    );
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_full_queue_keeps_the_newest_and_the_rest_follows() {
-    let rig = Rig::with(&["am"], |options| {
-        options.queue_capacity = 30;
-        options.max_batch_size = 10;
-    })
-    .await;
-    rig.network.set("am", Behavior::Hangs);
-    for batch in 0..5 {
-        rig.push(rig.firing(numbered(batch * 10..batch * 10 + 10)));
+async fn counters_follow_each_alertmanager_through_a_rolling_outage() {
+    let rig = Rig::with(&["east", "west"], |_| {}).await;
+    let count = |name: &str, host: &str| {
+        rig.metric(&format!("prometheus_notifications_{name}_total"), host).unwrap()
+    };
+    for (down, up, alerts) in [("east", "west", 0..7), ("west", "east", 7..12)] {
+        let errors = count("errors", up);
+        rig.network.set(down, Behavior::Status(502));
+        rig.push(rig.firing(numbered(alerts.clone())));
         rig.settle().await;
+        assert_eq!((count("sent", up), count("errors", up)), (alerts.end as f64, errors));
+        assert_eq!(count("sent", down), alerts.start as f64);
+        assert!(count("errors", down) >= alerts.len() as f64);
+
+        rig.network.set(down, Behavior::Up);
+        tokio::time::sleep(Duration::from_secs(2)).await;
+        let mut names = rig.network.names(down);
+        names.sort();
+        assert_eq!(names, numbered(0..alerts.end), "{down}");
+        assert_eq!(count("dropped", down), 0.0);
     }
-    let queue = rig.manager.queues().await.remove(0);
-    assert_eq!((queue.length, queue.capacity, queue.in_flight, queue.behind), (30, 30, 10, true));
-    assert_eq!(rig.metric("prometheus_notifications_queue_length", "am"), Some(30.0));
-    assert_eq!(rig.metric("prometheus_notifications_queue_capacity", "am"), Some(30.0));
-    rig.network.set("am", Behavior::Up);
-    rig.settle().await;
-    let order: Vec<String> =
-        [0..10, 20..30, 30..40, 40..50, 10..20].into_iter().flat_map(numbered).collect();
-    assert_eq!(rig.network.names("am"), order);
     let (_, balance) = rig.stop().await;
-    assert_eq!((balance.pending, balance.count(Outcome::Delivered)), (0, 50));
+    assert_eq!((balance.pending, balance.count(Outcome::Delivered)), (0, 24));
+}
+
+#[tokio::test(start_paused = true)]
+async fn alert_relabeling_routes_alerts_by_team() {
+    let rig = Rig::new(|_| {});
+    let team = |number, name: &str| {
+        let regex = format!("{name}_(.*)");
+        let keep = rule(RelabelAction::Keep, "alertname", &regex, "", "$1");
+        let strip_prefix = rule(RelabelAction::Replace, "alertname", &regex, "alertname", "$1");
+        SetConfig { alert_relabel_configs: vec![keep, strip_prefix], ..set(number) }
+    };
+    rig.apply(vec![team(1, "db"), set(2), team(3, "web"), team(4, "idle"), set(5)]);
+    rig.discover(&[(1, &["db"]), (2, &["audit"]), (3, &["web"]), (4, &["idle"]), (5, &[])]).await;
+    rig.settle().await;
+    let names = ["db_lag", "web_errors", "db_disk"];
+    rig.push(rig.firing(names.map(String::from)));
+    rig.settle().await;
+
+    assert_eq!(rig.network.names("db"), ["lag", "disk"]);
+    assert_eq!(rig.network.names("web"), ["errors"]);
+    assert_eq!(rig.network.names("audit"), names);
+    assert_eq!(rig.network.attempts("idle"), 0);
+    let (_, balance) = rig.stop().await;
+    assert_eq!(balance.count(Outcome::Delivered), 6);
+    assert_eq!(balance.count(Outcome::Suppressed(Suppression::Relabel)), 6);
+    assert_eq!(balance.pending, 3, "the fifth entry has no target yet");
 }
 
 #[tokio::test(start_paused = true)]
@@ -90,11 +62,16 @@ async fn a_full_queue_keeps_the_newest_alerts_and_sends_the_rest_later() {
     rig.settle().await;
     rig.push(rig.firing(numbered(0..150)));
     rig.settle().await;
-    assert_eq!(rig.manager.queues().await[0].length, 100);
+    let queue = rig.manager.queues().await.remove(0);
+    assert_eq!((queue.length, queue.capacity, queue.in_flight, queue.behind), (100, 100, 1, true));
+    assert_eq!(rig.metric("prometheus_notifications_queue_length", "am"), Some(100.0));
+    assert_eq!(rig.metric("prometheus_notifications_queue_capacity", "am"), Some(100.0));
     rig.network.set("am", Behavior::Up);
     rig.settle().await;
     let order = [vec!["first".to_owned()], numbered(50..150), numbered(0..50)].concat();
     assert_eq!(rig.network.names("am"), order);
+    let (_, balance) = rig.stop().await;
+    assert_eq!((balance.pending, balance.count(Outcome::Delivered)), (0, 151));
 }
 
 #[tokio::test(start_paused = true)]

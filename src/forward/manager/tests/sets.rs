@@ -53,24 +53,22 @@ async fn targets_become_urls_and_dropped_ones_are_listed() {
     );
 }
 
+/// Five batches take 3s each, and the first is in flight at shutdown.
 #[tokio::test(start_paused = true)]
-async fn stopping_drains_the_queue_unless_that_is_off() {
-    for (draining, expected) in [(true, 2), (false, 1)] {
+async fn shutdown_sends_the_batches_that_fit_before_the_drain_deadline() {
+    for (drain, seconds, batches) in [(true, 60, 5), (true, 10, 3), (false, 60, 1), (false, 1, 0)] {
         let rig = Rig::with(&["am"], |options| {
-            options.max_batch_size = 1;
-            options.drain_on_shutdown = draining;
+            options.max_batch_size = 4;
+            options.drain_on_shutdown = drain;
+            options.drain_timeout = Duration::from_secs(seconds);
         })
         .await;
-        rig.network.set("am", Behavior::Slow(Duration::from_secs(1)));
-        rig.push(rig.firing(numbered(0..2)));
+        rig.network.set("am", Behavior::Slow(Duration::from_secs(3)));
+        rig.push(rig.firing(numbered(0..20)));
         rig.settle().await;
         let (network, balance) = rig.stop().await;
-        assert_eq!(network.names("am").len(), expected);
-        assert_eq!(
-            balance.pending,
-            2 - expected as u64,
-            "what is left follows after the next start"
-        );
+        assert_eq!(network.names("am"), numbered(0..4 * batches), "{drain}, {seconds}s");
+        assert_eq!(balance.pending, 20 - 4 * batches as u64, "{drain}, {seconds}s");
     }
 }
 
