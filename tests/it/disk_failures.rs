@@ -94,7 +94,7 @@ async fn a_hanging_disk_affects_only_durability() {
     survives(
         |disk| disk.hang_syncs(true),
         |disk| disk.hang_syncs(false),
-        "a commit has not ended after",
+        "a commit did not finish within",
     )
     .await;
 }

@@ -104,7 +104,7 @@ async fn a_deleted_storage_directory_is_detected_and_recreated() {
     eventually("the directory is deleted", || async { std::fs::remove_dir_all(&storage).ok() })
         .await;
     assert_eq!(tocsin.push(&alert(2)).await, Ok(200));
-    tocsin.wait_for_log(&["kept in memory only", "somebody has deleted it"]).await;
+    tocsin.wait_for_log(&["kept in memory only", "the file was deleted"]).await;
     tocsin.wait_for_metric("tocsin_journal_durable", 1.0).await;
     eventually("the history is recreated", || async {
         storage.join("history.db").exists().then_some(())

@@ -144,7 +144,7 @@ fn drop_self(state: &mut State, destination: &Destination) {
         error!(
             component = "notifier",
             alertmanager = %destination.url,
-            "Not forwarding to ourselves. Give tocsin its own config file, separate from Prometheus's"
+            "Not forwarding to ourselves. Give tocsin a config file of its own, not Prometheus's"
         );
     }
 }

@@ -30,7 +30,7 @@ impl Manager {
             error!(
                 component = "notifier",
                 alertmanager = %url,
-                "Not forwarding to ourselves. Give tocsin its own config file, separate from Prometheus's"
+                "Not forwarding to ourselves. Give tocsin a config file of its own, not Prometheus's"
             );
         }
         let removed: Vec<Alertmanager> =
@@ -58,7 +58,7 @@ impl Manager {
                     set = %hash,
                     %entry,
                     %first,
-                    "Ignoring a duplicate entry in alerting.alertmanagers"
+                    "Two entries of alerting.alertmanagers are the same; ignoring one"
                 );
                 continue;
             }
