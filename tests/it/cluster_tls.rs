@@ -189,7 +189,7 @@ async fn certificates_and_their_authority_are_renewed_without_a_restart() {
     first.wait_for_peers(2).await;
     let mut connection = connect(first.addr, &client, &new.pem).await.expect("a connection");
     connection.read_u8().await.expect_err("the old CA is not trusted");
-    first.tocsin.wait_for_log(&["level=WARN", "refused", "UnknownIssuer"]).await;
+    first.tocsin.wait_for_log(&["level=WARN", "Rejected", "UnknownIssuer"]).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -203,7 +203,13 @@ async fn a_certificate_from_an_unknown_ca_is_rejected_and_logged() {
     let stranger = Node::start("stranger", &unknown.issue(LOOPBACK), &both, Some(first.addr)).await;
     first
         .tocsin
-        .wait_for_log(&["level=WARN", "refused", "UnknownIssuer", "component=cluster", "127.0.0.1"])
+        .wait_for_log(&[
+            "level=WARN",
+            "Rejected",
+            "UnknownIssuer",
+            "component=cluster",
+            "127.0.0.1",
+        ])
         .await;
     // The connection may close before the TLS alert arrives, so the reason is not checked.
     stranger.tocsin.wait_for_log(&["level=WARN", "could not join peer"]).await;
