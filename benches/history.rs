@@ -4,7 +4,7 @@
 //!     cargo bench --bench history [-- different]
 //!
 //! It queries a running tocsin as `tocsin history` and `tocsin explain` do, then runs the SQL in
-//! `docs/history.md` on an export. Each alert fires ten times; with `different`, all alerts are
+//! `docs/reference/history.md` on an export. Each alert fires ten times; with `different`, all alerts are
 //! distinct. `--test` uses a hundredth of the data.
 
 #[expect(dead_code, reason = "other benches use the rest")]
@@ -68,7 +68,7 @@ fn main() {
     copied.finish().expect("a copy");
     println!("{:<28} {:>8.1?}", "export", began.elapsed());
     let copy = rusqlite::Connection::open(copy).expect("the copy");
-    let markdown = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/history.md"))
+    let markdown = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/reference/history.md"))
         .expect("the page");
     for text in markdown.split("```sql\n").skip(1).filter_map(|rest| rest.split("```").next()) {
         let began = Instant::now();

@@ -205,7 +205,7 @@ fn the_map_leads_to_what_exists() {
 #[test]
 fn pages_name_files_that_exist() {
     let mut missing = Vec::new();
-    for page in ["README.md", "docs/rooms.md", "docs/notify.md"] {
+    for page in ["README.md", "docs/rooms.md", "docs/dev/integrations.md"] {
         let text = read(page);
         // Not the lines between fences: three backquotes would turn inside and outside round.
         let lines = text.lines().filter(|line| !line.starts_with("```"));
