@@ -21,8 +21,9 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, job: tocsin, instance: a }
             exp_annotations:
-              summary: "a runs on an old configuration"
-              description: "Its last reload failed and changed nothing. The log says why, with file, line and column."
+              summary: "a failed to reload its configuration"
+              description: "The previous configuration is still in use. The log gives the file, line and column of the error."
+              runbook: docs/runbooks.md#alertmanagerfailedreload
 
   - name: one that does not see the other
     interval: 1m
@@ -39,8 +40,9 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, job: tocsin, instance: a }
             exp_annotations:
-              summary: "a does not see its whole cluster"
-              description: "It knows of 1 members, itself included, of the cluster tocsin, which has more. What is not known to all may be notified twice."
+              summary: "a does not see all cluster peers"
+              description: "It sees only 1 of the peers of tocsin, including itself. Notifications may be duplicated."
+              runbook: docs/runbooks.md#alertmanagermembersinconsistent
 
   - name: one that fails while the other gets through, and a chat that fails everywhere
     interval: 1m
@@ -71,19 +73,22 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, job: tocsin, instance: a, integration: pagerduty }
             exp_annotations:
-              summary: "a fails to notify by pagerduty"
-              description: "50% of its notifications in the last 15 minutes failed. Others of the cluster may have sent them."
+              summary: "pagerduty notifications from a are failing"
+              description: "50% of them failed in the last 15m. A peer may have sent them."
+              runbook: docs/runbooks.md#alertmanagerfailedtosendalerts
           - exp_labels: { severity: warning, job: tocsin, instance: a, integration: slack }
             exp_annotations:
-              summary: "a fails to notify by slack"
-              description: "100% of its notifications in the last 15 minutes failed. Others of the cluster may have sent them."
+              summary: "slack notifications from a are failing"
+              description: "100% of them failed in the last 15m. A peer may have sent them."
+              runbook: docs/runbooks.md#alertmanagerfailedtosendalerts
       - eval_time: 30m
         alertname: AlertmanagerClusterFailedToSendAlerts
         exp_alerts:
           - exp_labels: { severity: warning, job: tocsin, integration: slack }
             exp_annotations:
-              summary: "Nobody in tocsin gets messages through by slack"
-              description: "Every instance that has something to notify fails, the best of them 100% of the time."
+              summary: "slack messages are failing in all of tocsin"
+              description: "Every instance that sends them has a failure rate of at least 100%."
+              runbook: docs/runbooks.md#alertmanagerclusterfailedtosendalerts
 
   - name: a pager that fails everywhere, and less than one message of a hundred
     interval: 1m
@@ -106,8 +111,9 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, job: tocsin, integration: webhook }
             exp_annotations:
-              summary: "Nobody in tocsin gets notifications through by webhook"
-              description: "Every instance that has something to notify fails, the best of them 20% of the time."
+              summary: "webhook notifications are failing in all of tocsin"
+              description: "Every instance that sends them has a failure rate of at least 20%."
+              runbook: docs/runbooks.md#alertmanagerclusterfailedtosendalerts
 
   - name: two configurations in one cluster
     interval: 1m
@@ -127,8 +133,9 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, job: tocsin }
             exp_annotations:
-              summary: "The members of tocsin work by different configurations"
-              description: "There are 2 of them. An alert may be notified by one and suppressed by another."
+              summary: "The peers of tocsin have different configurations"
+              description: "2 configurations are in use. One peer may notify an alert that another suppresses."
+              runbook: docs/runbooks.md#alertmanagerconfiginconsistent
 
   - name: two sidecars that have nothing to do with each other
     interval: 1m
@@ -162,7 +169,8 @@ tests:
           - exp_labels: { severity: critical, job: tocsin }
             exp_annotations:
               summary: "50% of tocsin is down"
-              description: "So many of its instances answered less than half of the scrapes of the last 5 minutes."
+              description: "These instances failed more than half of their scrapes in the last 5m."
+              runbook: docs/runbooks.md#alertmanagerclusterdown
       - { eval_time: 27m, alertname: AlertmanagerClusterDown }
 
   - name: one of two keeps restarting
@@ -184,7 +192,8 @@ tests:
           - exp_labels: { severity: critical, job: tocsin }
             exp_annotations:
               summary: "50% of tocsin keeps restarting"
-              description: "So many of its instances have started at least five times within 10 minutes."
+              description: "These instances have started at least five times in 10m."
+              runbook: docs/runbooks.md#alertmanagerclustercrashlooping
 
   - name: lost peers
     interval: 1m
@@ -201,4 +210,5 @@ tests:
           - exp_labels: { severity: warning, job: tocsin, instance: a }
             exp_annotations:
               summary: "a has lost peers"
-              description: "1 members of tocsin that it knew are gone and did not say good-bye."
+              description: "1 peers of tocsin became unreachable without leaving the cluster."
+              runbook: docs/runbooks.md#alertmanagerclusterfailedpeers

@@ -1,21 +1,22 @@
-# The alerts of the Alertmanager mixin, by its names, for tocsin with an alertmanager.yml and for Alertmanager alike. They
-# take the instances of one scrape job to be one cluster: here the job "tocsin" (see prometheus.yml beside this file).
-# alertmanager.rules.test.yml beside it says by examples when they fire.
+# Alert rules for tocsin with an alertmanager.yml. They have the names of the Alertmanager mixin's rules, and work for
+# Alertmanager too. The instances of the scrape job "tocsin" count as one cluster (see prometheus.yml in this directory).
+# The `runbook` annotations point into tocsin's manual.
 #
-# A tocsin without a cluster is left out where the alert is about the cluster.
+# The rules on cluster state ignore a tocsin that has clustering disabled.
 
 groups:
   - name: alertmanager
     rules:
-      # last_over_time: a scrape that failed is not a reload that failed.
+      # last_over_time keeps the alert stable across a failed scrape.
       - alert: AlertmanagerFailedReload
         expr: last_over_time(alertmanager_config_last_reload_successful{job="tocsin"}[5m]) == 0
         for: 10m
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} runs on an old configuration"
-          description: "Its last reload failed and changed nothing. The log says why, with file, line and column."
+          summary: "{{ $labels.instance }} failed to reload its configuration"
+          description: "The previous configuration is still in use. The log gives the file, line and column of the error."
+          runbook: docs/runbooks.md#alertmanagerfailedreload
 
       - alert: AlertmanagerMembersInconsistent
         expr: |
@@ -26,8 +27,9 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} does not see its whole cluster"
-          description: "It knows of {{ $value }} members, itself included, of the cluster {{ $labels.job }}, which has more. What is not known to all may be notified twice."
+          summary: "{{ $labels.instance }} does not see all cluster peers"
+          description: "It sees only {{ $value }} of the peers of {{ $labels.job }}, including itself. Notifications may be duplicated."
+          runbook: docs/runbooks.md#alertmanagermembersinconsistent
 
       - alert: AlertmanagerFailedToSendAlerts
         expr: |
@@ -38,11 +40,12 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} fails to notify by {{ $labels.integration }}"
-          description: "{{ $value | humanizePercentage }} of its notifications in the last 15 minutes failed. Others of the cluster may have sent them."
+          summary: "{{ $labels.integration }} notifications from {{ $labels.instance }} are failing"
+          description: "{{ $value | humanizePercentage }} of them failed in the last 15m. A peer may have sent them."
+          runbook: docs/runbooks.md#alertmanagerfailedtosendalerts
 
-      # Which integrations are critical is for you to say: here all but chats. Instances that have nothing to notify do not
-      # count: the others do it for them.
+      # All integrations except chat count as critical; adjust the regex to your needs. Instances that send nothing are
+      # ignored, because their peers send for them.
       - alert: AlertmanagerClusterFailedToSendAlerts
         expr: |
           min by (job, integration) (
@@ -53,8 +56,9 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "Nobody in {{ $labels.job }} gets notifications through by {{ $labels.integration }}"
-          description: "Every instance that has something to notify fails, the best of them {{ $value | humanizePercentage }} of the time."
+          summary: "{{ $labels.integration }} notifications are failing in all of {{ $labels.job }}"
+          description: "Every instance that sends them has a failure rate of at least {{ $value | humanizePercentage }}."
+          runbook: docs/runbooks.md#alertmanagerclusterfailedtosendalerts
 
       - alert: AlertmanagerClusterFailedToSendAlerts
         expr: |
@@ -66,10 +70,11 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "Nobody in {{ $labels.job }} gets messages through by {{ $labels.integration }}"
-          description: "Every instance that has something to notify fails, the best of them {{ $value | humanizePercentage }} of the time."
+          summary: "{{ $labels.integration }} messages are failing in all of {{ $labels.job }}"
+          description: "Every instance that sends them has a failure rate of at least {{ $value | humanizePercentage }}."
+          runbook: docs/runbooks.md#alertmanagerclusterfailedtosendalerts
 
-      # A change takes its time to reach all of them.
+      # The long `for` gives a rollout time to reach every peer.
       - alert: AlertmanagerConfigInconsistent
         expr: |
           count by (job) (
@@ -79,10 +84,11 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "The members of {{ $labels.job }} work by different configurations"
-          description: "There are {{ $value }} of them. An alert may be notified by one and suppressed by another."
+          summary: "The peers of {{ $labels.job }} have different configurations"
+          description: "{{ $value }} configurations are in use. One peer may notify an alert that another suppresses."
+          runbook: docs/runbooks.md#alertmanagerconfiginconsistent
 
-      # These two are about a whole cluster; have an alert for a single instance that is down as well.
+      # The next two rules cover the whole cluster. TocsinDown covers a single instance.
       - alert: AlertmanagerClusterDown
         expr: avg by (job) (avg_over_time(up{job="tocsin"}[5m]) < bool 0.5) >= 0.5
         for: 5m
@@ -90,7 +96,8 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $value | humanizePercentage }} of {{ $labels.job }} is down"
-          description: "So many of its instances answered less than half of the scrapes of the last 5 minutes."
+          description: "These instances failed more than half of their scrapes in the last 5m."
+          runbook: docs/runbooks.md#alertmanagerclusterdown
 
       - alert: AlertmanagerClusterCrashlooping
         expr: |
@@ -102,7 +109,8 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $value | humanizePercentage }} of {{ $labels.job }} keeps restarting"
-          description: "So many of its instances have started at least five times within 10 minutes."
+          description: "These instances have started at least five times in 10m."
+          runbook: docs/runbooks.md#alertmanagerclustercrashlooping
 
       - alert: AlertmanagerClusterFailedPeers
         expr: last_over_time(alertmanager_cluster_failed_peers{job="tocsin"}[5m]) > 0
@@ -111,4 +119,5 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} has lost peers"
-          description: "{{ $value }} members of {{ $labels.job }} that it knew are gone and did not say good-bye."
+          description: "{{ $value }} peers of {{ $labels.job }} became unreachable without leaving the cluster."
+          runbook: docs/runbooks.md#alertmanagerclusterfailedpeers

@@ -22,12 +22,13 @@ tests:
               instance: a
               severity: critical
             exp_annotations:
-              summary: "tocsin a notifies in place of the Alertmanagers"
-              description: "No Alertmanager covers 4 firing alerts, so tocsin sends fallback notifications. Run `tocsin queues` and `tocsin rejected` to see why."
+              summary: "tocsin a is sending fallback notifications"
+              description: "4 firing alerts are stranded. Run `tocsin queues` and `tocsin rejected` to see why."
+              runbook: docs/runbooks.md#tocsinalertsstranded
       - eval_time: 8m
         alertname: TocsinAlertsStranded
 
-  - name: an alert that was over before an Alertmanager took it
+  - name: an alert that resolved before an Alertmanager accepted it
     interval: 1m
     input_series:
       - series: 'tocsin_changes_total{job="tocsin", instance="a", outcome="unnoticed", reason=""}'
@@ -45,8 +46,9 @@ tests:
               instance: a
               severity: warning
             exp_annotations:
-              summary: "Alerts fired and were over before anybody could be notified"
-              description: "1 within 15 minutes: no Alertmanager took them from tocsin a in time. Look at what fired while the Alertmanagers were away. With --delivery.local=fallback tocsin notifies in their place."
+              summary: "Alerts fired and resolved before they could be delivered"
+              description: "tocsin a missed 1 in the last 15m. Check which alerts fired while the Alertmanagers or receivers were unreachable."
+              runbook: docs/runbooks.md#tocsinalertsunnoticed
       - eval_time: 30m
         alertname: TocsinAlertsUnnoticed
 
@@ -67,8 +69,9 @@ tests:
               rule_engine: http://prometheus-0:9090
               severity: critical
             exp_annotations:
-              summary: "The rule engine http://prometheus-0:9090 has fallen silent"
-              description: "2 of its alerts fired when tocsin a last heard it, and have timed out since: they look resolved and are not. It is down, it cannot reach tocsin, or the rules of these alerts were removed. Let another Prometheus watch this."
+              summary: "The rule engine http://prometheus-0:9090 has stopped sending alerts"
+              description: "2 of its firing alerts timed out in tocsin a and look resolved. The rule engine is down or cannot reach tocsin, or those rules were removed."
+              runbook: docs/runbooks.md#tocsinruleenginesilent
       - eval_time: 20m
         alertname: TocsinRuleEngineSilent
 
@@ -93,5 +96,6 @@ tests:
             exp_annotations:
               summary: "tocsin a cannot read part of its journal"
               description: "2 files are damaged or from a newer release, and tocsin runs without their data. /-/ready?verbose lists them. Run the release that wrote them, or delete them."
+              runbook: docs/runbooks.md#tocsinstorageunreadable
       - eval_time: 20m
         alertname: TocsinStorageUnreadable

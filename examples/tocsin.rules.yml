@@ -1,7 +1,8 @@
-# The alerts to set on tocsin itself, for a scrape job named "tocsin" (see prometheus.yml beside this file).
-# TocsinDown and TocsinAlertmanagersUnreachable cannot reach anybody through tocsin: give Prometheus an Alertmanager of
-# its own as a second target, or watch for them from another Prometheus. The same holds for TocsinRuleEngineSilent: a
-# Prometheus that is down cannot say so.
+# Alert rules for tocsin itself, for a scrape job named "tocsin" (see prometheus.yml in this directory).
+# The `runbook` annotations point into tocsin's manual.
+#
+# TocsinDown, TocsinAlertmanagersUnreachable and TocsinRuleEngineSilent report on the path that would deliver them.
+# Evaluate them in a second Prometheus that has its own path to a receiver.
 
 groups:
   - name: tocsin
@@ -12,8 +13,9 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "tocsin {{ $labels.instance }} does not answer"
-          description: "Alerts that this Prometheus raises are not delivered until it is back; it delivers what it had accepted after its start."
+          summary: "tocsin {{ $labels.instance }} is down"
+          description: "It neither forwards nor notifies. Alerts that it had accepted are delivered when it restarts."
+          runbook: docs/runbooks.md#tocsindown
 
       - alert: TocsinJournalNotDurable
         expr: tocsin_journal_durable{job="tocsin"} == 0
@@ -22,7 +24,8 @@ groups:
           severity: warning
         annotations:
           summary: "tocsin {{ $labels.instance }} cannot write its journal"
-          description: "Alerts are delivered from memory. Those that are not yet delivered would be lost if it were killed now. Look at the disk of --storage.path."
+          description: "Alerts are delivered from memory, so a restart would lose the pending ones. Check the disk under --storage.path."
+          runbook: docs/runbooks.md#tocsinjournalnotdurable
 
       - alert: TocsinStorageUnreadable
         expr: tocsin_storage_unreadable_files{job="tocsin"} > 0
@@ -32,6 +35,7 @@ groups:
         annotations:
           summary: "tocsin {{ $labels.instance }} cannot read part of its {{ $labels.store }}"
           description: "{{ $value }} files are damaged or from a newer release, and tocsin runs without their data. /-/ready?verbose lists them. Run the release that wrote them, or delete them."
+          runbook: docs/runbooks.md#tocsinstorageunreadable
 
       - alert: TocsinNoAlertmanagers
         expr: prometheus_notifications_alertmanagers_discovered{job="tocsin"} < 1
@@ -40,7 +44,8 @@ groups:
           severity: critical
         annotations:
           summary: "tocsin {{ $labels.instance }} has discovered no Alertmanager"
-          description: "Alerts wait until one is found. Look at /api/v1/alertmanagers and at the discovery in its configuration."
+          description: "Alerts wait until one is discovered. Check /api/v1/alertmanagers and the discovery configuration."
+          runbook: docs/runbooks.md#tocsinnoalertmanagers
 
       - alert: TocsinAlertmanagersUnreachable
         expr: min by (job, instance) (tocsin_alertmanager_failing{job="tocsin"}) == 1
@@ -48,8 +53,9 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "No Alertmanager takes alerts from tocsin {{ $labels.instance }}"
-          description: "All of them fail. Nothing is lost, but nobody is notified. `tocsin queues` shows their last answers."
+          summary: "tocsin {{ $labels.instance }} cannot reach any Alertmanager"
+          description: "Requests are being retried. Without the fallback, this instance pages no one. `tocsin queues` shows the last responses."
+          runbook: docs/runbooks.md#tocsinalertmanagersunreachable
 
       - alert: TocsinAlertmanagerFailing
         expr: tocsin_alertmanager_failing{job="tocsin"} == 1
@@ -57,8 +63,9 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.alertmanager }} takes no alerts from tocsin {{ $labels.instance }}"
-          description: "Requests to it fail and are repeated. `tocsin queues` shows its last answer."
+          summary: "Requests from tocsin {{ $labels.instance }} to {{ $labels.alertmanager }} are failing"
+          description: "They are being retried. `tocsin queues` shows the last response."
+          runbook: docs/runbooks.md#tocsinalertmanagerfailing
 
       - alert: TocsinAlertmanagerBehind
         expr: tocsin_alertmanager_behind{job="tocsin"} == 1
@@ -67,7 +74,8 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.alertmanager }} is behind"
-          description: "More alerts have changed than its queue holds. They wait in the store of tocsin {{ $labels.instance }} and follow as the queue drains."
+          description: "Its queue has overflowed. Alerts wait in the store of tocsin {{ $labels.instance }} and are sent as the queue drains."
+          runbook: docs/runbooks.md#tocsinalertmanagerbehind
 
       - alert: TocsinQueueRunningFull
         expr: |
@@ -77,48 +85,54 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The queue for {{ $labels.alertmanager }} fills up"
-          description: "At this rate it is full within 30 minutes. Alerts then wait in the store of tocsin {{ $labels.instance }}."
+          summary: "The queue for {{ $labels.alertmanager }} is filling up"
+          description: "At this rate it will be full within 30m. Alerts then wait in the store of tocsin {{ $labels.instance }}."
+          runbook: docs/runbooks.md#tocsinqueuerunningfull
 
       - alert: TocsinAlertsStranded
         expr: tocsin_fallback_stranded_alerts{job="tocsin"} > 0
         labels:
           severity: critical
         annotations:
-          summary: "tocsin {{ $labels.instance }} notifies in place of the Alertmanagers"
-          description: "No Alertmanager covers {{ $value }} firing alerts, so tocsin sends fallback notifications. Run `tocsin queues` and `tocsin rejected` to see why."
+          summary: "tocsin {{ $labels.instance }} is sending fallback notifications"
+          description: "{{ $value }} firing alerts are stranded. Run `tocsin queues` and `tocsin rejected` to see why."
+          runbook: docs/runbooks.md#tocsinalertsstranded
 
       - alert: TocsinAlertsUnnoticed
         expr: sum by (job, instance) (increase(tocsin_changes_total{job="tocsin", outcome="unnoticed"}[15m])) > 0
         labels:
           severity: warning
         annotations:
-          summary: "Alerts fired and were over before anybody could be notified"
-          description: "{{ $value | humanize }} within 15 minutes: no Alertmanager took them from tocsin {{ $labels.instance }} in time. Look at what fired while the Alertmanagers were away. With --delivery.local=fallback tocsin notifies in their place."
+          summary: "Alerts fired and resolved before they could be delivered"
+          description: "tocsin {{ $labels.instance }} missed {{ $value | humanize }} in the last 15m. Check which alerts fired while the Alertmanagers or receivers were unreachable."
+          runbook: docs/runbooks.md#tocsinalertsunnoticed
 
       - alert: TocsinRuleEngineSilent
         expr: tocsin_rule_engine_silent_alerts{job="tocsin"} > 0
         labels:
           severity: critical
         annotations:
-          summary: "The rule engine {{ $labels.rule_engine }} has fallen silent"
-          description: "{{ $value }} of its alerts fired when tocsin {{ $labels.instance }} last heard it, and have timed out since: they look resolved and are not. It is down, it cannot reach tocsin, or the rules of these alerts were removed. Let another Prometheus watch this."
+          summary: "The rule engine {{ $labels.rule_engine }} has stopped sending alerts"
+          description: "{{ $value }} of its firing alerts timed out in tocsin {{ $labels.instance }} and look resolved. The rule engine is down or cannot reach tocsin, or those rules were removed."
+          runbook: docs/runbooks.md#tocsinruleenginesilent
 
       - alert: TocsinAlertsRejected
         expr: sum by (job, instance) (increase(tocsin_changes_total{job="tocsin", outcome="rejected"}[15m])) > 0
         labels:
           severity: warning
         annotations:
-          summary: "An Alertmanager refuses alerts of tocsin {{ $labels.instance }}"
-          description: "{{ $value | humanize }} changes were refused for good within 15 minutes. `tocsin queues` names the alerts and the answer."
+          summary: "Alerts from tocsin {{ $labels.instance }} were rejected"
+          description: "{{ $value | humanize }} changes were rejected permanently in the last 15m. `tocsin rejected` and `tocsin history --failed` show why."
+          runbook: docs/runbooks.md#tocsinalertsrejected
 
       - alert: TocsinChangesExpired
         expr: sum by (job, instance) (increase(tocsin_changes_total{job="tocsin", outcome="expired"}[15m])) > 0
         labels:
           severity: warning
         annotations:
-          summary: "tocsin {{ $labels.instance }} had to give up changes of alerts"
-          description: "{{ $value | humanize }} changes within 15 minutes were no longer true before an Alertmanager answered: somebody was not notified in time."
+          summary: "tocsin {{ $labels.instance }} dropped changes that it could not deliver"
+          description: "{{ $value | humanize }} changes expired in the last 15m. A page may have been missed, or an incident may stay open."
+          runbook: docs/runbooks.md#tocsinchangesexpired
 
       - alert: TocsinChangesUnaccounted
         expr: |
@@ -129,8 +143,9 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The balance of tocsin {{ $labels.instance }} is out by {{ $value }}"
-          description: "Every accepted change must be pending or have one outcome. This is a fault of tocsin: please report it."
+          summary: "The change counters of tocsin {{ $labels.instance }} are off by {{ $value }}"
+          description: "Every accepted change must be pending or have one outcome. This is a bug in tocsin; please report it."
+          runbook: docs/runbooks.md#tocsinchangesunaccounted
 
       - alert: TocsinConfigReloadFailed
         expr: prometheus_config_last_reload_successful{job="tocsin"} == 0
@@ -138,8 +153,9 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "tocsin {{ $labels.instance }} runs on an old configuration"
-          description: "The last reload failed and changed nothing. The log names the file, line and column."
+          summary: "tocsin {{ $labels.instance }} failed to reload its configuration"
+          description: "The previous configuration is still in use. The log gives the file, line and column of the error."
+          runbook: docs/runbooks.md#tocsinconfigreloadfailed
 
       - alert: TocsinDiscoveryFailing
         expr: |
@@ -150,5 +166,6 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "tocsin {{ $labels.instance }} cannot refresh its Alertmanagers"
-          description: "Discovery fails; the Alertmanagers found last are still used. The log says why."
+          summary: "Service discovery is failing in tocsin {{ $labels.instance }}"
+          description: "The last discovered Alertmanagers are still in use. The log has the error."
+          runbook: docs/runbooks.md#tocsindiscoveryfailing
