@@ -281,7 +281,8 @@ fn hostile_templates_end_with_an_error() {
 #[test]
 fn hostile_html_ends_with_an_error() {
     let set = TemplateSet::empty();
-    let loops = format!("{}<b>{}", "{{range .Alerts}}".repeat(40), "{{end}}".repeat(40));
+    // Each body ends in another context than it starts in, so each is examined twice.
+    let loops = format!("<script>{}{}", "{{range .Alerts}};".repeat(40), "a{{end}}".repeat(40));
     assert!(set.html(&loops).unwrap_err().to_string().contains("too large to be escaped"));
     let call = |n: usize| {
         format!(r#"{{{{define "t{n}"}}}}{{{{template "t{}"}}}}<a title='{{{{end}}}}"#, n + 1)
