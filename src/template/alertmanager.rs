@@ -10,10 +10,10 @@ use base64::{
 
 use super::{
     escape::unescape_query,
-    fmt::{as_plain_string, can_backquote, format_float},
+    format::{can_backquote, significant_digits},
     json,
     machine::Machine,
-    number::parse_float,
+    syntax::parse_float,
     text::{Text, runes},
     time::{Time, Zone, parse_in_utc},
     title,
@@ -32,7 +32,7 @@ const BASE64: GeneralPurpose = GeneralPurpose::new(
 /// The argument of a string parameter.
 fn text(args: &[Value], index: usize) -> &Text {
     static EMPTY: Text = Text::new();
-    args.get(index).and_then(as_plain_string).unwrap_or(&EMPTY)
+    args.get(index).and_then(Value::as_string).unwrap_or(&EMPTY)
 }
 
 fn time(args: &[Value], index: usize) -> Time {
@@ -146,7 +146,7 @@ pub(super) fn url_unescape(machine: &mut Machine<'_>, args: &[Value]) -> Result<
 
 pub(super) fn string_slice(machine: &mut Machine<'_>, args: &[Value]) -> Result<Value, String> {
     machine.spend(args.len() * 4)?;
-    let items: Items<Text> = args.iter().filter_map(as_plain_string).cloned().collect();
+    let items: Items<Text> = args.iter().filter_map(Value::as_string).cloned().collect();
     Ok(Value::Strings { named: false, items })
 }
 
@@ -226,7 +226,7 @@ pub(super) fn dict(machine: &mut Machine<'_>, args: &[Value]) -> Result<Value, S
     let mut items = BTreeMap::new();
     for pair in args.chunks_exact(2) {
         let [key, value] = pair else { continue };
-        let Some(key) = as_plain_string(key) else {
+        let Some(key) = key.as_string() else {
             return Err("dict keys must be strings".to_owned());
         };
         items.insert(key.clone(), value.clone().into_element());
@@ -245,7 +245,7 @@ pub(super) fn humanize_duration(
         Some(Value::Int(IntType::Duration, nanos)) => {
             (nanos / 1_000_000_000) as f64 + (nanos % 1_000_000_000) as f64 / 1e9
         }
-        Some(value) => match as_plain_string(value) {
+        Some(value) => match value.as_string() {
             Some(text) => parse_seconds(text)?,
             None => {
                 let name = value.type_name().unwrap_or("<nil>");
@@ -264,7 +264,7 @@ fn parse_seconds(text: &Text) -> Result<f64, String> {
     if matches!(special.as_str(), "inf" | "infinity" | "nan") {
         return shown.parse().ok().ok_or_else(|| fault("invalid syntax"));
     }
-    if shown.contains('_') || special.starts_with(['i', 'n']) {
+    if special.starts_with(['i', 'n']) {
         return Err(fault("invalid syntax"));
     }
     match (parse_float(&shown), shown.parse::<f64>()) {
@@ -275,32 +275,29 @@ fn parse_seconds(text: &Text) -> Result<f64, String> {
 }
 
 fn humanized(seconds: f64) -> String {
-    let four_digits = |value: f64| format_float(value, 'g', Some(4));
-    if !seconds.is_finite() {
-        return four_digits(seconds);
+    if seconds.is_nan() {
+        return "NaN".to_owned();
     }
-    if seconds == 0.0 {
-        return format!("{}s", four_digits(seconds));
+    if seconds.is_infinite() {
+        return if seconds > 0.0 { "+Inf" } else { "-Inf" }.to_owned();
     }
-    let sign = if seconds < 0.0 { "-" } else { "" };
-    let magnitude = seconds.abs();
-    if magnitude >= 1.0 {
-        let whole = magnitude as i64;
-        let (s, m, h, d) = (whole % 60, whole / 60 % 60, whole / 3600 % 24, whole / 86_400);
-        return match (d, h, m) {
-            (0, 0, 0) => format!("{sign}{}s", four_digits(magnitude)),
-            (0, 0, m) => format!("{sign}{m}m {s}s"),
-            (0, h, m) => format!("{sign}{h}h {m}m {s}s"),
-            (d, h, m) => format!("{sign}{d}d {h}h {m}m {s}s"),
-        };
-    }
-    let (mut prefix, mut scaled) = ("", seconds);
-    for next in ["m", "u", "n", "p", "f", "a", "z", "y"] {
-        if scaled.abs() >= 1.0 {
-            break;
+    let whole = seconds.abs() as u64;
+    if whole < 60 {
+        let (mut scaled, mut unit) = (seconds, "s");
+        for smaller in ["ms", "us", "ns", "ps", "fs", "as", "zs", "ys"] {
+            if scaled != 0.0 && scaled.abs() < 1.0 {
+                (scaled, unit) = (scaled * 1000.0, smaller);
+            }
         }
-        prefix = next;
-        scaled *= 1000.0;
+        return significant_digits(scaled, 4) + unit;
     }
-    format!("{}{prefix}s", four_digits(scaled))
+    let parts = [
+        (whole / 86_400, 'd'),
+        (whole / 3600 % 24, 'h'),
+        (whole / 60 % 60, 'm'),
+        (whole % 60, 's'),
+    ];
+    let shown = parts.iter().skip_while(|(count, _)| *count == 0);
+    let shown: Vec<String> = shown.map(|(count, unit)| format!("{count}{unit}")).collect();
+    format!("{}{}", if seconds < 0.0 { "-" } else { "" }, shown.join(" "))
 }

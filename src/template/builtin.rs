@@ -1,151 +1,117 @@
-//! Go's own functions on values: `index`, `slice`, `len`, `not` and the `print` family.
+//! The general-purpose functions of the template language.
 
-use super::{
-    fmt::{as_plain_string, sprint_all, sprintf, sprintln},
-    machine::Machine,
-    value::{IntType, Value},
-};
-
-fn limit(machine: &Machine<'_>) -> usize {
-    machine.environment.limits.output
-}
-
-pub(super) fn print(machine: &mut Machine<'_>, args: &[Value]) -> Result<Value, String> {
-    machine.make_text(sprint_all(args, limit(machine)))
-}
-
-pub(super) fn println(machine: &mut Machine<'_>, args: &[Value]) -> Result<Value, String> {
-    machine.make_text(sprintln(args, limit(machine)))
-}
-
-pub(super) fn printf(machine: &mut Machine<'_>, args: &[Value]) -> Result<Value, String> {
-    let Some((format, args)) = args.split_first() else { return Ok(Value::Nil) };
-    let format = as_plain_string(format).cloned().unwrap_or_default();
-    machine.make_text(sprintf(&format, args, limit(machine)))
-}
+use super::{format, machine::Machine, value::Value};
 
 pub(super) fn not(_: &mut Machine<'_>, args: &[Value]) -> Result<Value, String> {
-    Ok(Value::Bool(!args.first().is_some_and(Value::truth)))
+    Ok(Value::Bool(!args[0].truth()))
 }
 
 pub(super) fn len(_: &mut Machine<'_>, args: &[Value]) -> Result<Value, String> {
-    match args.first() {
-        None | Some(Value::Nil) => {
-            Err("reflect: call of reflect.Value.Type on zero Value".to_owned())
-        }
-        Some(Value::NilElement) => Err("len of nil pointer".to_owned()),
-        Some(value) => match value.len() {
-            Some(len) => Ok(Value::int(len as i64)),
-            None => Err(format!("len of type {}", struct_name(value))),
-        },
+    args[0].len().map(Value::int).ok_or_else(|| match &args[0] {
+        Value::Nil => "reflect: call of reflect.Value.Type on zero Value".to_owned(),
+        Value::NilElement => "len of nil pointer".to_owned(),
+        other => format!("len of type {}", pointee_type(other)),
+    })
+}
+
+pub(super) fn index(machine: &mut Machine<'_>, args: &[Value]) -> Result<Value, String> {
+    if args[0].is_nil() {
+        return Err("index of untyped nil".to_owned());
+    }
+    let mut value = args[0].clone();
+    for key in &args[1..] {
+        machine.spend(key.len().unwrap_or(0) / 64)?;
+        value = index_once(&value, key)?;
+    }
+    Ok(value)
+}
+
+fn index_once(collection: &Value, key: &Value) -> Result<Value, String> {
+    let map_key = || {
+        key.as_string().ok_or_else(|| match key.type_name() {
+            Some(name) => format!("value has type {name}; should be string"),
+            None => "value is nil; should be of type string".to_owned(),
+        })
+    };
+    match (collection, collection.len()) {
+        (Value::Kv(kv), _) => Ok(Value::string(kv.get(map_key()?).cloned().unwrap_or_default())),
+        (Value::Dict(dict), _) => Ok(dict.items.get(map_key()?).cloned().unwrap_or(Value::Nil)),
+        (_, Some(len)) => collection.element(position(key, len)?).ok_or_else(|| {
+            let kind = if matches!(collection, Value::Str(..)) { "string" } else { "slice" };
+            format!("reflect: {kind} index out of range")
+        }),
+        _ if collection.is_nil() => Err("index of nil pointer".to_owned()),
+        _ => Err(format!("can't index item of type {}", pointee_type(collection))),
     }
 }
 
-/// The type a pointer points to.
-fn struct_name(value: &Value) -> &'static str {
+pub(super) fn slice(machine: &mut Machine<'_>, args: &[Value]) -> Result<Value, String> {
+    let (sequence, bounds) = (&args[0], &args[1..]);
+    if sequence.is_nil() {
+        return Err("slice of untyped nil".to_owned());
+    }
+    if bounds.len() > 3 {
+        return Err(format!("too many slice indexes: {}", bounds.len()));
+    }
+    if bounds.len() == 3 && matches!(sequence, Value::Str(..)) {
+        return Err("cannot 3-index slice a string".to_owned());
+    }
+    let range = |len: usize| {
+        // The third bound is a capacity, which is checked but has no other effect.
+        let mut positions = [0, len, len];
+        for (slot, bound) in positions.iter_mut().zip(bounds) {
+            *slot = position(bound, len)?;
+        }
+        match positions.windows(2).find(|pair| pair[0] > pair[1]) {
+            Some(pair) => Err(format!("invalid slice index: {} > {}", pair[0], pair[1])),
+            None => Ok((positions[0], positions[1])),
+        }
+    };
+    let len = sequence.len().unwrap_or(0);
+    match sequence {
+        Value::Str(kind, text) => range(len).map(|(i, j)| Value::Str(*kind, text.slice(i, j))),
+        Value::Bytes(bytes) => range(len).map(|(i, j)| Value::Bytes(bytes.slice(i, j))),
+        Value::Pairs(pairs) => range(len).map(|(i, j)| Value::Pairs(pairs.slice(i, j))),
+        Value::Strings { named, items } => {
+            range(len).map(|(i, j)| Value::Strings { named: *named, items: items.slice(i, j) })
+        }
+        Value::Alerts { named, items } => {
+            range(len).map(|(i, j)| Value::Alerts { named: *named, items: items.slice(i, j) })
+        }
+        Value::List(list) => {
+            let (start, end) = range(len)?;
+            machine.spend(end - start)?;
+            Value::list(list.items.slice(start, end))
+        }
+        _ => Err(format!("can't slice item of type {}", pointee_type(sequence))),
+    }
+}
+
+/// An integer from 0 to `len`, inclusive.
+fn position(value: &Value, len: usize) -> Result<usize, String> {
+    let integer = value.as_integer().ok_or_else(|| match value.type_name() {
+        Some(name) => format!("cannot index slice/array with type {name}"),
+        None => "cannot index slice/array with nil".to_owned(),
+    })?;
+    let position = usize::try_from(integer).ok().filter(|position| *position <= len);
+    position.ok_or_else(|| format!("index out of range: {integer}"))
+}
+
+fn pointee_type(value: &Value) -> &'static str {
     value.type_name().unwrap_or_default().trim_start_matches('*')
 }
 
-/// An index as a number no larger than `cap`.
-fn index_number(index: &Value, cap: usize) -> Result<usize, String> {
-    let number = match index {
-        Value::Int(_, number) => *number,
-        Value::Byte(number) => i64::from(*number),
-        Value::Nil | Value::NilElement => {
-            return Err("cannot index slice/array with nil".to_owned());
-        }
-        other => {
-            let name = other.type_name().unwrap_or_default();
-            return Err(format!("cannot index slice/array with type {name}"));
-        }
-    };
-    match usize::try_from(number) {
-        Ok(number) if number <= cap => Ok(number),
-        _ => Err(format!("index out of range: {number}")),
-    }
+pub(super) fn print(machine: &mut Machine<'_>, args: &[Value]) -> Result<Value, String> {
+    machine.make_text(format::print(args, machine.environment.limits.output))
 }
 
-pub(super) fn index(_: &mut Machine<'_>, args: &[Value]) -> Result<Value, String> {
-    let Some((first, indexes)) = args.split_first() else { return Ok(Value::Nil) };
-    let mut item = first.clone();
-    if matches!(item, Value::Nil | Value::NilElement) {
-        return Err("index of untyped nil".to_owned());
-    }
-    for index in indexes {
-        item = match &item {
-            Value::NilElement => return Err("index of nil pointer".to_owned()),
-            Value::Kv(kv) => Value::string(kv.get(map_key(index)?).cloned().unwrap_or_default()),
-            Value::Dict(dict) => {
-                dict.items.get(map_key(index)?).cloned().unwrap_or(Value::Nil).into_element()
-            }
-            list => {
-                let Some(len) = list.len() else {
-                    return Err(format!("can't index item of type {}", struct_name(list)));
-                };
-                let number = index_number(index, len)?;
-                match list.element(number) {
-                    Some(element) => element,
-                    None if matches!(list, Value::Str(..)) => {
-                        return Err("reflect: string index out of range".to_owned());
-                    }
-                    None => return Err("reflect: slice index out of range".to_owned()),
-                }
-            }
-        };
-    }
-    Ok(item)
+pub(super) fn println(machine: &mut Machine<'_>, args: &[Value]) -> Result<Value, String> {
+    machine.make_text(format::println(args, machine.environment.limits.output))
 }
 
-fn map_key(index: &Value) -> Result<&[u8], String> {
-    match index {
-        Value::Nil | Value::NilElement => Err("value is nil; should be of type string".to_owned()),
-        index => match as_plain_string(index) {
-            Some(key) => Ok(key),
-            None => {
-                let name = index.type_name().unwrap_or_default();
-                Err(format!("value has type {name}; should be string"))
-            }
-        },
-    }
-}
-
-pub(super) fn slice(_: &mut Machine<'_>, args: &[Value]) -> Result<Value, String> {
-    let Some((item, indexes)) = args.split_first() else { return Ok(Value::Nil) };
-    if matches!(item, Value::Nil | Value::NilElement) {
-        return Err("slice of untyped nil".to_owned());
-    }
-    if indexes.len() > 3 {
-        return Err(format!("too many slice indexes: {}", indexes.len()));
-    }
-    let sliceable = !matches!(item, Value::Kv(_) | Value::Dict(_));
-    let Some(len) = item.len().filter(|_| sliceable) else {
-        return Err(format!("can't slice item of type {}", struct_name(item)));
-    };
-    if matches!(item, Value::Str(..)) && indexes.len() == 3 {
-        return Err("cannot 3-index slice a string".to_owned());
-    }
-    let mut bounds = [0, len, len];
-    for (bound, index) in bounds.iter_mut().zip(indexes) {
-        *bound = index_number(index, len)?;
-    }
-    let [start, end, cap] = bounds;
-    if start > end {
-        return Err(format!("invalid slice index: {start} > {end}"));
-    }
-    if end > cap {
-        return Err(format!("invalid slice index: {end} > {cap}"));
-    }
-    Ok(match item {
-        Value::Str(kind, text) => Value::Str(*kind, text.slice(start, end)),
-        Value::Bytes(bytes) => Value::Bytes(bytes.slice(start, end)),
-        Value::Strings { named, items } => {
-            Value::Strings { named: *named, items: items.slice(start, end) }
-        }
-        Value::Pairs(pairs) => Value::Pairs(pairs.slice(start, end)),
-        Value::Alerts { named, items } => {
-            Value::Alerts { named: *named, items: items.slice(start, end) }
-        }
-        Value::List(list) => Value::list(list.items.slice(start, end))?,
-        _ => Value::Int(IntType::Int, 0),
-    })
+pub(super) fn printf(machine: &mut Machine<'_>, args: &[Value]) -> Result<Value, String> {
+    let template = args[0].as_string().map_or(&[][..], |text| text);
+    let (text, work) = format::printf(template, &args[1..], machine.environment.limits.output);
+    machine.spend(work / 8)?;
+    machine.make_text(text)
 }

@@ -1,157 +1,124 @@
-//! `eq`, `ne`, `lt`, `le`, `gt` and `ge`: values compare within one basic kind, whatever their types' names.
+//! The comparison functions `eq`, `ne`, `lt`, `le`, `gt` and `ge`.
 
-use std::sync::Arc;
+use std::{cmp::Ordering, mem::discriminant, sync::Arc};
 
-use super::{
-    fmt::{sprint, sprintf},
-    machine::Machine,
-    value::Value,
-};
+use super::{format::for_error, machine::Machine, value::Value};
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Basic {
-    Bool,
-    Int,
-    Uint,
-    Float,
-    String,
-    Other,
+/// What decides how a value compares. Values of different classes do not compare.
+#[derive(Debug, Clone, Copy, PartialEq, PartialOrd)]
+enum Class<'v> {
+    Bool(bool),
+    Integer(i64),
+    Float(f64),
+    String(&'v [u8]),
+    Nil,
+    Map,
+    List,
+    Struct,
+    Pointer,
 }
 
-fn basic(value: &Value) -> Basic {
-    match value {
-        Value::Bool(_) => Basic::Bool,
-        Value::Int(..) => Basic::Int,
-        Value::Byte(_) => Basic::Uint,
-        Value::Float(_) => Basic::Float,
-        Value::Str(..) => Basic::String,
-        _ => Basic::Other,
+impl<'v> Class<'v> {
+    fn of(value: &'v Value) -> Self {
+        match value {
+            Value::Bool(value) => Self::Bool(*value),
+            Value::Int(_, value) => Self::Integer(*value),
+            Value::Byte(value) => Self::Integer(i64::from(*value)),
+            Value::Float(value) => Self::Float(*value),
+            Value::Str(_, text) => Self::String(text),
+            Value::Nil | Value::NilElement => Self::Nil,
+            Value::Kv(_) | Value::Dict(_) => Self::Map,
+            Value::Time(_) | Value::Pair(_) | Value::Alert(_) => Self::Struct,
+            Value::Location(_) | Value::Data(_) => Self::Pointer,
+            _ => Self::List,
+        }
+    }
+
+    fn is_scalar(self) -> bool {
+        matches!(self, Self::Bool(_) | Self::Integer(_) | Self::Float(_) | Self::String(_))
     }
 }
 
-fn incompatible(one: &Value, two: &Value) -> String {
-    let name = |value: &Value| value.type_name().unwrap_or_default();
-    format!("incompatible types for comparison: {} and {}", name(one), name(two))
-}
-
-fn is_nil(value: &Value) -> bool {
-    matches!(value, Value::Nil | Value::NilElement)
-}
-
-/// `eq a b…`: whether `a` equals one of the others.
+/// Whether the first argument equals any of the others.
 pub(super) fn eq(machine: &mut Machine<'_>, args: &[Value]) -> Result<Value, String> {
-    let Some((first, others)) = args.split_first().filter(|(_, others)| !others.is_empty()) else {
+    if args.len() < 2 {
         return Err("missing argument for comparison".to_owned());
-    };
-    for other in others {
-        machine.spend(1)?;
-        if equal(first, other)? {
+    }
+    for other in &args[1..] {
+        if equal(machine, &args[0], other)? {
             return Ok(Value::Bool(true));
         }
     }
     Ok(Value::Bool(false))
 }
 
-fn equal(one: &Value, two: &Value) -> Result<bool, String> {
-    match (one, two) {
-        (Value::Bool(one), Value::Bool(two)) => Ok(one == two),
-        (Value::Int(_, one), Value::Int(_, two)) => Ok(one == two),
-        (Value::Byte(one), Value::Byte(two)) => Ok(one == two),
-        (Value::Int(_, one), Value::Byte(two)) | (Value::Byte(two), Value::Int(_, one)) => {
-            Ok(*one == i64::from(*two))
-        }
-        (Value::Float(one), Value::Float(two)) => Ok(one == two),
-        (Value::Str(_, one), Value::Str(_, two)) => Ok(one == two),
-        (one, two) if basic(one) != basic(two) => {
-            if is_nil(one) || is_nil(two) {
-                return Ok(false);
-            }
-            Err(incompatible(one, two))
-        }
-        (one, two) => equal_composite(one, two),
-    }
+pub(super) fn ne(machine: &mut Machine<'_>, args: &[Value]) -> Result<Value, String> {
+    Ok(Value::Bool(!equal(machine, &args[0], &args[1])?))
 }
 
-/// The kinds that Go tells apart among what is not basic.
-fn kind(value: &Value) -> u8 {
-    match value {
-        Value::Nil | Value::NilElement => 0,
-        Value::Time(_) | Value::Pair(_) | Value::Alert(_) => 1,
-        Value::Dict(_) | Value::Kv(_) => 2,
-        Value::Location(_) | Value::Data(_) => 3,
-        _ => 4,
-    }
+pub(super) fn lt(machine: &mut Machine<'_>, args: &[Value]) -> Result<Value, String> {
+    ordered(machine, args, Ordering::is_lt)
 }
 
-fn equal_composite(one: &Value, two: &Value) -> Result<bool, String> {
-    let shown = |value: &Value| {
-        String::from_utf8_lossy(&sprintf(b"%s", std::slice::from_ref(value), 4096)).into_owned()
-    };
-    if is_nil(one) || is_nil(two) {
-        return Ok(is_nil(one) && is_nil(two));
+pub(super) fn le(machine: &mut Machine<'_>, args: &[Value]) -> Result<Value, String> {
+    ordered(machine, args, Ordering::is_le)
+}
+
+pub(super) fn gt(machine: &mut Machine<'_>, args: &[Value]) -> Result<Value, String> {
+    ordered(machine, args, Ordering::is_gt)
+}
+
+pub(super) fn ge(machine: &mut Machine<'_>, args: &[Value]) -> Result<Value, String> {
+    ordered(machine, args, Ordering::is_ge)
+}
+
+fn equal(machine: &mut Machine<'_>, left: &Value, right: &Value) -> Result<bool, String> {
+    let (a, b) = (Class::of(left), Class::of(right));
+    if a == Class::Nil || b == Class::Nil {
+        return Ok(a == b);
     }
-    let (name_one, name_two) =
-        (one.type_name().unwrap_or_default(), two.type_name().unwrap_or_default());
-    if kind(one) != kind(two) {
-        return Err(format!(
-            "non-comparable types {}: {name_one}, {name_two}: {}",
-            shown(one),
-            sprint(two)
-        ));
+    if a.is_scalar() || b.is_scalar() {
+        return Ok(compare_scalars(machine, left, right)?.is_eq());
     }
-    match (one, two) {
-        (Value::Time(one), Value::Time(two)) => Ok(one == two),
-        (Value::Pair(one), Value::Pair(two)) => Ok(one == two),
-        (Value::Location(one), Value::Location(two)) => Ok(one.is_same(two)),
-        (Value::Data(one), Value::Data(two)) => Ok(Arc::ptr_eq(one, two)),
-        // Of two types, the second decides whether Go compares at all; then they differ.
+    if a != b {
+        let left = format!("{}: {}", for_error(left, 's'), type_name(left));
+        let right = format!("{}: {}", type_name(right), for_error(right, 'v'));
+        return Err(format!("non-comparable types {left}, {right}"));
+    }
+    match (left, right) {
+        (Value::Time(left), Value::Time(right)) => Ok(left == right),
+        (Value::Pair(left), Value::Pair(right)) => Ok(left == right),
+        (Value::Location(left), Value::Location(right)) => Ok(left.is_same(right)),
+        (Value::Data(left), Value::Data(right)) => Ok(Arc::ptr_eq(left, right)),
         (_, Value::Time(_) | Value::Pair(_) | Value::Location(_) | Value::Data(_)) => Ok(false),
-        _ => Err(format!("non-comparable type {}: {name_two}", shown(two))),
+        _ => Err(format!("non-comparable type {}: {}", for_error(right, 's'), type_name(right))),
     }
 }
 
-fn less(one: &Value, two: &Value) -> Result<bool, String> {
-    const BAD: &str = "invalid type for comparison";
-    match (one, two) {
-        (Value::Int(_, one), Value::Int(_, two)) => Ok(one < two),
-        (Value::Byte(one), Value::Byte(two)) => Ok(one < two),
-        (Value::Int(_, one), Value::Byte(two)) => Ok(*one < i64::from(*two)),
-        (Value::Byte(one), Value::Int(_, two)) => Ok(i64::from(*one) < *two),
-        (Value::Float(one), Value::Float(two)) => Ok(one < two),
-        (Value::Str(_, one), Value::Str(_, two)) => Ok(one < two),
-        (one, two) if basic(one) == Basic::Other || basic(two) == Basic::Other => {
-            Err(BAD.to_owned())
-        }
-        (one, two) if basic(one) == basic(two) => Err(BAD.to_owned()),
-        (one, two) => Err(incompatible(one, two)),
+fn ordered(
+    machine: &mut Machine<'_>,
+    args: &[Value],
+    holds: fn(Ordering) -> bool,
+) -> Result<Value, String> {
+    let (a, b) = (Class::of(&args[0]), Class::of(&args[1]));
+    if !a.is_scalar() || !b.is_scalar() || matches!((a, b), (Class::Bool(_), Class::Bool(_))) {
+        return Err("invalid type for comparison".to_owned());
     }
+    Ok(Value::Bool(holds(compare_scalars(machine, &args[0], &args[1])?)))
 }
 
-fn pair(args: &[Value]) -> (&Value, &Value) {
-    (args.first().unwrap_or(&Value::Nil), args.get(1).unwrap_or(&Value::Nil))
+fn compare_scalars(
+    machine: &mut Machine<'_>,
+    left: &Value,
+    right: &Value,
+) -> Result<Ordering, String> {
+    machine.spend(left.len().min(right.len()).unwrap_or(0) / 64)?;
+    let (a, b) = (Class::of(left), Class::of(right));
+    a.partial_cmp(&b).filter(|_| discriminant(&a) == discriminant(&b)).ok_or_else(|| {
+        format!("incompatible types for comparison: {} and {}", type_name(left), type_name(right))
+    })
 }
 
-pub(super) fn ne(_: &mut Machine<'_>, args: &[Value]) -> Result<Value, String> {
-    let (one, two) = pair(args);
-    Ok(Value::Bool(!equal(one, two)?))
-}
-
-pub(super) fn lt(_: &mut Machine<'_>, args: &[Value]) -> Result<Value, String> {
-    let (one, two) = pair(args);
-    Ok(Value::Bool(less(one, two)?))
-}
-
-pub(super) fn le(_: &mut Machine<'_>, args: &[Value]) -> Result<Value, String> {
-    let (one, two) = pair(args);
-    Ok(Value::Bool(less(one, two)? || equal(one, two)?))
-}
-
-pub(super) fn gt(_: &mut Machine<'_>, args: &[Value]) -> Result<Value, String> {
-    let (one, two) = pair(args);
-    Ok(Value::Bool(!(less(one, two)? || equal(one, two)?)))
-}
-
-pub(super) fn ge(_: &mut Machine<'_>, args: &[Value]) -> Result<Value, String> {
-    let (one, two) = pair(args);
-    Ok(Value::Bool(!less(one, two)?))
+fn type_name(value: &Value) -> &'static str {
+    value.type_name().unwrap_or_default()
 }

@@ -1,7 +1,7 @@
 //! Escaping of plain text: the functions `html`, `js` and `urlquery`, and what HTML rendering shares with them.
 
 use super::{
-    fmt::{as_plain_string, sprint_pointees},
+    format::print_as_actions,
     machine::Machine,
     text::{Text, runes},
     value::Value,
@@ -9,18 +9,11 @@ use super::{
 use crate::model::{quote, unicode::is_print};
 
 /// The operands as one text: a string as it is, anything else as it prints.
-pub(super) fn joined(machine: &Machine<'_>, args: &[Value]) -> Text {
-    if let [one] = args
-        && let Some(text) = as_plain_string(one)
-    {
-        return text.clone();
+fn joined(machine: &Machine<'_>, args: &[Value]) -> Text {
+    match args {
+        [Value::Str(_, text)] => text.clone(),
+        _ => print_as_actions(args, machine.environment.limits.output).into(),
     }
-    let absent = |arg: &Value| matches!(arg, Value::Nil | Value::NilElement);
-    let printable: Vec<Value> = args
-        .iter()
-        .map(|arg| if absent(arg) { Value::string("<no value>") } else { arg.clone() })
-        .collect();
-    sprint_pointees(&printable, machine.environment.limits.output).into()
 }
 
 pub(super) fn html(machine: &mut Machine<'_>, args: &[Value]) -> Result<Value, String> {
@@ -73,7 +66,7 @@ fn escape_js(text: &[u8]) -> Vec<u8> {
     out
 }
 
-fn escape_query(text: &[u8]) -> Vec<u8> {
+pub(super) fn escape_query(text: &[u8]) -> Vec<u8> {
     const DIGITS: &[u8; 16] = b"0123456789ABCDEF";
     let stays =
         |byte: &u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_' | b'.' | b'~');

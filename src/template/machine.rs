@@ -4,10 +4,8 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use super::{
-    ast::{Name, Named, Tree},
     data::{Alert, ByStatus, Data},
     error::Error,
-    exec::Exec,
     text::Text,
     time::{Time, Zone},
     value::{Items, Value},
@@ -51,25 +49,6 @@ impl Environment {
     }
 }
 
-/// The templates a rendering can call: those of the configuration string over those of the set.
-#[derive(Debug, Clone, Default)]
-pub(super) struct Trees {
-    base: Arc<Named>,
-    own: Named,
-}
-
-impl Trees {
-    /// What is `own` hides what is `base`, unless it is blank.
-    pub(super) fn new(base: Arc<Named>, mut own: Named) -> Self {
-        own.retain(|name, tree| !(base.contains_key(name) && tree.root.is_blank()));
-        Self { base, own }
-    }
-
-    pub(super) fn get(&self, name: &Name) -> Option<&Arc<Tree>> {
-        self.own.get(name).or_else(|| self.base.get(name))
-    }
-}
-
 /// How a route label's template is rendered while others refer to it.
 pub(super) trait RouteLabelSource {
     /// Renders the label on the machine that asks.
@@ -97,9 +76,6 @@ pub(super) struct Machine<'a> {
 /// Regular expressions compiled in one rendering that are kept for the rest of it.
 const MAX_REGEXES: usize = 16;
 
-/// Bytes that a rendering has room for at first, and for each alert.
-const SOME_OUTPUT: usize = 512;
-
 /// What compiling a regular expression costs, in steps.
 const REGEX_COST: usize = 2_000;
 
@@ -123,17 +99,16 @@ impl<'a> Machine<'a> {
     }
 
     /// Takes `cost` steps from the budget.
+    #[inline]
     pub(super) fn spend(&mut self, cost: usize) -> Result<(), String> {
-        match self.steps.checked_sub(cost as u64) {
-            Some(left) => {
-                self.steps = left;
-                Ok(())
-            }
-            None => {
-                self.steps = 0;
-                Err(format!("template runs for more than {} steps", self.environment.limits.steps))
-            }
-        }
+        self.steps = self.steps.checked_sub(cost as u64).ok_or_else(|| self.exhaust())?;
+        Ok(())
+    }
+
+    #[cold]
+    fn exhaust(&mut self) -> String {
+        self.steps = 0;
+        format!("template runs for more than {} steps", self.environment.limits.steps)
     }
 
     /// Pays for a text that was made, and refuses one that is too long.
@@ -193,17 +168,5 @@ impl<'a> Machine<'a> {
         let rendered = rendered.map_err(|error| error.to_string())?;
         self.rendered.insert(name.clone(), rendered.clone());
         Ok(rendered)
-    }
-
-    pub(super) fn run(
-        &mut self,
-        trees: &Trees,
-        root: &Tree,
-        data: &Arc<Data>,
-    ) -> Result<Vec<u8>, Error> {
-        let mut out = Vec::with_capacity(SOME_OUTPUT + data.alerts.len() * SOME_OUTPUT);
-        let dot = Value::Data(Arc::clone(data));
-        Exec::new(self, trees, root, &dot, &mut out).run(&dot).map_err(|fault| *fault)?;
-        Ok(out)
     }
 }

@@ -5,8 +5,9 @@ mod time;
 use std::sync::Arc;
 
 use super::{
-    data::{Alert, ByStatus, Data, Pair},
-    fmt::{as_plain_string, string_of},
+    data::{Alert, ByStatus, Pair},
+    fields::field,
+    format::string_of,
     function::{Param, Signature},
     machine::Machine,
     text::Text,
@@ -51,12 +52,6 @@ pub(super) enum Member<'v> {
     Unexported,
 }
 
-/// The entry that a map of strings does not have.
-static NO_TEXT: Text = Text::new();
-
-/// The entry that a map of anything does not have.
-static NO_ELEMENT: Value = Value::NilElement;
-
 /// Looks a name up as Go does: methods first.
 pub(super) fn member<'v>(value: View<'v>, name: &[u8]) -> Option<Member<'v>> {
     if let Some(method) = methods(value).iter().find(|method| method.name.as_bytes() == name) {
@@ -75,28 +70,14 @@ pub(super) fn member<'v>(value: View<'v>, name: &[u8]) -> Option<Member<'v>> {
         View::Kv(_) | View::Value(Value::Dict(_)) => Member::Entry,
         _ => Member::Field,
     };
-    part(value, name).map(member)
+    field(value, name).map(member)
 }
 
 /// The field or entry of a name, if no method hides it.
+#[inline]
 pub(super) fn lying<'v>(value: View<'v>, name: &[u8]) -> Option<View<'v>> {
     let hidden = methods(value).iter().any(|method| method.name.as_bytes() == name);
-    if hidden { None } else { part(value, name) }
-}
-
-/// The field or entry of a name.
-fn part<'v>(value: View<'v>, name: &[u8]) -> Option<View<'v>> {
-    match value {
-        View::Kv(kv) => Some(View::Text(kv.get(name).unwrap_or(&NO_TEXT))),
-        View::Value(Value::Pair(pair)) => pair_field(pair.first()?, name),
-        View::Value(Value::Alert(alert)) => alert_field(alert, name),
-        View::Value(Value::Data(data)) => data_field(data, name),
-        View::Value(Value::Dict(dict)) => Some(match dict.items.get(name) {
-            None | Some(Value::Nil) => View::Value(&NO_ELEMENT),
-            Some(element) => View::of(element),
-        }),
-        _ => None,
-    }
+    if hidden { None } else { field(value, name) }
 }
 
 fn methods(value: View<'_>) -> &'static [Method] {
@@ -117,42 +98,6 @@ fn methods(value: View<'_>) -> &'static [Method] {
 
 const LOCATION_FIELDS: [&[u8]; 7] =
     [b"name", b"zone", b"tx", b"extend", b"cacheStart", b"cacheEnd", b"cacheZone"];
-
-fn pair_field<'v>(pair: &'v Pair, name: &[u8]) -> Option<View<'v>> {
-    match name {
-        b"Name" => Some(View::Text(&pair.name)),
-        b"Value" => Some(View::Text(&pair.value)),
-        _ => None,
-    }
-}
-
-fn alert_field<'v>(alert: &'v Alert, name: &[u8]) -> Option<View<'v>> {
-    Some(match name {
-        b"Status" => View::Text(&alert.status),
-        b"Labels" => View::Kv(&alert.labels),
-        b"Annotations" => View::Kv(&alert.annotations),
-        b"StartsAt" => View::Time(&alert.starts_at),
-        b"EndsAt" => View::Time(&alert.ends_at),
-        b"GeneratorURL" => View::Text(&alert.generator_url),
-        b"Fingerprint" => View::Text(&alert.fingerprint),
-        _ => return None,
-    })
-}
-
-fn data_field<'v>(data: &'v Data, name: &[u8]) -> Option<View<'v>> {
-    Some(match name {
-        b"Receiver" => View::Text(&data.receiver),
-        b"Status" => View::Text(&data.status),
-        b"Alerts" => View::Alerts(&data.alerts),
-        b"NotificationReason" => View::Text(&data.notification_reason),
-        b"GroupLabels" => View::Kv(&data.group_labels),
-        b"CommonLabels" => View::Kv(&data.common_labels),
-        b"CommonAnnotations" => View::Kv(&data.common_annotations),
-        b"RouteLabels" => View::Kv(&data.route_labels),
-        b"ExternalURL" => View::Text(&data.external_url),
-        _ => return None,
-    })
-}
 
 static KV: [Method; 5] = [
     method("SortedPairs", &[], |machine, value, _| {
@@ -181,7 +126,7 @@ static PAIRS: [Method; 3] = [
 ];
 
 static STRINGS: [Method; 1] = [method("Join", &[Param::String], |machine, value, args| {
-    let separator = args.first().and_then(as_plain_string).cloned().unwrap_or_default();
+    let separator = args.first().and_then(Value::as_string).cloned().unwrap_or_default();
     match value {
         View::Value(Value::Strings { items, .. }) => {
             let joined = super::alertmanager::join_texts(machine, &separator, items)?;

@@ -14,27 +14,25 @@
 //! nesting, output and work, so that no template can hang or exhaust the process.
 
 mod alertmanager;
-mod ast;
 mod builtin;
 mod compare;
 mod data;
 mod error;
 mod escape;
-mod exec;
-mod fmt;
+mod eval;
+mod fields;
+mod format;
 mod function;
 mod html;
 mod json;
-mod lexer;
 mod machine;
 mod methods;
-mod number;
-mod parser;
+mod program;
 mod set;
+mod syntax;
 mod text;
 mod time;
 mod title;
-
 mod value;
 mod view;
 

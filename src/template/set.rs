@@ -1,20 +1,16 @@
 //! Sets of templates, and templates ready to render.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeMap, sync::Arc};
 
 use super::{
-    ast::{Name, Named, Tree},
     data::Data,
     error::Error,
-    html,
-    machine::{Environment, Machine, RouteLabelSource, Trees},
-    parser::parse,
+    eval, html,
+    machine::{Environment, Machine, RouteLabelSource},
+    program::Program,
+    syntax::{Definition, parse},
     text::Text,
 };
-use crate::model::quote;
 
 const DEFAULT: &str = include_str!("default.tmpl");
 const EMAIL: &str = include_str!("email.tmpl");
@@ -26,7 +22,7 @@ const NAMELESS: &str = "";
 /// over them. Cheap to clone.
 #[derive(Debug, Clone, Default)]
 pub struct TemplateSet {
-    trees: Arc<Named>,
+    definitions: Arc<BTreeMap<Arc<str>, Arc<Definition>>>,
 }
 
 impl TemplateSet {
@@ -56,12 +52,11 @@ impl TemplateSet {
     /// The file is not a template; the set is unchanged.
     pub fn add(&mut self, name: &str, source: &str) -> Result<(), Error> {
         let added = parse(name, source)?;
-        let trees = Arc::make_mut(&mut self.trees);
-        for (name, tree) in added {
-            if tree.root.is_blank() && trees.contains_key(&name) {
-                continue;
+        let definitions = Arc::make_mut(&mut self.definitions);
+        for (name, definition) in added {
+            if !definition.is_blank() || !definitions.contains_key(&name) {
+                definitions.insert(name, definition);
             }
-            trees.insert(name, tree);
         }
         Ok(())
     }
@@ -70,7 +65,7 @@ impl TemplateSet {
     #[cfg(feature = "internals")]
     #[must_use]
     pub fn contains(&self, name: &str) -> bool {
-        self.trees.contains_key(&Name::from(name))
+        self.definitions.contains_key(name)
     }
 
     /// Parses a string of the configuration, to be rendered as text. It can call the set's templates, and define its own
@@ -80,8 +75,10 @@ impl TemplateSet {
     ///
     /// The string is not a template.
     pub fn text(&self, source: &str) -> Result<Template, Error> {
-        let trees = Trees::new(Arc::clone(&self.trees), parse(NAMELESS, source)?);
-        Template::new(trees, Mode::Text { set: self.clone() })
+        Ok(Template {
+            program: Arc::new(self.link(source)?),
+            mode: Mode::Text { set: self.clone() },
+        })
     }
 
     /// Parses a string of the configuration, to be rendered as HTML with contextual escaping.
@@ -90,9 +87,23 @@ impl TemplateSet {
     ///
     /// The string is not a template, or the HTML in it or in what it calls leaves the context of an action open.
     pub fn html(&self, source: &str) -> Result<Template, Error> {
+        self.html_at_depth(source, 0)
+    }
+
+    fn html_at_depth(&self, source: &str, depth: usize) -> Result<Template, Error> {
+        let program = html::add_escapers(&self.link(source)?, depth)?;
+        Ok(Template { program: Arc::new(program), mode: Mode::Html { set: self.clone() } })
+    }
+
+    /// Parses a config string. Its own definitions override those of the set, unless they are blank.
+    fn link(&self, source: &str) -> Result<Program, Error> {
         let own = parse(NAMELESS, source)?;
-        let trees = html::escape(&Trees::new(Arc::clone(&self.trees), own), NAMELESS)?;
-        Template::new(trees, Mode::Html { set: self.clone() })
+        let lookup = |name: &str| match (own.get(name), self.definitions.get(name)) {
+            (Some(own), Some(shared)) if own.is_blank() => Some(shared),
+            (own, shared) => own.or(shared),
+        };
+        let root = lookup(NAMELESS).ok_or_else(|| Error::NoSuchTemplate("\"\"".to_owned()))?;
+        Ok(Program::link(root, lookup))
     }
 
     /// Renders the route labels of the data, which are templates that may refer to each other by `routeLabels`. A label that
@@ -127,27 +138,20 @@ impl RouteLabelSource for Mode {
         let source = template.lossy();
         let template = match self {
             Self::Text { set } => set.text(&source)?,
-            Self::Html { set } => set.html(&source)?,
+            Self::Html { set } => set.html_at_depth(&source, machine.depth)?,
         };
-        Ok(machine.run(&template.trees, &template.root, data)?.into())
+        Ok(eval::render(machine, &template.program, data)?.into())
     }
 }
 
 /// A parsed template, which can be rendered any number of times. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct Template {
-    trees: Arc<Trees>,
-    root: Arc<Tree>,
+    program: Arc<Program>,
     mode: Mode,
 }
 
 impl Template {
-    fn new(trees: Trees, mode: Mode) -> Result<Self, Error> {
-        let root = trees.get(&Name::from(NAMELESS)).cloned();
-        let root = root.ok_or_else(|| Error::NoSuchTemplate("\"\"".to_owned()))?;
-        Ok(Self { trees: Arc::new(trees), root, mode })
-    }
-
     /// Whether all templates are defined that this one calls, in whatever branch: a call that is seldom reached would
     /// fail when it matters.
     ///
@@ -155,22 +159,7 @@ impl Template {
     ///
     /// The first that is missing, as it would fail a rendering.
     pub fn check(&self) -> Result<(), Error> {
-        let mut seen = BTreeSet::new();
-        let mut waiting = vec![&self.root];
-        while let Some(tree) = waiting.pop() {
-            for call in tree.root.invocations() {
-                let called = self.trees.get(&call.name).ok_or_else(|| Error::Execute {
-                    location: tree.source.location(call.pos),
-                    template: quote(&tree.name),
-                    node: call.to_string(),
-                    message: format!("template {} not defined", quote(&*call.name)),
-                })?;
-                if seen.insert(&call.name) {
-                    waiting.push(called);
-                }
-            }
-        }
-        Ok(())
+        self.program.check()
     }
 
     /// Renders the template on the data of a notification. Bytes that are not UTF-8 become U+FFFD.
@@ -180,7 +169,7 @@ impl Template {
     /// The template fails on this data, or reaches one of the environment's limits. There is no partial output.
     pub fn render(&self, data: &Arc<Data>, environment: &Environment) -> Result<String, Error> {
         let mut machine = Machine::new(environment, Arc::clone(data), &self.mode);
-        let out = machine.run(&self.trees, &self.root, data)?;
+        let out = eval::render(&mut machine, &self.program, data)?;
         Ok(String::from_utf8(out)
             .unwrap_or_else(|error| String::from_utf8_lossy(error.as_bytes()).into_owned()))
     }

@@ -1,91 +1,88 @@
-//! Title case as `golang.org/x/text/cases` makes it for American English: the first cased letter of each word in
-//! title case, the others in lower case.
+//! Title case: the first cased letter of each word is capitalized, and the others are lowercased.
 
-use crate::model::unicode::{is_mark, is_word};
+use std::sync::LazyLock;
 
-/// Characters that end a word only where two of them follow each other.
-fn is_mid(c: char) -> bool {
-    matches!(
-        c,
-        '\'' | '.'
-            | ':'
-            | '\u{b7}'
-            | '\u{387}'
-            | '\u{55f}'
-            | '\u{5f4}'
-            | '\u{2018}'
-            | '\u{2019}'
-            | '\u{2024}'
-            | '\u{2027}'
-            | '\u{fe13}'
-            | '\u{fe52}'
-            | '\u{fe55}'
-            | '\u{ff07}'
-            | '\u{ff0e}'
-            | '\u{ff1a}'
-    )
-}
+use regex::Regex;
 
-fn is_cased(c: char) -> bool {
-    c.is_lowercase() || c.is_uppercase() || matches!(c, 'ǅ' | 'ǈ' | 'ǋ' | 'ǲ')
-}
+use crate::model::unicode::is_mark;
 
-/// The text in title case.
+/// The classes of Unicode's word segmentation (UAX #29) that continue a word.
+static WORD_PART: LazyLock<Option<Regex>> = LazyLock::new(|| {
+    let classes =
+        ["ALetter", "Hebrew_Letter", "Numeric", "ExtendNumLet", "Extend", "Format", "ZWJ"];
+    Regex::new(&classes.map(|class| format!(r"\p{{Word_Break={class}}}")).join("|")).ok()
+});
+
 pub(super) fn title(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
-    let mut in_word = false;
-    let mut after_mid = false;
-    let mut chars = text.chars().peekable();
-    while let Some(c) = chars.next() {
-        let mid = is_mid(c);
-        if mid && after_mid {
-            in_word = false;
-        }
-        after_mid = mid;
-        if is_cased(c) {
-            if in_word {
-                push_lower(&mut out, c, chars.clone());
-            } else {
-                push_title(&mut out, c);
-            }
-            in_word = true;
-        } else {
+    let (mut has_capital, mut after_joiner) = (false, false);
+    for (at, c) in text.char_indices() {
+        if !is_cased(c) {
+            has_capital &= if is_joiner(c) { !after_joiner } else { is_word_part(c) };
             out.push(c);
-            if !mid && !is_word(c) && !is_mark(c) {
-                in_word = false;
-            }
+        } else if !has_capital {
+            has_capital = true;
+            push_title_case(c, &mut out);
+        } else if c == 'Σ' && ends_word(&text[at + c.len_utf8()..]) {
+            out.push('ς');
+        } else {
+            out.extend(c.to_lowercase());
         }
+        after_joiner = is_joiner(c);
     }
     out
 }
 
-fn push_title(out: &mut String, c: char) {
-    let digraph = match c {
-        'Ǆ' | 'ǅ' | 'ǆ' => Some('ǅ'),
-        'Ǉ' | 'ǈ' | 'ǉ' => Some('ǈ'),
-        'Ǌ' | 'ǋ' | 'ǌ' => Some('ǋ'),
-        'Ǳ' | 'ǲ' | 'ǳ' => Some('ǲ'),
-        _ => None,
-    };
-    if let Some(digraph) = digraph {
-        return out.push(digraph);
-    }
-    // Of a letter that becomes several, the first is upper case: ß gives Ss.
-    let mut upper = c.to_uppercase();
-    out.extend(upper.next());
-    let after_apostrophe = c == 'ŉ';
-    for c in upper {
-        if after_apostrophe { out.push(c) } else { out.extend(c.to_lowercase()) }
-    }
+fn is_cased(c: char) -> bool {
+    c.is_lowercase() || c.is_uppercase() || !c.to_lowercase().eq([c])
 }
 
-/// Lower case, with the final form of sigma where no letter follows.
-fn push_lower(out: &mut String, c: char, mut rest: impl Iterator<Item = char>) {
-    if c != 'Σ' {
-        return out.extend(c.to_lowercase());
+/// Punctuation that joins two letters, as in "o'clock": MidLetter, MidNumLet and Single_Quote.
+fn is_joiner(c: char) -> bool {
+    matches!(c, '\'' | '.' | ':' | '·' | '\u{387}' | '\u{55f}' | '\u{5f4}' | '‘' | '’' | '․' | '‧')
+        || matches!(c, '︓' | '﹒' | '﹕' | '＇' | '．' | '：')
+}
+
+fn is_word_part(c: char) -> bool {
+    if c.is_ascii() {
+        return c.is_ascii_alphanumeric() || c == '_';
     }
-    let next = rest.find(|c| !is_mid(*c) && !is_mark(*c));
-    out.push(if next.is_some_and(is_cased) { 'σ' } else { 'ς' });
+    WORD_PART.as_ref().is_some_and(|class| class.is_match(c.encode_utf8(&mut [0; 4])))
+}
+
+/// Whether no letter follows, apart from accents and joiners.
+fn ends_word(rest: &str) -> bool {
+    let mut rest = rest.chars().skip_while(|c| is_joiner(*c) || is_mark(*c));
+    !rest.next().is_some_and(is_cased)
+}
+
+/// The standard library has only upper case, which differs for a few letters.
+fn push_title_case(c: char, out: &mut String) {
+    match c {
+        'Ǆ'..='ǆ' => out.push('ǅ'),
+        'Ǉ'..='ǉ' => out.push('ǈ'),
+        'Ǌ'..='ǌ' => out.push('ǋ'),
+        'Ǳ'..='ǳ' => out.push('ǲ'),
+        // Georgian has capitals, but does not start words with them.
+        'ა'..='ჿ' => out.push(c),
+        // Greek letters keep their iota subscript.
+        'ᾀ'..='ᾯ' => out.extend(char::from_u32(u32::from(c) | 8)),
+        'ᾳ' | 'ᾼ' => out.push('ᾼ'),
+        'ῃ' | 'ῌ' => out.push('ῌ'),
+        'ῳ' | 'ῼ' => out.push('ῼ'),
+        // A ligature expands to several letters, of which only the first is a capital.
+        _ => {
+            let mut has_capital = false;
+            for upper in c.to_uppercase() {
+                match upper {
+                    _ if !has_capital => out.push(upper),
+                    'Ι' => out.push('\u{345}'),
+                    _ => out.extend(upper.to_lowercase()),
+                }
+                has_capital |= upper.is_uppercase();
+            }
+        }
+    }
 }
 
 #[cfg(test)]
@@ -93,14 +90,14 @@ mod tests {
     use super::title;
 
     #[test]
-    fn words_are_those_of_the_go_library() {
-        for (text, wanted) in [
+    fn capitalizes_the_same_letters_as_go() {
+        for (text, expected) in [
             ("HTTP ERROR", "Http Error"),
             ("it's o'neil a.b 1.2x a_b x-y a/b ǆ ß ﬁ", "It's O'neil A.b 1.2X A_b X-Y A/B ǅ Ss Fi"),
             ("a:b a·b don’t 3rd 1,2a é́a ŉx", "A:b A·b Don’t 3Rd 1,2A É́a ʼNx"),
-            ("ΌΣΟΣ ΣΑΣ", "Όσος Σας"),
+            ("ΌΣΟΣ ΣΑΣ ᾳa აb", "Όσος Σας ᾼa აb"),
         ] {
-            assert_eq!(title(text), wanted);
+            assert_eq!(title(text), expected);
         }
     }
 }

@@ -172,6 +172,27 @@ impl Value {
         Self::Int(IntType::Int, value.try_into().unwrap_or(i64::MAX))
     }
 
+    pub(super) fn is_nil(&self) -> bool {
+        matches!(self, Self::Nil | Self::NilElement)
+    }
+
+    /// The text of a `string`, but not that of a `safeHtml` or `safeUrl` value.
+    pub(super) fn as_string(&self) -> Option<&Text> {
+        match self {
+            Self::Str(StrType::String, text) => Some(text),
+            _ => None,
+        }
+    }
+
+    /// The value of an integer of any type.
+    pub(super) fn as_integer(&self) -> Option<i64> {
+        match self {
+            Self::Int(_, integer) => Some(*integer),
+            Self::Byte(byte) => Some(i64::from(*byte)),
+            _ => None,
+        }
+    }
+
     pub(super) fn list(items: Items<Self>) -> Result<Self, String> {
         let depth = nested_depth(items.iter())?;
         Ok(Self::List(Arc::new(Nested { items, depth })))

@@ -51,11 +51,6 @@ impl<'v> View<'v> {
         }
     }
 
-    /// What the value is once it is no longer an element of something.
-    pub(super) fn or_nil(self) -> Self {
-        if matches!(self, Self::Value(Value::NilElement)) { Self::NIL } else { self }
-    }
-
     /// Whether the value counts as true: not zero and not empty.
     pub(super) fn truth(self) -> bool {
         match self {
@@ -79,6 +74,19 @@ impl<'v> View<'v> {
     }
 }
 
+impl Value {
+    /// The entries of a map, sorted by key. `None` if the value is not a map.
+    pub(super) fn entries(&self) -> Option<Box<dyn Iterator<Item = (&Text, View<'_>)> + '_>> {
+        Some(match self {
+            Self::Kv(kv) => Box::new(kv.pairs().map(|(name, value)| (name, View::Text(value)))),
+            Self::Dict(dict) => {
+                Box::new(dict.items.iter().map(|(key, value)| (key, View::of(value))))
+            }
+            _ => return None,
+        })
+    }
+}
+
 /// What an expression came to.
 #[derive(Debug)]
 pub(super) enum Operand<'v> {
@@ -95,6 +103,15 @@ impl Operand<'_> {
         match self {
             Self::Lent(view) => *view,
             Self::Own(value) => View::of(value),
+        }
+    }
+
+    /// Turns a nil element of a list or map into a missing value.
+    #[inline]
+    pub(super) fn or_nil(self) -> Self {
+        match self {
+            Self::Lent(View::Value(Value::NilElement)) | Self::Own(Value::NilElement) => Self::NIL,
+            other => other,
         }
     }
 

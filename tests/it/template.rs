@@ -303,6 +303,33 @@ fn nesting_up_to_the_limits_fits_the_stack() {
 }
 
 #[test]
+fn route_labels_at_every_nesting_limit_fit_the_stack() {
+    let nest = |count: usize, open: &str, inner: &str, close: &str| {
+        [open.repeat(count), inner.to_owned(), close.repeat(count)].concat()
+    };
+    let ask = |label: &str| nest(1, "{{", &nest(97, "print (", label, ")"), "}}");
+    // The last label is parsed and escaped while the stack is at its deepest.
+    let includes = (0..500).map(|n| {
+        format!(
+            r#"{{{{define "t{n}"}}}}{{{{if 1}}}}{{{{template "t{}"}}}}{{{{end}}}}{{{{end}}}}"#,
+            n + 1
+        )
+    });
+    let deepest = includes.collect::<String>() + r#"{{template "t0"}}"# + &ask("1");
+    let labels = Kv::from_iter([("a", ask(r#"routeLabels "b""#)), ("b", deepest)]);
+    let data = Arc::new(Data::clone(&datasets()[0]).with_templated_route_labels(labels));
+    let template = TemplateSet::empty().html(&ask(r#"routeLabels "a""#)).unwrap();
+    let error = template.render(&data, &environment()).unwrap_err().to_string();
+    assert!(error.ends_with("template is nested too deeply to be escaped"), "{error}");
+}
+
+#[test]
+fn huge_precisions_and_long_pipelines_are_rendered() {
+    assert_eq!(run_text(r#"{{printf "%.70000f%.70000e" 1.5 1.5 | len}}"#).as_deref(), Ok("140008"));
+    assert_eq!(run_text(&format!("{{{{1{}}}}}", "|print".repeat(50_000))).as_deref(), Ok("1"));
+}
+
+#[test]
 fn route_labels_refer_to_each_other_but_not_in_a_circle() {
     let set = TemplateSet::with_defaults().unwrap();
     let labels: Kv = [

@@ -2,7 +2,6 @@
 
 use super::{Machine, Method, Param, View, method, to_string, unusable};
 use crate::template::{
-    fmt::as_plain_string,
     text::Text,
     time::{Civil, Time, Zone, round_duration, saturating_abs, truncate_duration},
     value::{IntType, Value},
@@ -191,7 +190,7 @@ fn nanos(value: View<'_>) -> i64 {
 }
 
 fn text(value: Option<&Value>) -> Text {
-    value.and_then(as_plain_string).cloned().unwrap_or_default()
+    value.and_then(Value::as_string).cloned().unwrap_or_default()
 }
 
 fn bytes(value: Option<&Value>) -> Text {

@@ -1,274 +1,303 @@
-//! Reading a time by a layout, as Go's `time.ParseInLocation` with UTC does, faults' texts included.
+//! Reads a time according to a layout.
 
 use super::{
-    Time,
     calendar::{Civil, MONTHS, WEEKDAYS, days_in},
-    layout::{Chunk, Offset, next_chunk},
-    rfc3339::parse_rfc3339,
-    scan::{Fault, Scan, atoi, zone_name_length},
+    instant::Time,
+    layout::{Padding, Token, Tokens, Unit, name_as, offset_shape},
     zone::Zone,
 };
-use crate::{model::quote, template::text::Text};
+use crate::template::text::Text;
 
-/// Reads `value` by `layout`; without a zone in it the time is UTC. The error is Go's text.
-pub(in crate::template) fn parse_in_utc(layout: &[u8], value: &[u8]) -> Result<Time, String> {
-    if matches!(layout, b"2006-01-02T15:04:05Z07:00" | b"2006-01-02T15:04:05.999999999Z07:00")
-        && let Some(time) = parse_rfc3339(value)
-    {
-        return Ok(time);
-    }
-    let mut fields = Fields { month: None, day: None, year_day: None, ..Fields::default() };
-    let mut scan = Scan { value };
-    let mut rest = layout;
-    loop {
-        let (prefix, chunk, suffix) = next_chunk(rest);
-        let matched = rest.get(prefix.len()..rest.len() - suffix.len()).unwrap_or_default();
-        if scan.skip(prefix).is_none() {
-            return Err(mismatch(layout, value, scan.value, prefix));
-        }
-        let Some(chunk) = chunk else {
-            if !scan.value.is_empty() {
-                return Err(described(value, &format!("extra text: {}", quote(scan.value))));
-            }
-            return fields.time().map_err(|fault| described(value, fault));
+impl Time {
+    /// Parses RFC 3339. `Z` and `+00:00` are UTC, and any other offset is a zone without a name.
+    #[must_use]
+    pub fn parse_rfc3339(text: &str) -> Option<Self> {
+        // The layout alone would also accept a one-digit hour, a comma and the offset 24:60.
+        let is_strict = match text.as_bytes() {
+            bytes if bytes.get(13) != Some(&b':') || bytes.contains(&b',') => false,
+            [.., h, hh, b':', m, _] => [*h, *hh] < *b"24" && *m < b'6',
+            _ => true,
         };
-        rest = suffix;
-        let hold = scan.value;
-        match fields.read(&mut scan, chunk, suffix) {
-            Ok(()) => {}
-            Err(Fault::Syntax) => return Err(mismatch(layout, value, hold, matched)),
-            Err(Fault::Range(what)) => {
-                return Err(described(value, &format!("{what} out of range")));
-            }
-        }
+        parse_in_utc(b"2006-01-02T15:04:05Z07:00", text.as_bytes()).ok().filter(|_| is_strict)
     }
 }
 
-fn mismatch(layout: &[u8], value: &[u8], element: &[u8], chunk: &[u8]) -> String {
-    format!(
-        "parsing time {} as {}: cannot parse {} as {}",
-        quote(value),
-        quote(layout),
-        quote(element),
-        quote(chunk)
-    )
+/// Parses `input`. A time without a zone is in UTC.
+pub(in crate::template) fn parse_in_utc(layout: &[u8], input: &[u8]) -> Result<Time, String> {
+    let invalid = |problem: &str| format!("parsing time {}: {problem}", quote_bytes(input));
+    let mut reader = Reader { rest: input, ..Reader::default() };
+    let mut tokens = Tokens(layout);
+    while let Some((token, text)) = tokens.next() {
+        let before = reader.rest;
+        match reader.read(token, text, &tokens) {
+            Ok(()) => {}
+            Err(Problem::OutOfRange(what)) => return Err(invalid(&format!("{what} out of range"))),
+            Err(Problem::Mismatch) => {
+                let found = if token == Token::Literal { reader.rest } else { before };
+                let [input, layout, found, text] = [input, layout, found, text].map(quote_bytes);
+                return Err(format!(
+                    "parsing time {input} as {layout}: cannot parse {found} as {text}"
+                ));
+            }
+        }
+    }
+    if !reader.rest.is_empty() {
+        return Err(invalid(&format!("extra text: {}", quote_bytes(reader.rest))));
+    }
+    Ok(reader.in_zone(reader.civil().map_err(invalid)?))
 }
 
-fn described(value: &[u8], message: &str) -> String {
-    format!("parsing time {}: {message}", quote(value))
+enum Problem {
+    Mismatch,
+    OutOfRange(&'static str),
 }
 
+/// The unread input, and the parts of a time that have been read.
 #[derive(Default)]
-struct Fields {
+struct Reader<'i> {
+    rest: &'i [u8],
     year: i64,
     month: Option<i64>,
     day: Option<i64>,
-    year_day: Option<i64>,
+    day_of_year: Option<i64>,
     hour: i64,
     minute: i64,
     second: i64,
     nanos: u32,
-    pm: Option<bool>,
-    utc: bool,
+    is_pm: Option<bool>,
+    is_utc: bool,
     offset: Option<i32>,
-    zone_name: Vec<u8>,
+    zone_name: &'i [u8],
 }
 
-fn in_range(
-    value: i64,
-    limit: std::ops::RangeInclusive<i64>,
-    what: &'static str,
-) -> Result<i64, Fault> {
-    if limit.contains(&value) { Ok(value) } else { Err(Fault::Range(what)) }
-}
-
-impl Fields {
-    fn read(&mut self, scan: &mut Scan<'_>, chunk: Chunk, suffix: &[u8]) -> Result<(), Fault> {
-        match chunk {
-            Chunk::Year => {
-                let year = atoi(scan.take(2)?)?;
-                self.year = year + if year >= 69 { 1900 } else { 2000 };
-            }
-            Chunk::LongYear => {
-                scan.digit(0).ok_or(Fault::Syntax)?;
-                self.year = atoi(scan.take(4)?)?;
-            }
-            Chunk::Month => self.month = Some(scan.name(&MONTHS, true)? + 1),
-            Chunk::LongMonth => self.month = Some(scan.name(&MONTHS, false)? + 1),
-            Chunk::NumMonth | Chunk::ZeroMonth => {
-                let month = scan.number(chunk == Chunk::ZeroMonth)?;
-                self.month = Some(in_range(month, 1..=12, "month")?);
-            }
-            Chunk::WeekDay | Chunk::LongWeekDay => {
-                scan.name(&WEEKDAYS, chunk == Chunk::WeekDay)?;
-            }
-            Chunk::Day | Chunk::UnderDay | Chunk::ZeroDay => {
-                if chunk == Chunk::UnderDay && scan.value.first() == Some(&b' ') {
-                    scan.take(1)?;
-                }
-                self.day = Some(scan.number(chunk == Chunk::ZeroDay)?);
-            }
-            Chunk::UnderYearDay | Chunk::ZeroYearDay => self.read_year_day(scan, chunk)?,
-            Chunk::Hour => self.hour = in_range(scan.number(false)?, 0..=23, "hour")?,
-            Chunk::Hour12 | Chunk::ZeroHour12 => {
-                self.hour = in_range(scan.number(chunk == Chunk::ZeroHour12)?, 0..=12, "hour")?;
-            }
-            Chunk::Minute | Chunk::ZeroMinute => {
-                self.minute = in_range(scan.number(chunk == Chunk::ZeroMinute)?, 0..=59, "minute")?;
-            }
-            Chunk::Second | Chunk::ZeroSecond => self.read_second(scan, chunk, suffix)?,
-            Chunk::UpperPm | Chunk::LowerPm => {
-                self.pm = Some(match (chunk, scan.take(2)?) {
-                    (Chunk::UpperPm, b"PM") | (Chunk::LowerPm, b"pm") => true,
-                    (Chunk::UpperPm, b"AM") | (Chunk::LowerPm, b"am") => false,
-                    _ => return Err(Fault::Syntax),
-                });
-            }
-            Chunk::Offset { z, shape } => self.read_offset(scan, z, shape)?,
-            Chunk::ZoneName if scan.value.starts_with(b"UTC") => {
-                scan.take(3)?;
-                self.utc = true;
-            }
-            Chunk::ZoneName => {
-                let length = zone_name_length(scan.value).ok_or(Fault::Syntax)?;
-                self.zone_name = scan.take(length)?.to_vec();
-            }
-            Chunk::Fraction { digits, trim: false, .. } => self.nanos = scan.fraction(digits)?,
-            Chunk::Fraction { .. } => {
-                if matches!(scan.value.first(), Some(b'.' | b',')) && scan.digit(1).is_some() {
-                    self.nanos = scan.fraction(scan.fraction_digits())?;
+impl<'i> Reader<'i> {
+    fn read(&mut self, token: Token, text: &[u8], later: &Tokens<'_>) -> Result<(), Problem> {
+        match token {
+            Token::Literal => self.literal(text)?,
+            Token::Number(unit, padding) => {
+                self.number(unit, padding)?;
+                // Seconds can have a fraction that the layout does not mention.
+                let mut fields = later.clone().filter(|(token, _)| *token != Token::Literal);
+                if unit == Unit::Second && !matches!(fields.next(), Some((Token::Fraction, _))) {
+                    self.fraction(None)?;
                 }
             }
-        }
-        Ok(())
-    }
-
-    fn read_year_day(&mut self, scan: &mut Scan<'_>, chunk: Chunk) -> Result<(), Fault> {
-        for _ in 0..2 {
-            if chunk == Chunk::UnderYearDay && scan.value.first() == Some(&b' ') {
-                scan.take(1)?;
+            Token::MonthName => self.month = Some(1 + self.name(&MONTHS, text)?),
+            Token::WeekdayName => drop(self.name(&WEEKDAYS, text)?),
+            Token::Meridiem => {
+                let (am, found) = (if text == b"PM" { b"AM" } else { b"am" }, self.take(2)?);
+                require(found == text || found == am)?;
+                self.is_pm = Some(found == text);
             }
-        }
-        let digits = (0..3).take_while(|at| scan.digit(*at).is_some()).count();
-        if digits == 0 || chunk == Chunk::ZeroYearDay && digits != 3 {
-            return Err(Fault::Syntax);
-        }
-        self.year_day = Some(atoi(scan.take(digits)?)?);
-        Ok(())
-    }
-
-    /// A fraction may follow the seconds though the layout does not name it.
-    fn read_second(
-        &mut self,
-        scan: &mut Scan<'_>,
-        chunk: Chunk,
-        suffix: &[u8],
-    ) -> Result<(), Fault> {
-        self.second = in_range(scan.number(chunk == Chunk::ZeroSecond)?, 0..=59, "second")?;
-        let fraction = matches!(scan.value.first(), Some(b'.' | b',')) && scan.digit(1).is_some();
-        let named = matches!(next_chunk(suffix).1, Some(Chunk::Fraction { .. }));
-        if fraction && !named {
-            self.nanos = scan.fraction(scan.fraction_digits())?;
+            Token::ZoneName if self.skip(b"UTC") => self.is_utc = true,
+            Token::ZoneName => {
+                self.zone_name = self.take(zone_name_len(self.rest).ok_or(Problem::Mismatch)?)?;
+            }
+            Token::Offset if text[0] == b'Z' && self.skip(b"Z") => self.is_utc = true,
+            Token::Offset => self.offset(text)?,
+            Token::Fraction => self.fraction((text[1] == b'0').then_some(text.len() - 1))?,
         }
         Ok(())
     }
 
-    fn read_offset(&mut self, scan: &mut Scan<'_>, z: bool, shape: Offset) -> Result<(), Fault> {
-        if z && scan.value.first() == Some(&b'Z') {
-            scan.take(1)?;
-            self.utc = true;
-            return Ok(());
+    fn take(&mut self, len: usize) -> Result<&'i [u8], Problem> {
+        self.rest.split_off(..len).ok_or(Problem::Mismatch)
+    }
+
+    fn skip(&mut self, prefix: &[u8]) -> bool {
+        self.rest.strip_prefix(prefix).map(|rest| self.rest = rest).is_some()
+    }
+
+    fn digits(&mut self, min: usize, max: usize) -> Result<i64, Problem> {
+        let len = count_digits(&self.rest[..max.min(self.rest.len())]);
+        require(len >= min)?;
+        Ok(decimal(self.take(len)?))
+    }
+
+    /// A run of spaces in the layout matches any run of spaces, or the end of the input.
+    fn literal(&mut self, text: &[u8]) -> Result<(), Problem> {
+        for run in text.chunk_by(|a, b| *a == b' ' && *b == b' ') {
+            require(self.skip(&run[..1]) || (run[0] == b' ' && self.rest.is_empty()))?;
+            while run[0] == b' ' && self.skip(b" ") {}
         }
-        let (length, minutes, seconds) = match shape {
-            Offset::Short => (3, None, None),
-            Offset::Plain => (5, Some(3), None),
-            Offset::Colon => (6, Some(4), None),
-            Offset::Seconds => (7, Some(3), Some(5)),
-            Offset::ColonSeconds => (9, Some(4), Some(7)),
-        };
-        let text = scan.take(length)?;
-        let colons: &[usize] = match shape {
-            Offset::Colon => &[3],
-            Offset::ColonSeconds => &[3, 6],
-            _ => &[],
-        };
-        if colons.iter().any(|at| text.get(*at) != Some(&b':')) {
-            return Err(Fault::Syntax);
-        }
-        let two = |at: Option<usize>| match at {
-            Some(at) => Scan { value: text.get(at..at + 2).unwrap_or_default() }.number(true),
-            None => Ok(0),
-        };
-        let hours = in_range(two(Some(1))?, 0..=24, "time zone offset hour")?;
-        let minutes = in_range(two(minutes)?, 0..=60, "time zone offset minute")?;
-        let seconds = in_range(two(seconds)?, 0..=60, "time zone offset second")?;
-        let offset = i32::try_from((hours * 60 + minutes) * 60 + seconds).unwrap_or_default();
-        self.offset = Some(match text.first() {
-            Some(b'+') => offset,
-            Some(b'-') => -offset,
-            _ => return Err(Fault::Syntax),
-        });
         Ok(())
     }
 
-    fn time(mut self) -> Result<Time, &'static str> {
-        match self.pm {
-            Some(true) if self.hour < 12 => self.hour += 12,
-            Some(false) if self.hour == 12 => self.hour = 0,
-            _ => {}
-        }
-        self.resolve_day()?;
-        let (month, day) = (self.month.unwrap_or(1), self.day.unwrap_or(1));
-        if day < 1 || day > days_in(month, self.year) {
-            return Err("day out of range");
-        }
-        let Self { year, hour, minute, second, nanos, .. } = self;
-        let utc =
-            Time::from_civil(Civil { year, month, day, hour, minute, second, nanos }, Zone::Utc);
-        let shift = |offset: i32, name: &[u8]| {
-            let zone = Zone::Fixed { name: Text::from(name), offset };
-            Time::new(utc.seconds - i64::from(offset), nanos, zone)
+    fn number(&mut self, unit: Unit, padding: Padding) -> Result<(), Problem> {
+        let value = match padding {
+            Padding::Zeros(width) if unit != Unit::Hour => self.digits(width, width)?,
+            Padding::Spaces(width) => {
+                for _ in 1..width {
+                    self.skip(b" ");
+                }
+                self.digits(1, width)?
+            }
+            _ => self.digits(1, 2)?,
         };
-        if self.utc {
-            return Ok(utc);
+        let within = |min, max, what| match (min..=max).contains(&value) {
+            true => Ok(value),
+            false => Err(Problem::OutOfRange(what)),
+        };
+        match unit {
+            Unit::Year => self.year = value,
+            Unit::YearOfCentury => self.year = value + if value >= 69 { 1900 } else { 2000 },
+            Unit::Month => self.month = Some(within(1, 12, "month")?),
+            Unit::Day => self.day = Some(value),
+            Unit::DayOfYear => self.day_of_year = Some(value),
+            Unit::Hour => self.hour = within(0, 23, "hour")?,
+            Unit::Hour12 => self.hour = within(0, 12, "hour")?,
+            Unit::Minute => self.minute = within(0, 59, "minute")?,
+            Unit::Second => self.second = within(0, 59, "second")?,
         }
-        // An offset of minus one second is Go's sign for "none".
-        if let Some(offset) = self.offset.filter(|offset| *offset != -1) {
-            let plain = offset == 0 && (self.zone_name.is_empty() || self.zone_name == b"UTC");
-            return Ok(if plain { utc } else { shift(offset, &self.zone_name) });
-        }
-        if self.zone_name.is_empty() {
-            return Ok(utc);
-        }
-        let hours = match self.zone_name.strip_prefix(b"GMT") {
-            Some(hours) if !hours.is_empty() => atoi(hours).unwrap_or_default(),
+        Ok(())
+    }
+
+    /// Reads a fraction of exactly `len` digits, or an optional one of any length.
+    fn fraction(&mut self, len: Option<usize>) -> Result<(), Problem> {
+        let available = match self.rest {
+            [b'.' | b',', digits @ ..] => count_digits(digits),
             _ => 0,
         };
-        // Go makes up a zone here and does not shift the clock.
-        let zone = Zone::Fixed {
-            name: Text::from(self.zone_name.as_slice()),
-            offset: i32::try_from(hours * 3600).unwrap_or_default(),
-        };
-        Ok(Time::new(utc.seconds, nanos, zone))
+        let len = len.unwrap_or(available);
+        require(len <= available)?;
+        if len > 0 {
+            let digits = &self.take(1 + len)?[1..=len.min(9)];
+            self.nanos = decimal(digits) as u32 * 10_u32.pow(9 - digits.len() as u32);
+        }
+        Ok(())
     }
 
-    fn resolve_day(&mut self) -> Result<(), &'static str> {
-        let Some(year_day) = self.year_day else { return Ok(()) };
-        if !(1..=337 + days_in(2, self.year)).contains(&year_day) {
-            return Err("day-of-year out of range");
+    /// Reads one of `names` in any case, and returns its index.
+    fn name(&mut self, names: &[&str], text: &[u8]) -> Result<i64, Problem> {
+        for (index, name) in (0..).zip(names) {
+            let name = name_as(name, text);
+            if self.rest.get(..name.len()).is_some_and(|found| found.eq_ignore_ascii_case(name)) {
+                return self.take(name.len()).map(|_| index);
+            }
         }
-        let (mut month, mut day) = (1, year_day);
-        while day > days_in(month, self.year) {
-            day -= days_in(month, self.year);
-            month += 1;
+        Err(Problem::Mismatch)
+    }
+
+    fn offset(&mut self, text: &[u8]) -> Result<(), Problem> {
+        const PARTS: [(i64, i64, &str); 3] = [
+            (3600, 24, "time zone offset hour"),
+            (60, 60, "time zone offset minute"),
+            (1, 60, "time zone offset second"),
+        ];
+        let (parts, separator) = offset_shape(text);
+        let sign = self.take(1)?;
+        let (mut seconds, mut out_of_range) = (0, None);
+        for (index, (unit, max, what)) in PARTS.into_iter().take(parts).enumerate() {
+            require(index == 0 || self.skip(separator))?;
+            let value = self.digits(2, 2)?;
+            out_of_range = (value > max).then_some(what).or(out_of_range);
+            seconds += (value * unit) as i32;
         }
-        if self.month.is_some_and(|given| given != month) {
-            return Err("day-of-year does not match month");
+        if let Some(what) = out_of_range {
+            return Err(Problem::OutOfRange(what));
         }
-        if self.day.is_some_and(|given| given != day) {
-            return Err("day-of-year does not match day");
-        }
-        (self.month, self.day) = (Some(month), Some(day));
+        require(matches!(sign, b"+" | b"-"))?;
+        self.offset = Some(if sign == b"-" { -seconds } else { seconds });
         Ok(())
+    }
+
+    fn civil(&self) -> Result<Civil, &'static str> {
+        let (mut month, mut day) = (self.month.unwrap_or(1), self.day.unwrap_or(1));
+        if let Some(day_of_year) = self.day_of_year {
+            (month, day) = (1, day_of_year);
+            while month <= 12 && day > days_in(month, self.year) {
+                (month, day) = (month + 1, day - days_in(month, self.year));
+            }
+            if month > 12 || day == 0 {
+                return Err("day-of-year out of range");
+            } else if self.month.is_some_and(|given| given != month) {
+                return Err("day-of-year does not match month");
+            } else if self.day.is_some_and(|given| given != day) {
+                return Err("day-of-year does not match day");
+            }
+        }
+        if !(1..=days_in(month, self.year)).contains(&day) {
+            return Err("day out of range");
+        }
+        let hour = match (self.is_pm, self.hour) {
+            (Some(true), hour @ ..12) => hour + 12,
+            (Some(false), 12) => 0,
+            (_, hour) => hour,
+        };
+        let Self { year, minute, second, nanos, .. } = *self;
+        Ok(Civil { year, month, day, hour, minute, second, nanos })
+    }
+
+    fn in_zone(&self, civil: Civil) -> Time {
+        let fixed = |offset| Zone::Fixed { name: Text::from(self.zone_name), offset };
+        if self.is_utc || (self.zone_name.is_empty() && self.offset.unwrap_or(0) == 0) {
+            return Time::from_civil(civil, Zone::Utc);
+        }
+        if let Some(offset) = self.offset {
+            return Time::from_civil(civil, fixed(offset));
+        }
+        // An abbreviation is ambiguous, so the clock is read as UTC. `GMT+2` only changes the
+        // zone in which that instant is shown.
+        let hours = self.zone_name.strip_prefix(b"GMT").and_then(signed_hours);
+        Time::from_civil(civil, Zone::Utc)
+            .with_zone(fixed(hours.map_or(0, |(hours, _)| hours * 3600)))
+    }
+}
+
+fn require(condition: bool) -> Result<(), Problem> {
+    if condition { Ok(()) } else { Err(Problem::Mismatch) }
+}
+
+fn count_digits(text: &[u8]) -> usize {
+    text.iter().take_while(|byte| byte.is_ascii_digit()).count()
+}
+
+fn decimal(digits: &[u8]) -> i64 {
+    digits.iter().fold(0, |sum, digit| sum.saturating_mul(10).saturating_add((digit - b'0').into()))
+}
+
+/// The value and length of a leading `+3` or `-11`.
+fn signed_hours(text: &[u8]) -> Option<(i32, usize)> {
+    let [sign @ (b'+' | b'-'), rest @ ..] = text else { return None };
+    let len = count_digits(rest);
+    let hours = decimal(&rest[..len]);
+    (len > 0 && hours <= 23).then(|| (if *sign == b'-' { -hours } else { hours } as i32, 1 + len))
+}
+
+/// The length of the zone abbreviation that `text` starts with.
+fn zone_name_len(text: &[u8]) -> Option<usize> {
+    let capitals = text.iter().take_while(|byte| byte.is_ascii_uppercase()).count();
+    match text {
+        [] | [_] | [_, _] => None,
+        [b'G', b'M', b'T', rest @ ..] => Some(3 + signed_hours(rest).map_or(0, |(_, len)| len)),
+        [b'+' | b'-', ..] => signed_hours(text).map(|(_, len)| len),
+        _ if text.starts_with(b"ChST") || text.starts_with(b"MeST") => Some(4),
+        _ if capitals == 3 || &text[..capitals] == b"WITA" => Some(capitals),
+        _ => (matches!(capitals, 4 | 5) && text[capitals - 1] == b'T').then_some(capitals),
+    }
+}
+
+/// Quotes text for an error, with every byte outside printable ASCII in hexadecimal.
+fn quote_bytes(text: &[u8]) -> String {
+    let escaped = text.iter().map(|byte| match byte {
+        b'"' | b'\\' => format!("\\{}", char::from(*byte)),
+        b' '..0x80 => char::from(*byte).to_string(),
+        _ => format!("\\x{byte:02x}"),
+    });
+    format!("\"{}\"", escaped.take(4096).collect::<String>())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn rfc3339_round_trips_and_is_strict() {
+        for text in ["0001-01-01T00:00:00Z", "2026-03-07T04:05:06.00789-23:59"] {
+            assert_eq!(Time::parse_rfc3339(text).unwrap().rfc3339_nano().unwrap(), text.as_bytes());
+        }
+        for tail in ["4:05:06Z", "04:05:06,5Z", "04:05:06+24:00", "04:05:06+01:60", "04:05:06"] {
+            assert_eq!(Time::parse_rfc3339(&format!("2026-03-07T{tail}")), None, "{tail}");
+        }
     }
 }

@@ -6,14 +6,11 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"errors"
-	"fmt"
 	htmltemplate "html/template"
-	"math"
 	"net/url"
 	"regexp"
 	"slices"
 	"sort"
-	"strconv"
 	"strings"
 	"time"
 
@@ -173,60 +170,4 @@ func Functions(data *Data) map[string]any {
 			return dict, nil
 		},
 	}
-}
-
-func seconds(value any) (float64, error) {
-	switch v := value.(type) {
-	case float64:
-		return v, nil
-	case string:
-		return strconv.ParseFloat(v, 64)
-	case int:
-		return float64(v), nil
-	case int64:
-		return float64(v), nil
-	case uint:
-		return float64(v), nil
-	case uint64:
-		return float64(v), nil
-	case time.Duration:
-		return v.Seconds(), nil
-	}
-	return 0, fmt.Errorf("can't convert %T to float", value)
-}
-
-func humanizeDuration(value any) (string, error) {
-	v, err := seconds(value)
-	switch {
-	case err != nil:
-		return "", err
-	case math.IsNaN(v) || math.IsInf(v, 0):
-		return fmt.Sprintf("%.4g", v), nil
-	case v == 0:
-		return fmt.Sprintf("%.4gs", v), nil
-	case math.Abs(v) < 1:
-		prefix := ""
-		for _, next := range strings.Split("munpfazy", "") {
-			if math.Abs(v) >= 1 {
-				break
-			}
-			prefix, v = next, v*1000
-		}
-		return fmt.Sprintf("%.4g%ss", v, prefix), nil
-	}
-	sign := ""
-	if v < 0 {
-		sign, v = "-", -v
-	}
-	whole := int64(v)
-	s, m, h, d := whole%60, whole/60%60, whole/3600%24, whole/86400
-	switch {
-	case d != 0:
-		return fmt.Sprintf("%s%dd %dh %dm %ds", sign, d, h, m, s), nil
-	case h != 0:
-		return fmt.Sprintf("%s%dh %dm %ds", sign, h, m, s), nil
-	case m != 0:
-		return fmt.Sprintf("%s%dm %ds", sign, m, s), nil
-	}
-	return fmt.Sprintf("%s%.4gs", sign, v), nil
 }

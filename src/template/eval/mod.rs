@@ -1,0 +1,7 @@
+//! Renders a linked program.
+
+mod expression;
+mod frame;
+mod statement;
+
+pub(super) use statement::render;
