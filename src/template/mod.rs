@@ -25,6 +25,7 @@ mod format;
 mod function;
 mod html;
 mod json;
+mod lint;
 mod machine;
 mod methods;
 mod program;
@@ -39,6 +40,7 @@ mod view;
 pub use data::{Alert, Data, Kv};
 pub use error::Error;
 pub use escape::escape_html;
+pub use lint::{Warning, WarningKind};
 pub use machine::Environment;
 #[cfg(feature = "internals")]
 pub use machine::Limits;

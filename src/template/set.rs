@@ -6,6 +6,7 @@ use super::{
     data::Data,
     error::Error,
     eval, html,
+    lint::{self, Warning},
     machine::{Environment, Machine, RouteLabelSource},
     program::Program,
     syntax::{Definition, parse},
@@ -23,6 +24,7 @@ const NAMELESS: &str = "";
 #[derive(Debug, Clone, Default)]
 pub struct TemplateSet {
     definitions: Arc<BTreeMap<Arc<str>, Arc<Definition>>>,
+    duplicates: Arc<Vec<Warning>>,
 }
 
 impl TemplateSet {
@@ -39,8 +41,8 @@ impl TemplateSet {
     /// None in practice: the default templates are part of the program.
     pub fn with_defaults() -> Result<Self, Error> {
         let mut set = Self::empty();
-        set.add("default.tmpl", DEFAULT)?;
-        set.add("email.tmpl", EMAIL)?;
+        set.insert(parse("default.tmpl", DEFAULT, true)?);
+        set.insert(parse("email.tmpl", EMAIL, true)?);
         Ok(set)
     }
 
@@ -51,14 +53,27 @@ impl TemplateSet {
     ///
     /// The file is not a template; the set is unchanged.
     pub fn add(&mut self, name: &str, source: &str) -> Result<(), Error> {
-        let added = parse(name, source)?;
+        self.insert(parse(name, source, false)?);
+        Ok(())
+    }
+
+    fn insert(&mut self, added: BTreeMap<Arc<str>, Arc<Definition>>) {
         let definitions = Arc::make_mut(&mut self.definitions);
         for (name, definition) in added {
-            if !definition.is_blank() || !definitions.contains_key(&name) {
-                definitions.insert(name, definition);
+            if let Some(earlier) = definitions.get(&name) {
+                if definition.is_blank() {
+                    continue;
+                }
+                Arc::make_mut(&mut self.duplicates).extend(lint::replacement(earlier, &definition));
             }
+            definitions.insert(name, definition);
         }
-        Ok(())
+    }
+
+    /// Finds the names that more than one added file defines. Overriding a default is fine.
+    #[must_use]
+    pub fn lint(&self) -> Vec<Warning> {
+        self.duplicates.to_vec()
     }
 
     /// Whether a template of that name is defined.
@@ -97,7 +112,7 @@ impl TemplateSet {
 
     /// Parses a config string. Its own definitions override those of the set, unless they are blank.
     fn link(&self, source: &str) -> Result<Program, Error> {
-        let own = parse(NAMELESS, source)?;
+        let own = parse(NAMELESS, source, false)?;
         let lookup = |name: &str| match (own.get(name), self.definitions.get(name)) {
             (Some(own), Some(shared)) if own.is_blank() => Some(shared),
             (own, shared) => own.or(shared),
@@ -160,6 +175,13 @@ impl Template {
     /// The first that is missing, as it would fail a rendering.
     pub fn check(&self) -> Result<(), Error> {
         self.program.check()
+    }
+
+    /// Finds includes that lack their data and fields that do not exist, in this string and in
+    /// every template that it reaches. The warnings are sorted by file and line.
+    #[must_use]
+    pub fn lint(&self) -> Vec<Warning> {
+        lint::check(&self.program)
     }
 
     /// Renders the template on the data of a notification. Bytes that are not UTF-8 become U+FFFD.

@@ -108,7 +108,7 @@ impl<'p> Analysis<'p> {
             .insert(key.clone(), Variant { unit, end: start.clone(), is_recursive: false });
 
         let original = &self.program.units[original];
-        let Definition { name, source, at, body, slots, .. } = &*original.definition;
+        let Definition { name, source, at, body, slots, reassigned, .. } = &*original.definition;
         let mut draft =
             Draft { original, targets: Vec::new(), includes: Vec::new(), jumps: Vec::new() };
         let (body, end) = self.nodes(&mut draft, body, start.clone())?;
@@ -123,7 +123,15 @@ impl<'p> Analysis<'p> {
             ));
         }
         let (name, source, includes) = (Arc::clone(name), Arc::clone(source), draft.includes);
-        let definition = Definition { name, source, at: *at, body, slots: *slots, includes };
+        let definition = Definition {
+            name,
+            source,
+            at: *at,
+            body,
+            slots: *slots,
+            reassigned: reassigned.clone(),
+            includes,
+        };
         self.units[unit] = Some(Unit { definition: Arc::new(definition), targets: draft.targets });
         Ok((unit, end))
     }

@@ -50,7 +50,7 @@ impl<'s> Parser<'s> {
             return Ok((value, site));
         }
         let target = |variable: &Lexeme<'s>| match is_assignment {
-            true => (self.scope.resolve_or_reserve(variable.text), variable.site()),
+            true => (self.scope.assign(variable.text), variable.site()),
             false => (self.scope.declare(variable.text), variable.site()),
         };
         let binding =

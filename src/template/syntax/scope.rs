@@ -1,6 +1,6 @@
 //! Resolves variable names to slots.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The variables that are visible at one point of a definition.
 #[derive(Debug, Default)]
@@ -9,6 +9,7 @@ pub(super) struct Scope<'s> {
     /// Each declaration in order, with the slot that it shadows.
     declared: Vec<(&'s str, Option<usize>)>,
     slots: usize,
+    pub(super) reassigned: BTreeSet<usize>,
 }
 
 impl<'s> Scope<'s> {
@@ -32,6 +33,13 @@ impl<'s> Scope<'s> {
     /// Makes a name parse, without giving it a value. Using it is then an execution error.
     pub(super) fn resolve_or_reserve(&mut self, name: &'s str) -> usize {
         self.resolve(name).unwrap_or_else(|| self.declare(name))
+    }
+
+    /// The slot that `$name = value` writes to.
+    pub(super) fn assign(&mut self, name: &'s str) -> usize {
+        let slot = self.resolve_or_reserve(name);
+        self.reassigned.insert(slot);
+        slot
     }
 
     /// A position to [`leave`](Self::leave) to.

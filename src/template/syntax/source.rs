@@ -11,6 +11,8 @@ pub(in crate::template) struct Source {
     /// The file name. Empty for a config string.
     pub(in crate::template) name: String,
     pub(in crate::template) text: String,
+    /// Whether it is one of the default templates.
+    pub(in crate::template) is_builtin: bool,
 }
 
 /// The bytes of source that an error quotes, and the offset that it reports.

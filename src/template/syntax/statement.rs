@@ -16,8 +16,9 @@ use crate::template::error::Error;
 pub(in crate::template) fn parse(
     name: &str,
     text: &str,
+    is_builtin: bool,
 ) -> Result<BTreeMap<Arc<str>, Arc<Definition>>, Error> {
-    let source = Arc::new(Source { name: name.to_owned(), text: text.to_owned() });
+    let source = Arc::new(Source { name: name.to_owned(), text: text.to_owned(), is_builtin });
     let mut file = File {
         source: &source,
         parser: Parser { cursor: Cursor::new(&source), scope: Scope::default(), nesting: 0 },
@@ -66,12 +67,14 @@ impl<'s> File<'s> {
             return Err(self.parser.cursor.error(problem));
         }
         self.in_range = outer_in_range;
+        let scope = mem::replace(&mut self.parser.scope, outer_scope);
         let definition = Definition {
             name,
             source: Arc::clone(self.source),
             at: clause.map_or(0, |(_, at)| at),
             body,
-            slots: mem::replace(&mut self.parser.scope, outer_scope).slots(),
+            slots: scope.slots(),
+            reassigned: scope.reassigned,
             includes: mem::replace(&mut self.includes, outer_includes),
         };
         self.add(definition)

@@ -1,6 +1,6 @@
 //! The parsed form of a template.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use super::source::{Site, Source};
 use crate::template::{function::Function, html::Escaper, value::Value};
@@ -15,6 +15,8 @@ pub(in crate::template) struct Definition {
     pub(in crate::template) body: Vec<Node>,
     /// The number of variable slots. `$` is slot 0. Zero if the body mentions no variable.
     pub(in crate::template) slots: usize,
+    /// The slots that an assignment writes to, which can change their type.
+    pub(in crate::template) reassigned: BTreeSet<usize>,
     /// The templates that the body includes, one entry per [`NodeKind::Include`].
     pub(in crate::template) includes: Vec<(Arc<str>, Site)>,
 }
