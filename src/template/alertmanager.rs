@@ -10,7 +10,7 @@ use base64::{
 
 use super::{
     escape::unescape_query,
-    format::{can_backquote, significant_digits},
+    format::{can_backquote, print, significant_digits},
     json,
     machine::Machine,
     syntax::parse_float,
@@ -19,7 +19,7 @@ use super::{
     title,
     value::{IntType, Items, StrType, Value},
 };
-use crate::model::{Replacement, quote};
+use crate::model::{Replacement, parse_go_duration, quote};
 
 /// Go ignores line breaks in what it decodes, and wants the padding.
 const BASE64: GeneralPurpose = GeneralPurpose::new(
@@ -86,13 +86,18 @@ pub(super) fn trim_space(_: &mut Machine<'_>, args: &[Value]) -> Result<Value, S
     Ok(Value::string(text.slice(start, end)))
 }
 
+/// Joins any list. Elements that are not strings are written as `print` writes them.
 pub(super) fn join(machine: &mut Machine<'_>, args: &[Value]) -> Result<Value, String> {
-    match args.get(1) {
-        Some(Value::Strings { items, .. }) => {
-            Ok(Value::string(join_texts(machine, text(args, 0), items)?))
-        }
-        _ => Ok(Value::string(Text::new())),
+    let (separator, list) = (text(args, 0), &args[1]);
+    if let Value::Strings { items, .. } = list {
+        return join_texts(machine, separator, items).map(Value::string);
     }
+    let mut printed = Vec::new();
+    for element in (0..).map_while(|index| list.element(index)) {
+        machine.spend(4)?;
+        printed.push(machine.pay(print(&[element], machine.environment.limits.output))?);
+    }
+    join_texts(machine, separator, &printed).map(Value::string)
 }
 
 /// The texts with a separator between them.
@@ -172,6 +177,31 @@ pub(super) fn now(machine: &mut Machine<'_>, _: &[Value]) -> Result<Value, Strin
 
 pub(super) fn since(machine: &mut Machine<'_>, args: &[Value]) -> Result<Value, String> {
     Ok(Value::Int(IntType::Duration, machine.environment.now.since(&time(args, 0))))
+}
+
+/// A time plus a duration, in Unix milliseconds. The arguments can be in either order.
+pub(super) fn add_duration(_: &mut Machine<'_>, args: &[Value]) -> Result<Value, String> {
+    let usage =
+        || r#"expected a time and a duration, as in addDuration "-30m" .StartsAt"#.to_owned();
+    let ([Value::Time(time), duration] | [duration, Value::Time(time)]) = args else {
+        return Err(usage());
+    };
+    let nanos = match duration {
+        Value::Int(IntType::Duration, nanos) => *nanos,
+        Value::Str(_, text) => parse_signed_duration(&text.lossy()).ok_or_else(|| {
+            format!("invalid duration {}; use the units h, m, s and ms, as in -1h30m", quote(text))
+        })?,
+        _ => return Err(usage()),
+    };
+    Ok(Value::Int(IntType::Int64, time.add(nanos).unix_millis()))
+}
+
+fn parse_signed_duration(text: &str) -> Option<i64> {
+    let (sign, magnitude) = text.strip_prefix('-').map_or((1, text), |magnitude| (-1, magnitude));
+    if sign < 0 && magnitude.starts_with(['+', '-']) {
+        return None;
+    }
+    Some(sign * i64::try_from(parse_go_duration(magnitude)?.as_nanos()).ok()?)
 }
 
 pub(super) fn to_date(_: &mut Machine<'_>, args: &[Value]) -> Result<Value, String> {

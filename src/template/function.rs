@@ -21,6 +21,8 @@ pub(super) enum Param {
     Location,
     /// `[]string`, named or not.
     Strings,
+    /// A list of any type. Errors call it `[]string`, as Alertmanager's do.
+    AnyList,
     Bytes,
     /// `[]interface {}`.
     List,
@@ -36,7 +38,7 @@ impl Param {
             Self::Duration => "time.Duration",
             Self::Time => "time.Time",
             Self::Location => "*time.Location",
-            Self::Strings => "[]string",
+            Self::Strings | Self::AnyList => "[]string",
             Self::Bytes => "[]uint8",
             Self::List => "[]interface {}",
         }
@@ -51,6 +53,10 @@ impl Param {
             Self::Time => matches!(value, Value::Time(_)),
             Self::Location => matches!(value, Value::Location(_)),
             Self::Strings => matches!(value, Value::Strings { .. }),
+            Self::AnyList => matches!(
+                value,
+                Value::Strings { .. } | Value::List(_) | Value::Pairs(_) | Value::Alerts { .. }
+            ),
             Self::Bytes => matches!(value, Value::Bytes(_)),
             Self::List => matches!(value, Value::List(_)),
         }
@@ -60,7 +66,9 @@ impl Param {
     pub(super) fn nil(self) -> Option<Value> {
         match self {
             Self::Value | Self::Any | Self::Location => Some(Value::Nil),
-            Self::Strings => Some(Value::Strings { named: false, items: Vec::new().into() }),
+            Self::Strings | Self::AnyList => {
+                Some(Value::Strings { named: false, items: Vec::new().into() })
+            }
             Self::Bytes => Some(Value::Bytes(Text::new())),
             Self::List => Value::list(Vec::new().into()).ok(),
             Self::String | Self::Int | Self::Duration | Self::Time => None,
@@ -147,7 +155,7 @@ const S: Param = Param::String;
 const V: Param = Param::Value;
 const ANY: Param = Param::Any;
 
-static FUNCTIONS: [Spec; 44] = [
+static FUNCTIONS: [Spec; 45] = [
     special("and", Action::ShortCircuit(false)),
     special("or", Action::ShortCircuit(true)),
     special("call", Action::Call),
@@ -171,7 +179,7 @@ static FUNCTIONS: [Spec; 44] = [
     spec("toLower", &[S], am::to_lower),
     spec("title", &[S], am::title),
     spec("trimSpace", &[S], am::trim_space),
-    spec("join", &[S, Param::Strings], am::join),
+    spec("join", &[S, Param::AnyList], am::join),
     spec("match", &[S, S], am::matches),
     spec("safeHtml", &[S], am::safe_html),
     spec("safeUrl", &[S], am::safe_url),
@@ -183,6 +191,7 @@ static FUNCTIONS: [Spec; 44] = [
     spec("tz", &[S, Param::Time], am::tz),
     spec("now", &[], am::now),
     spec("since", &[Param::Time], am::since),
+    spec("addDuration", &[ANY, ANY], am::add_duration),
     spec("humanizeDuration", &[ANY], am::humanize_duration),
     spec("toDate", &[S, S], am::to_date),
     spec("mustToDate", &[S, S], am::must_to_date),

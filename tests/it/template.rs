@@ -330,6 +330,43 @@ fn huge_precisions_and_long_pipelines_are_rendered() {
 }
 
 #[test]
+fn add_duration_returns_unix_milliseconds_in_either_argument_order() {
+    // The time is 1795256430123 ms after 1970.
+    for (call, expected) in [
+        (r#"addDuration now "-30m""#, "1795254630123"),
+        (r#"addDuration "1h" now"#, "1795260030123"),
+        (r#"now | addDuration "+1m0.5s" | printf "%d""#, "1795256490623"),
+        (r#"addDuration now "0""#, "1795256430123"),
+        ("addDuration now (since (now.Add -2e9))", "1795256432123"),
+    ] {
+        assert_eq!(run_text(&format!("{{{{{call}}}}}")).as_deref(), Ok(expected), "{call}");
+    }
+    for (call, expected) in [
+        (r#"addDuration now "1d""#, r#"invalid duration "1d"; use the units"#),
+        (r#"addDuration now "--1h""#, "invalid duration"),
+        (r#"addDuration now """#, "invalid duration"),
+        ("addDuration now 5", "expected a time and a duration"),
+        (r#"addDuration "1h" "1h""#, "expected a time and a duration"),
+    ] {
+        let error = run_text(&format!("{{{{{call}}}}}")).unwrap_err().to_string();
+        assert!(error.contains(expected), "{call}: {error}");
+    }
+}
+
+#[test]
+fn join_accepts_any_list() {
+    for (call, expected) in [
+        (r#"list "a" 1 2.5 (list true) | join ", ""#, "a, 1, 2.5, [true]"),
+        (r#"join "," (append (list) "a" "b")"#, "a,b"),
+        (r#"join "," list"#, ""),
+    ] {
+        assert_eq!(run_text(&format!("{{{{{call}}}}}")).as_deref(), Ok(expected), "{call}");
+    }
+    assert_eq!(run_text(r#"{{join "" (slice .Alerts 0 1)}}"#), run_text("{{index .Alerts 0}}"));
+    assert!(run_text(r#"{{join "," .GroupLabels}}"#).is_err());
+}
+
+#[test]
 fn route_labels_refer_to_each_other_but_not_in_a_circle() {
     let set = TemplateSet::with_defaults().unwrap();
     let labels: Kv = [

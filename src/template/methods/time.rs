@@ -91,12 +91,7 @@ pub(super) static TIME: [Method; 43] = [
             time.unix().wrapping_mul(1_000_000).wrapping_add(i64::from(time.nanosecond() / 1_000)),
         )
     }),
-    method("UnixMilli", &[], |_, value, _| {
-        let time = time(value);
-        int64(
-            time.unix().wrapping_mul(1_000).wrapping_add(i64::from(time.nanosecond() / 1_000_000)),
-        )
-    }),
+    method("UnixMilli", &[], |_, value, _| int64(time(value).unix_millis())),
     method("UnixNano", &[], |_, value, _| int64(time(value).unix_nanos())),
     method("Weekday", &[], |_, value, _| Ok(Value::Int(IntType::Weekday, civil(value).weekday()))),
     method("Year", &[], |_, value, _| int(civil(value).year)),

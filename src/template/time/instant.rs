@@ -84,6 +84,10 @@ impl Time {
         i128::from(self.seconds) * 1_000_000_000 + i128::from(self.nanos)
     }
 
+    pub(in crate::template) fn unix_millis(&self) -> i64 {
+        self.seconds.wrapping_mul(1_000).wrapping_add(i64::from(self.nanos / 1_000_000))
+    }
+
     /// Nanoseconds since 1970 as Go gives them: wrapped around outside the years 1678 to 2262.
     pub(in crate::template) fn unix_nanos(&self) -> i64 {
         self.seconds.wrapping_mul(1_000_000_000).wrapping_add(i64::from(self.nanos))
