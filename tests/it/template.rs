@@ -5,7 +5,7 @@
 use std::{fmt::Write as _, sync::Arc};
 
 use serde_json::Value;
-use tocsin::template::{Alert, Data, Environment, Error, Kv, TemplateSet, Time, Zone};
+use tocsin::template::{Alert, Data, Environment, Error, Kv, Template, TemplateSet, Time, Zone};
 
 const DATA: &str = include_str!("../fixtures/template/data.json");
 const GENERATED: &str = include_str!("../fixtures/template/generated.jsonl");
@@ -467,6 +467,18 @@ fn a_string_of_the_configuration_can_redefine_what_the_defaults_call() {
     assert_eq!(render(own), "mine");
     let blank = r#"{{ define "__alertmanager" }} {{/* nothing */}} {{ end }}{{ template "slack.default.username" . }}"#;
     assert_eq!(render(blank), "Alertmanager");
+}
+
+#[test]
+fn the_ack_url_identifies_the_group_in_text_and_html() {
+    let group = Kv::from_iter([("alertname", "High CPU"), ("zone", "a&b")]);
+    let data = Data::new("team/x", "", "http://am:9093", group, Kv::default(), Vec::new());
+    let (set, data) = (TemplateSet::with_defaults().unwrap(), Arc::new(data));
+    let render = |template: Result<Template, Error>| template?.render(&data, &environment());
+    let url = "http://am:9093/#/ack?receiver=team%2Fx&label.alertname=High+CPU&label.zone=a%26b";
+    assert_eq!(render(set.text(r#"{{ template "tocsin.ack_url" . }}"#)).as_deref(), Ok(url));
+    let link = render(set.html(r#"<a href="{{ template "tocsin.ack_url" . }}">"#));
+    assert_eq!(link, Ok(format!(r#"<a href="{}">"#, url.replace('+', "&#43;"))));
 }
 
 #[test]
