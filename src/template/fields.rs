@@ -39,7 +39,7 @@ pub(super) fn field_names(value: &Value) -> &'static [&'static str] {
 }
 
 /// A struct's field or a map's entry.
-#[inline]
+#[inline(always)]
 pub(super) fn field<'v>(value: View<'v>, name: &[u8]) -> Option<View<'v>> {
     match value {
         View::Kv(kv) => Some(View::Text(kv.get(name).unwrap_or(&MISSING_LABEL))),

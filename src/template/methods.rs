@@ -74,12 +74,13 @@ pub(super) fn member<'v>(value: View<'v>, name: &[u8]) -> Option<Member<'v>> {
 }
 
 /// The field or entry of a name, if no method hides it.
-#[inline]
+#[inline(always)]
 pub(super) fn lying<'v>(value: View<'v>, name: &[u8]) -> Option<View<'v>> {
     let hidden = methods(value).iter().any(|method| method.name.as_bytes() == name);
     if hidden { None } else { field(value, name) }
 }
 
+#[inline]
 fn methods(value: View<'_>) -> &'static [Method] {
     match value {
         View::Kv(_) => &KV,

@@ -24,7 +24,7 @@ impl Arguments<'_> {
 
 impl Frame<'_, '_> {
     /// The fast path for dot, constants and plain fields such as `.Labels.job`.
-    #[inline]
+    #[inline(always)]
     pub(super) fn borrow<'v>(&self, expr: &'v Expr, dot: View<'v>) -> Option<View<'v>> {
         match &expr.kind {
             ExprKind::Dot => Some(dot),

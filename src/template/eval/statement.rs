@@ -24,7 +24,8 @@ pub(in crate::template) fn render(
     data: &Arc<Data>,
 ) -> Result<Vec<u8>, Error> {
     let capacity = (1 + data.alerts.len()) * OUTPUT_BYTES_PER_ALERT;
-    let mut output = Output { program, bytes: Vec::with_capacity(capacity) };
+    let limit = machine.environment.limits.output;
+    let mut output = Output { program, bytes: Vec::with_capacity(capacity), limit };
     let (root, data) = (&program.units[0], Value::Data(Arc::clone(data)));
     let (dot, start, mut arguments) =
         (View::of(&data), Site { start: 0, end: 0, at: 0 }, Vec::new());
@@ -46,6 +47,7 @@ enum Flow {
 struct Output<'p> {
     program: &'p Program,
     bytes: Vec<u8>,
+    limit: usize,
 }
 
 impl Output<'_> {
@@ -76,8 +78,8 @@ impl Output<'_> {
                 NodeKind::Break => return Ok(Flow::Break),
                 NodeKind::Continue => return Ok(Flow::Continue),
             }
-            let limit = frame.machine.environment.limits.output;
-            if self.bytes.len() > limit {
+            if self.bytes.len() > self.limit {
+                let limit = self.limit;
                 return Err(frame.error(*site, format!("output is longer than {limit} bytes")));
             }
             frame.spend(1 + (self.bytes.len() - before) / 8, site)?;
@@ -106,14 +108,12 @@ impl Output<'_> {
                 .write(frame.machine, value, &mut self.bytes)
                 .map_err(|message| frame.error(expr.site, message))?,
             (View::Text(text), None) => self.bytes.extend_from_slice(text),
-            (_, None) => {
-                let limit = frame.machine.environment.limits.output;
-                format::write_action(&value.to_value(), &mut self.bytes, limit);
-            }
+            (_, None) => format::write_action(&value.to_value(), &mut self.bytes, self.limit),
         }
         Ok(())
     }
 
+    #[inline(never)]
     fn include(
         &mut self,
         frame: &mut Frame<'_, '_>,
@@ -133,6 +133,7 @@ impl Output<'_> {
         })
     }
 
+    #[inline(never)]
     fn block(
         &mut self,
         frame: &mut Frame<'_, '_>,
