@@ -429,33 +429,40 @@ fn mail(alerts: Vec<Alert>) -> String {
 }
 
 #[test]
-fn the_mail_has_alertmanagers_parts() {
-    let both = mail(vec![firing("node"), resolved("db")]);
+fn the_default_email_shows_the_group_and_every_alert() {
+    const RED: &str = "#b42318";
+    const GREEN: &str = "#067647";
+    let both = mail(vec![firing("node"), resolved("db"), firing("web")]);
+    let mut rest = both.as_str();
     for part in [
-        "<!DOCTYPE html PUBLIC",
-        "<title>[FIRING:1] HighCPU &lt;eu&gt; </title>",
-        "@media only screen and (max-width: 640px)",
-        "#E6522C",
-        "2 alerts for ",
-        "alertname=HighCPU",
-        "zone=&lt;eu&gt;",
+        "<!DOCTYPE html>",
+        "width=device-width",
+        "<title>[FIRING:2] HighCPU &lt;eu&gt; </title>",
+        &format!("{RED}\">2 firing, 1 resolved</h1>"),
+        "alertname=<b>HighCPU</b>",
+        "zone=<b>&lt;eu&gt;</b>",
         r#"href="http://am:9093/#/alerts?receiver=team-x""#,
         "View in Alertmanager",
-        "[1] Firing",
-        "[1] Resolved",
-        "<hr />",
-        "team = &lt;x&gt;<br />",
-        "summary = a &amp; b<br />",
+        ">Firing</h2>",
+        RED,
+        "<b>summary:</b> a &amp; b",
+        "job=<b>node</b>",
+        "team=<b>&lt;x&gt;</b>",
         r##"href="#ZgotmplZ""##,
-        r#"href="http://am:9093""#,
-        "Sent by Alertmanager",
+        "job=<b>web</b>",
+        ">Resolved</h2>",
+        GREEN,
+        "job=<b>db</b>",
+        r#"Sent by <a href="http://am:9093""#,
     ] {
-        assert!(both.contains(part), "{part} is missing in\n{both}");
+        let found = rest.split_once(part);
+        rest = found.unwrap_or_else(|| panic!("{part} is missing or out of order in\n{both}")).1;
     }
-    assert!(!both.contains("<!--") && !both.contains("#68B90F"));
-    let done = mail(vec![resolved("db")]);
-    assert!(done.contains("#68B90F") && done.contains("1 alert for ") && !done.contains("#E6522C"));
-    assert!(!done.contains("<hr />") && !done.contains("Firing"));
+    let done = mail(vec![Alert { generator_url: "".into(), ..resolved("db") }]);
+    assert!(done.contains(&format!("{GREEN}\">1 resolved</h1>")), "{done}");
+    for absent in [RED, "Firing", "Source", "ZgotmplZ"] {
+        assert!(!done.contains(absent), "{absent} is in\n{done}");
+    }
 }
 
 #[test]
