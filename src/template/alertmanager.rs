@@ -1,4 +1,4 @@
-//! The functions that Alertmanager adds to Go's.
+//! The template functions that Alertmanager adds to the language.
 
 use std::collections::BTreeMap;
 
@@ -21,7 +21,7 @@ use super::{
 };
 use crate::model::{Replacement, parse_go_duration, quote};
 
-/// Go ignores line breaks in what it decodes, and wants the padding.
+/// URL-safe base64. Like Go, it requires padding and accepts nonzero trailing bits.
 const BASE64: GeneralPurpose = GeneralPurpose::new(
     &URL_SAFE,
     GeneralPurposeConfig::new()
@@ -29,7 +29,7 @@ const BASE64: GeneralPurpose = GeneralPurpose::new(
         .with_decode_padding_mode(DecodePaddingMode::RequireCanonical),
 );
 
-/// The argument of a string parameter.
+/// The string argument at `index`.
 fn text(args: &[Value], index: usize) -> &Text {
     static EMPTY: Text = Text::new();
     args.get(index).and_then(Value::as_string).unwrap_or(&EMPTY)
@@ -58,7 +58,7 @@ pub(super) fn to_upper(machine: &mut Machine<'_>, args: &[Value]) -> Result<Valu
     }
     map_runes(machine, text, |c| {
         let mut upper = c.to_uppercase();
-        // Go maps one character to one: what would become several stays.
+        // Go maps each character to exactly one, so `ß` does not become `SS`.
         match (upper.next(), upper.next()) {
             (Some(upper), None) => upper,
             _ => c,
@@ -80,9 +80,9 @@ pub(super) fn title(machine: &mut Machine<'_>, args: &[Value]) -> Result<Value, 
 
 pub(super) fn trim_space(_: &mut Machine<'_>, args: &[Value]) -> Result<Value, String> {
     let text = text(args, 0);
-    let mut shown = runes(text).filter(|(_, c, _)| !c.is_whitespace());
-    let Some((start, _, len)) = shown.next() else { return Ok(Value::string(Text::new())) };
-    let end = shown.last().map_or(start + len, |(at, _, len)| at + len);
+    let mut visible = runes(text).filter(|(_, c, _)| !c.is_whitespace());
+    let Some((start, _, len)) = visible.next() else { return Ok(Value::string(Text::new())) };
+    let end = visible.last().map_or(start + len, |(at, _, len)| at + len);
     Ok(Value::string(text.slice(start, end)))
 }
 
@@ -90,18 +90,18 @@ pub(super) fn trim_space(_: &mut Machine<'_>, args: &[Value]) -> Result<Value, S
 pub(super) fn join(machine: &mut Machine<'_>, args: &[Value]) -> Result<Value, String> {
     let (separator, list) = (text(args, 0), &args[1]);
     if let Value::Strings { items, .. } = list {
-        return join_texts(machine, separator, items).map(Value::string);
+        return join_strings(machine, separator, items).map(Value::string);
     }
     let mut printed = Vec::new();
     for element in (0..).map_while(|index| list.element(index)) {
         machine.spend(4)?;
-        printed.push(machine.pay(print(&[element], machine.environment.limits.output))?);
+        printed.push(machine.charge_text(print(&[element], machine.environment.limits.output))?);
     }
-    join_texts(machine, separator, &printed).map(Value::string)
+    join_strings(machine, separator, &printed).map(Value::string)
 }
 
-/// The texts with a separator between them.
-pub(super) fn join_texts(
+/// Joins strings, checking the size before it allocates.
+pub(super) fn join_strings(
     machine: &mut Machine<'_>,
     separator: &Text,
     texts: &[Text],
@@ -116,7 +116,7 @@ pub(super) fn join_texts(
         }
         out.extend_from_slice(text);
     }
-    machine.pay(out)
+    machine.charge_text(out)
 }
 
 pub(super) fn matches(machine: &mut Machine<'_>, args: &[Value]) -> Result<Value, String> {
@@ -127,9 +127,10 @@ pub(super) fn matches(machine: &mut Machine<'_>, args: &[Value]) -> Result<Value
 
 pub(super) fn re_replace_all(machine: &mut Machine<'_>, args: &[Value]) -> Result<Value, String> {
     let pattern = text(args, 0);
-    let shown = || if can_backquote(pattern) { format!("`{pattern}`") } else { quote(pattern) };
-    let regex =
-        machine.regex(pattern).map_err(|fault| format!("regexp: Compile({}): {fault}", shown()))?;
+    let quoted = || if can_backquote(pattern) { format!("`{pattern}`") } else { quote(pattern) };
+    let regex = machine
+        .regex(pattern)
+        .map_err(|error| format!("regexp: Compile({}): {error}", quoted()))?;
     let subject = text(args, 2);
     machine.spend(subject.len() / 4)?;
     let limit = machine.environment.limits.output;
@@ -226,11 +227,11 @@ pub(super) fn base64_encode(machine: &mut Machine<'_>, args: &[Value]) -> Result
 pub(super) fn base64_decode(machine: &mut Machine<'_>, args: &[Value]) -> Result<Value, String> {
     let encoded: Vec<u8> =
         text(args, 0).iter().copied().filter(|b| !matches!(b, b'\r' | b'\n')).collect();
-    let decoded = BASE64.decode(&encoded).map_err(|fault| match fault {
+    let decoded = BASE64.decode(&encoded).map_err(|error| match error {
         base64::DecodeError::InvalidByte(at, _) => {
             format!("illegal base64 data at input byte {at}")
         }
-        // Too short: what is missing is missing from the last group of four.
+        // The input is truncated, so its last group of four is the invalid one.
         _ => format!("illegal base64 data at input byte {}", encoded.len() / 4 * 4),
     })?;
     machine.make_text(decoded)
@@ -264,7 +265,7 @@ pub(super) fn dict(machine: &mut Machine<'_>, args: &[Value]) -> Result<Value, S
     Value::dict(items)
 }
 
-/// A number of seconds as people read it: `1d 2h 3m 4s`, `12.35s`, `123.5ms`.
+/// Formats a number of seconds, as in `1d 2h 3m 4s`, `12.35s` or `123.5ms`.
 pub(super) fn humanize_duration(
     machine: &mut Machine<'_>,
     args: &[Value],
@@ -288,19 +289,19 @@ pub(super) fn humanize_duration(
 }
 
 fn parse_seconds(text: &Text) -> Result<f64, String> {
-    let shown = text.lossy();
-    let fault = |what: &str| format!("strconv.ParseFloat: parsing {}: {what}", quote(text));
-    let special = shown.trim_start_matches(['+', '-']).to_ascii_lowercase();
+    let number = text.lossy();
+    let error = |what: &str| format!("strconv.ParseFloat: parsing {}: {what}", quote(text));
+    let special = number.trim_start_matches(['+', '-']).to_ascii_lowercase();
     if matches!(special.as_str(), "inf" | "infinity" | "nan") {
-        return shown.parse().ok().ok_or_else(|| fault("invalid syntax"));
+        return number.parse().ok().ok_or_else(|| error("invalid syntax"));
     }
     if special.starts_with(['i', 'n']) {
-        return Err(fault("invalid syntax"));
+        return Err(error("invalid syntax"));
     }
-    match (parse_float(&shown), shown.parse::<f64>()) {
+    match (parse_float(&number), number.parse::<f64>()) {
         (Some(seconds), _) => Ok(seconds),
-        (None, Ok(_)) => Err(fault("value out of range")),
-        (None, Err(_)) => Err(fault("invalid syntax")),
+        (None, Ok(_)) => Err(error("value out of range")),
+        (None, Err(_)) => Err(error("invalid syntax")),
     }
 }
 

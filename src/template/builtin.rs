@@ -3,7 +3,7 @@
 use super::{format, machine::Machine, value::Value};
 
 pub(super) fn not(_: &mut Machine<'_>, args: &[Value]) -> Result<Value, String> {
-    Ok(Value::Bool(!args[0].truth()))
+    Ok(Value::Bool(!args[0].is_true()))
 }
 
 pub(super) fn len(_: &mut Machine<'_>, args: &[Value]) -> Result<Value, String> {

@@ -1,4 +1,4 @@
-//! What a notification's template sees: Alertmanager's data model, as values that `notify` fills.
+//! The notification data that templates receive, following Alertmanager's data model.
 
 use std::sync::{Arc, OnceLock};
 
@@ -9,56 +9,57 @@ use crate::model::LabelSet;
 
 /// A set of name/value pairs (`template.KV`): label sets and annotations. Cheap to clone.
 ///
-/// Kept in the order in which templates show it, `alertname` first and the others by name, so that `.SortedPairs` costs
-/// nothing.
+/// The pairs are stored in display order, with `alertname` first and the others sorted by name, so
+/// `.SortedPairs` is free.
 #[derive(Debug, Clone, Default)]
 pub struct Kv(Option<Arc<Pairs>>);
 
-/// A label set is taken apart when a template looks into it. A webhook writes it as it is ([`Data::push_members`]).
+/// A label set is unpacked only when a template reads it. Webhooks write the packed form directly,
+/// in [`Data::push_members`].
 #[derive(Debug)]
 struct Pairs {
     labels: Option<LabelSet>,
-    shown: OnceLock<Items<Pair>>,
+    ordered: OnceLock<Items<Pair>>,
 }
 
-/// Up to this many pairs a look at each is faster than a search.
-const FEW: usize = 16;
+/// Up to this many pairs, a linear search is faster than a binary one.
+const MAX_LINEAR_SEARCH: usize = 16;
 
-/// The label that is shown before all others.
-const FIRST: &[u8] = b"alertname";
+/// The label that sorts before all others.
+const ALERTNAME: &[u8] = b"alertname";
 
 impl Kv {
     /// The number of pairs.
     #[must_use]
     pub fn len(&self) -> usize {
-        self.shown().len()
+        self.ordered().len()
     }
 
-    /// Whether there is no pair.
+    /// Whether there are no pairs.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_none()
     }
 
-    /// The value under a name.
+    /// The value for a name.
     #[must_use]
     pub fn get(&self, name: &[u8]) -> Option<&Text> {
-        let (first, others) = self.parts();
-        if name == FIRST {
+        let (first, others) = self.split_alertname();
+        if name == ALERTNAME {
             return first.first().map(|pair| &pair.value);
         }
-        if others.len() <= FEW {
+        if others.len() <= MAX_LINEAR_SEARCH {
             return others.iter().find(|pair| pair.name.as_ref() == name).map(|pair| &pair.value);
         }
         let at = others.binary_search_by(|pair| pair.name.as_ref().cmp(name)).ok()?;
         others.get(at).map(|pair| &pair.value)
     }
 
-    /// Names and values, in the order of the names.
+    /// The pairs, sorted strictly by name.
     pub fn pairs(&self) -> impl Iterator<Item = (&Text, &Text)> {
-        let (first, others) = self.parts();
+        let (first, others) = self.split_alertname();
         let (before, after) =
-            others.split_at(others.partition_point(|pair| pair.name.as_ref() < FIRST));
+            others.split_at(others.partition_point(|pair| pair.name.as_ref() < ALERTNAME));
         before.iter().chain(first).chain(after).map(|pair| (&pair.name, &pair.value))
     }
 
@@ -68,34 +69,36 @@ impl Kv {
         self.filter(|pair| !names.contains(&pair.name))
     }
 
-    /// The pairs with `alertname` first, the order in which templates show them.
+    /// The pairs in display order, with `alertname` first.
     pub(super) fn sorted_pairs(&self) -> Items<Pair> {
-        self.0.as_ref().map_or_else(|| Vec::new().into(), |pairs| pairs.shown().clone())
+        self.0.as_ref().map_or_else(|| Vec::new().into(), |pairs| pairs.ordered().clone())
     }
 
-    /// The label set that it was made of.
+    /// The label set that this was created from, if any.
     pub(super) fn labels(&self) -> Option<&LabelSet> {
         self.0.as_ref()?.labels.as_ref()
     }
 
-    fn of_shown(pairs: Vec<Pair>) -> Self {
+    fn from_ordered(pairs: Vec<Pair>) -> Self {
         Self(
             (!pairs.is_empty())
-                .then(|| Arc::new(Pairs { labels: None, shown: Items::from(pairs).into() })),
+                .then(|| Arc::new(Pairs { labels: None, ordered: Items::from(pairs).into() })),
         )
     }
 
-    fn shown(&self) -> &[Pair] {
-        self.0.as_ref().map_or(&[], |pairs| pairs.shown())
+    fn ordered(&self) -> &[Pair] {
+        self.0.as_ref().map_or(&[], |pairs| pairs.ordered())
     }
 
-    /// The pair that is shown first on account of its name, if there is one, and the others.
-    fn parts(&self) -> (&[Pair], &[Pair]) {
-        let shown = self.shown();
-        shown.split_at(usize::from(shown.first().is_some_and(|pair| pair.name.as_ref() == FIRST)))
+    /// Splits the pairs into `alertname`, if present, and the others.
+    fn split_alertname(&self) -> (&[Pair], &[Pair]) {
+        let ordered = self.ordered();
+        ordered.split_at(usize::from(
+            ordered.first().is_some_and(|pair| pair.name.as_ref() == ALERTNAME),
+        ))
     }
 
-    /// What is the same in both sets. What the other lacks is empty there, as in a map of Go.
+    /// The pairs that both sets have. As in a Go map, a missing name equals an empty value.
     fn common(&self, other: &Self) -> Self {
         let (Some(labels), Some(others)) = (self.labels(), other.labels()) else {
             let is_same = |pair: &Pair| {
@@ -114,12 +117,12 @@ impl Kv {
     }
 
     fn filter(&self, keep: impl Fn(&Pair) -> bool) -> Self {
-        if self.shown().iter().all(&keep) {
+        if self.ordered().iter().all(&keep) {
             return self.clone();
         }
         let mut kept = Vec::with_capacity(self.len());
-        kept.extend(self.shown().iter().filter(|pair| keep(pair)).cloned());
-        Self::of_shown(kept)
+        kept.extend(self.ordered().iter().filter(|pair| keep(pair)).cloned());
+        Self::from_ordered(kept)
     }
 }
 
@@ -127,37 +130,37 @@ impl<N: Into<Text>, V: Into<Text>> FromIterator<(N, V)> for Kv {
     fn from_iter<I: IntoIterator<Item = (N, V)>>(pairs: I) -> Self {
         let pair = |(name, value): (N, V)| Pair { name: name.into(), value: value.into() };
         let mut pairs: Vec<Pair> = pairs.into_iter().map(pair).collect();
-        let is_other = |pair: &Pair| pair.name.as_ref() != FIRST;
-        pairs.sort_by(|one, two| (is_other(one), &one.name).cmp(&(is_other(two), &two.name)));
-        // The last of equal names wins, as in a map.
+        let is_other = |pair: &Pair| pair.name.as_ref() != ALERTNAME;
+        pairs.sort_by(|a, b| (is_other(a), &a.name).cmp(&(is_other(b), &b.name)));
+        // For duplicate names the last value wins, as in a map.
         pairs.reverse();
         pairs.dedup_by(|later, earlier| later.name == earlier.name);
         pairs.reverse();
-        Self::of_shown(pairs)
+        Self::from_ordered(pairs)
     }
 }
 
 impl From<&LabelSet> for Kv {
     fn from(labels: &LabelSet) -> Self {
-        let pairs = || Arc::new(Pairs { labels: Some(labels.clone()), shown: OnceLock::new() });
+        let pairs = || Arc::new(Pairs { labels: Some(labels.clone()), ordered: OnceLock::new() });
         Self((!labels.is_empty()).then(pairs))
     }
 }
 
 impl PartialEq for Kv {
     fn eq(&self, other: &Self) -> bool {
-        self.shown() == other.shown()
+        self.ordered() == other.ordered()
     }
 }
 
 impl Pairs {
-    fn shown(&self) -> &Items<Pair> {
-        self.shown.get_or_init(|| {
+    fn ordered(&self) -> &Items<Pair> {
+        self.ordered.get_or_init(|| {
             let labels = self.labels.clone().unwrap_or_default();
-            let shared = Text::from_owner(Packed(labels.clone()));
+            let shared = Text::from_owner(PackedLabels(labels.clone()));
             let pair = |(name, value)| Pair { name: shared.part(name), value: shared.part(value) };
             let mut pairs: Vec<Pair> = labels.iter().map(pair).collect();
-            if let Some(first) = pairs.iter().position(|pair| pair.name.as_ref() == FIRST) {
+            if let Some(first) = pairs.iter().position(|pair| pair.name.as_ref() == ALERTNAME) {
                 pairs[..=first].rotate_right(1);
             }
             pairs.into()
@@ -165,16 +168,16 @@ impl Pairs {
     }
 }
 
-/// A label set as the bytes that its names and values lie in.
-struct Packed(LabelSet);
+/// Exposes the buffer that holds a label set's names and values.
+struct PackedLabels(LabelSet);
 
-impl AsRef<[u8]> for Packed {
+impl AsRef<[u8]> for PackedLabels {
     fn as_ref(&self) -> &[u8] {
         self.0.as_packed().as_bytes()
     }
 }
 
-/// One of the pairs of a set (`template.Pair`).
+/// One label or annotation (`template.Pair`).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "PascalCase")]
 pub struct Pair {
@@ -192,24 +195,24 @@ pub struct Alert {
     pub labels: Kv,
     pub annotations: Kv,
     pub starts_at: Time,
-    /// When it ended; [`Time::ZERO`] while it fires.
+    /// When the alert resolved. [`Time::ZERO`] while it is firing.
     pub ends_at: Time,
-    /// Where the rule can be seen.
+    /// A link to the rule that created the alert.
     #[serde(rename = "generatorURL")]
     pub generator_url: Text,
     /// The hash of the label set, 16 hexadecimal digits.
     pub fingerprint: Text,
 }
 
-/// What a template gets as `.` (`*template.Data`).
+/// The value of `.` at the top of a template (`*template.Data`).
 #[derive(Debug, Clone, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Data {
-    /// The receiver's name with the characters special in regular expressions escaped.
+    /// The receiver's name, with regex metacharacters escaped.
     pub receiver: Text,
     /// `firing` if any alert fires, else `resolved`.
     pub status: Text,
-    /// The alerts, in the order in which they are shown.
+    /// The alerts, in display order.
     pub alerts: Items<Arc<Alert>>,
     /// Why the notification is sent, such as `first notification`.
     #[serde(rename = "notification_reason")]
@@ -221,17 +224,17 @@ pub struct Data {
     /// The annotations that are the same in all alerts.
     pub common_annotations: Kv,
     pub route_labels: Kv,
-    /// Where this process can be reached.
+    /// The external URL of this tocsin.
     #[serde(rename = "externalURL")]
     pub external_url: Text,
-    /// Whether `route_labels` are rendered already, so that `routeLabels` returns them as they are.
+    /// Whether `route_labels` are already rendered, so that `routeLabels` returns them unchanged.
     #[serde(skip)]
     pub route_labels_rendered: bool,
 }
 
 impl Data {
-    /// The data of a notification: status and common labels follow from the alerts, and the receiver's name is escaped
-    /// as upstream does it. Route labels count as rendered; see
+    /// Derives the status and the common labels from the alerts, and escapes the receiver's name as
+    /// Alertmanager does. The route labels are taken as already rendered; see
     /// [`with_templated_route_labels`](Self::with_templated_route_labels).
     #[must_use]
     pub fn new(
@@ -258,7 +261,7 @@ impl Data {
         }
     }
 
-    /// Data whose route labels are templates that have yet to be rendered against it.
+    /// Replaces the route labels with templates that are rendered on demand.
     #[must_use]
     pub fn with_templated_route_labels(mut self, route_labels: Kv) -> Self {
         self.route_labels = route_labels;
@@ -279,7 +282,7 @@ fn common(alerts: &[Alert]) -> (Kv, Kv) {
     common
 }
 
-/// Go's `regexp.QuoteMeta`.
+/// Escapes regex metacharacters.
 fn quote_meta(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for c in text.chars() {
@@ -305,26 +308,26 @@ impl Items<Arc<Alert>> {
     }
 }
 
-/// A list of alerts by their status, which templates ask for again and again.
+/// A list of alerts, split into firing and resolved.
 #[derive(Debug)]
 pub(super) struct ByStatus {
-    of: Items<Arc<Alert>>,
+    source: Items<Arc<Alert>>,
     pub(super) firing: Items<Arc<Alert>>,
     pub(super) resolved: Items<Arc<Alert>>,
 }
 
 impl ByStatus {
-    pub(super) fn new(of: &Items<Arc<Alert>>) -> Self {
+    pub(super) fn new(source: &Items<Arc<Alert>>) -> Self {
         Self {
-            of: of.clone(),
-            firing: of.with_status(b"firing"),
-            resolved: of.with_status(b"resolved"),
+            source: source.clone(),
+            firing: source.with_status(b"firing"),
+            resolved: source.with_status(b"resolved"),
         }
     }
 
-    /// Whether this is about that very list.
-    pub(super) fn is_of(&self, alerts: &Items<Arc<Alert>>) -> bool {
-        self.of.is_same(alerts)
+    /// Whether this was computed from that exact list.
+    pub(super) fn is_for(&self, alerts: &Items<Arc<Alert>>) -> bool {
+        self.source.is_same(alerts)
     }
 }
 
@@ -333,7 +336,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_label_set_is_the_same_as_its_pairs() {
+    fn a_packed_label_set_behaves_like_its_pairs() {
         let sets: [&[(&str, &str)]; 4] = [
             &[],
             &[("Zone", "1"), ("a", ""), ("alertname", "x"), ("b", "é")],

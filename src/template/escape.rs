@@ -1,4 +1,4 @@
-//! Escaping of plain text: the functions `html`, `js` and `urlquery`, and what HTML rendering shares with them.
+//! The functions `html`, `js`, `urlquery` and `urlUnescape`.
 
 use super::{
     format::print_as_actions,
@@ -8,8 +8,8 @@ use super::{
 };
 use crate::model::{quote, unicode::is_print};
 
-/// The operands as one text: a string as it is, anything else as it prints.
-fn joined(machine: &Machine<'_>, args: &[Value]) -> Text {
+/// The arguments as one string.
+fn input(machine: &Machine<'_>, args: &[Value]) -> Text {
     match args {
         [Value::Str(_, text)] => text.clone(),
         _ => print_as_actions(args, machine.environment.limits.output).into(),
@@ -17,21 +17,21 @@ fn joined(machine: &Machine<'_>, args: &[Value]) -> Text {
 }
 
 pub(super) fn html(machine: &mut Machine<'_>, args: &[Value]) -> Result<Value, String> {
-    let text = joined(machine, args);
+    let text = input(machine, args);
     machine.make_text(escape_html(&text))
 }
 
 pub(super) fn js(machine: &mut Machine<'_>, args: &[Value]) -> Result<Value, String> {
-    let text = joined(machine, args);
+    let text = input(machine, args);
     machine.make_text(escape_js(&text))
 }
 
 pub(super) fn url_query(machine: &mut Machine<'_>, args: &[Value]) -> Result<Value, String> {
-    let text = joined(machine, args);
+    let text = input(machine, args);
     machine.make_text(escape_query(&text))
 }
 
-/// `& < > " '` and NUL.
+/// Escapes `&`, `<`, `>`, both quotes and NUL.
 #[must_use]
 pub fn escape_html(text: &[u8]) -> Vec<u8> {
     let mut out = Vec::with_capacity(text.len() + 16);
@@ -68,13 +68,13 @@ fn escape_js(text: &[u8]) -> Vec<u8> {
 
 pub(super) fn escape_query(text: &[u8]) -> Vec<u8> {
     const DIGITS: &[u8; 16] = b"0123456789ABCDEF";
-    let stays =
+    let is_unreserved =
         |byte: &u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_' | b'.' | b'~');
-    let encoded = text.iter().filter(|byte| !stays(byte) && **byte != b' ').count();
+    let encoded = text.iter().filter(|byte| !is_unreserved(byte) && **byte != b' ').count();
     let mut out = Vec::with_capacity(text.len() + 2 * encoded);
     for byte in text {
         match byte {
-            byte if stays(byte) => out.push(*byte),
+            byte if is_unreserved(byte) => out.push(*byte),
             b' ' => out.push(b'+'),
             byte => {
                 let digit = |half: u8| DIGITS.get(usize::from(half)).copied().unwrap_or_default();
@@ -85,7 +85,7 @@ pub(super) fn escape_query(text: &[u8]) -> Vec<u8> {
     out
 }
 
-/// Reads a query-escaped text.
+/// Decodes a URL query component.
 pub(super) fn unescape_query(text: &[u8]) -> Result<Vec<u8>, String> {
     let mut out = Vec::with_capacity(text.len());
     let mut at = 0;

@@ -1,4 +1,4 @@
-//! The functions a template can call: one table with every name, its parameters and its body.
+//! The table of template functions, with the parameters and implementation of each.
 
 use super::{
     alertmanager as am, builtin, compare, escape,
@@ -7,19 +7,19 @@ use super::{
     value::{IntType, StrType, Value},
 };
 
-/// What an argument must be.
+/// The type of a parameter.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Param {
-    /// Anything, looked at as it is (`reflect.Value`).
+    /// Any value, for the language's built-in functions (`reflect.Value`).
     Value,
-    /// Anything (`interface {}`).
+    /// Any value (`interface {}`).
     Any,
     String,
     Int,
     Duration,
     Time,
     Location,
-    /// `[]string`, named or not.
+    /// `[]string` or `template.Strings`.
     Strings,
     /// A list of any type. Errors call it `[]string`, as Alertmanager's do.
     AnyList,
@@ -62,7 +62,7 @@ impl Param {
         }
     }
 
-    /// What `nil` becomes; `None` where the type has no nil.
+    /// The value that `nil` converts to. `None` if the type has no nil.
     pub(super) fn nil(self) -> Option<Value> {
         match self {
             Self::Value | Self::Any | Self::Location => Some(Value::Nil),
@@ -84,21 +84,21 @@ pub(super) struct Signature {
 }
 
 impl Signature {
-    /// What the argument at `index` must be; the count has been checked.
+    /// The type of the argument at `index`.
     pub(super) fn param(self, index: usize) -> Param {
         self.fixed.get(index).copied().or(self.variadic).unwrap_or(Param::Any)
     }
 }
 
-/// A body: arguments in, a value or an error text out.
+/// A function's implementation. The caller has checked the arguments against the signature.
 pub(super) type Body = fn(&mut Machine<'_>, &[Value]) -> Result<Value, String>;
 
-/// How a call is carried out.
+/// How a call is evaluated.
 #[derive(Clone, Copy)]
 pub(super) enum Action {
-    /// Evaluates arguments until one decides: `and` (false) or `or` (true).
+    /// Stops at the first argument with this truth value: false for `and`, true for `or`.
     ShortCircuit(bool),
-    /// Names its first argument in errors.
+    /// `call`, whose error quotes the source of its first argument.
     Call,
     Plain(Body),
 }
@@ -109,7 +109,7 @@ struct Spec {
     action: Action,
 }
 
-/// A function, by its place in the table.
+/// A reference to an entry of the function table.
 #[derive(Clone, Copy)]
 pub(super) struct Function(&'static Spec);
 

@@ -1,4 +1,4 @@
-//! `toJson`: values as Go's `encoding/json` writes them, with the field names of the webhook body.
+//! JSON encoding for `toJson` and the webhook body. The output matches Go's `encoding/json`.
 
 use std::io;
 
@@ -9,58 +9,58 @@ use super::data::{Alert, Data, Kv};
 use super::{text::Text, time::Time, value::Items, value::Value};
 use crate::model::{push_json, push_labels, push_text, write_json};
 
-/// Encodes a value; an error where the result would be longer than `limit` bytes, or JSON has no form for it.
+/// Encodes a value. Fails if it has no JSON form or the result exceeds `limit` bytes.
 pub(super) fn encode(value: &Value, limit: usize) -> Result<Vec<u8>, String> {
-    let mut bounded = Bounded { json: Vec::new(), limit };
-    write_json(value, &mut bounded).map_err(|error| error.to_string())?;
-    Ok(bounded.json)
+    let mut writer = LimitedWriter { json: Vec::new(), limit };
+    write_json(value, &mut writer).map_err(|error| error.to_string())?;
+    Ok(writer.json)
 }
 
 impl Data {
-    /// Appends the members that `toJson` writes. By hand, and of label sets that are not taken apart, that saves a notification
-    /// by webhook an eighth of its instructions.
+    /// Appends the fields that `toJson` writes, without the braces. Bypassing serde and leaving
+    /// label sets packed saves an eighth of a webhook notification's instructions.
     pub fn push_members(&self, json: &mut Vec<u8>) {
-        self.receiver.push_as(r#""receiver":"#, json);
-        self.status.push_as(r#","status":"#, json);
+        self.receiver.push_field(r#""receiver":"#, json);
+        self.status.push_field(r#","status":"#, json);
         json.extend_from_slice(br#","alerts":["#);
-        for (place, alert) in self.alerts.iter().enumerate() {
-            json.extend((place > 0).then_some(b','));
+        for (index, alert) in self.alerts.iter().enumerate() {
+            json.extend((index > 0).then_some(b','));
             alert.push(json);
         }
-        self.notification_reason.push_as(r#"],"notification_reason":"#, json);
-        self.group_labels.push_as(r#","groupLabels":"#, json);
-        self.common_labels.push_as(r#","commonLabels":"#, json);
-        self.common_annotations.push_as(r#","commonAnnotations":"#, json);
-        self.route_labels.push_as(r#","routeLabels":"#, json);
-        self.external_url.push_as(r#","externalURL":"#, json);
+        self.notification_reason.push_field(r#"],"notification_reason":"#, json);
+        self.group_labels.push_field(r#","groupLabels":"#, json);
+        self.common_labels.push_field(r#","commonLabels":"#, json);
+        self.common_annotations.push_field(r#","commonAnnotations":"#, json);
+        self.route_labels.push_field(r#","routeLabels":"#, json);
+        self.external_url.push_field(r#","externalURL":"#, json);
     }
 }
 
 impl Alert {
     fn push(&self, json: &mut Vec<u8>) {
-        self.status.push_as(r#"{"status":"#, json);
-        self.labels.push_as(r#","labels":"#, json);
-        self.annotations.push_as(r#","annotations":"#, json);
+        self.status.push_field(r#"{"status":"#, json);
+        self.labels.push_field(r#","labels":"#, json);
+        self.annotations.push_field(r#","annotations":"#, json);
         json.extend_from_slice(br#","startsAt":"#);
         push_json(&self.starts_at, json);
         json.extend_from_slice(br#","endsAt":"#);
         push_json(&self.ends_at, json);
-        self.generator_url.push_as(r#","generatorURL":"#, json);
-        self.fingerprint.push_as(r#","fingerprint":"#, json);
+        self.generator_url.push_field(r#","generatorURL":"#, json);
+        self.fingerprint.push_field(r#","fingerprint":"#, json);
         json.push(b'}');
     }
 }
 
 impl Text {
-    fn push_as(&self, member: &str, json: &mut Vec<u8>) {
-        json.extend_from_slice(member.as_bytes());
+    fn push_field(&self, prefix: &str, json: &mut Vec<u8>) {
+        json.extend_from_slice(prefix.as_bytes());
         push_text(&self.lossy(), json);
     }
 }
 
 impl Kv {
-    fn push_as(&self, member: &str, json: &mut Vec<u8>) {
-        json.extend_from_slice(member.as_bytes());
+    fn push_field(&self, prefix: &str, json: &mut Vec<u8>) {
+        json.extend_from_slice(prefix.as_bytes());
         match self.labels() {
             Some(labels) => push_labels(labels, json),
             None => push_json(self, json),
@@ -68,13 +68,13 @@ impl Kv {
     }
 }
 
-/// Lists may share their elements, so that little in memory is much in JSON.
-struct Bounded {
+/// A writer with a size limit. Lists can share elements, so a small value can have a huge encoding.
+struct LimitedWriter {
     json: Vec<u8>,
     limit: usize,
 }
 
-impl io::Write for Bounded {
+impl io::Write for LimitedWriter {
     fn write(&mut self, part: &[u8]) -> io::Result<usize> {
         if self.json.len() + part.len() > self.limit {
             return Err(io::Error::other(format!("text is longer than {} bytes", self.limit)));
@@ -136,10 +136,12 @@ impl<T: Serialize> Serialize for Items<T> {
 }
 
 impl Serialize for Time {
-    /// RFC 3339; a moment too far away to be written is the zero time.
+    /// RFC 3339. A time that it cannot express is written as the zero time.
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let text =
-            self.rfc3339_nano().or_else(|_far| Self::ZERO.rfc3339_nano()).unwrap_or_default();
+        let text = self
+            .rfc3339_nano()
+            .or_else(|_out_of_range| Self::ZERO.rfc3339_nano())
+            .unwrap_or_default();
         serializer.serialize_str(&String::from_utf8_lossy(&text))
     }
 }

@@ -183,7 +183,7 @@ impl<'p> Linter<'p> {
     fn block(&mut self, visit: &mut Visit<'p>, block: &Block, dot: Type) {
         let value = self.expr(visit, &block.value, dot);
         let is_never_true = match &block.value.kind {
-            ExprKind::Constant(constant) => constant.value.as_ref().is_some_and(|v| !v.truth()),
+            ExprKind::Constant(constant) => constant.value.as_ref().is_some_and(|v| !v.is_true()),
             _ => value == Type::Missing,
         };
         let inner = match (block.kind, value) {
@@ -345,7 +345,8 @@ mod tests {
     fn a_name_defined_in_two_files_names_both() {
         let (a, b) = (r#"{{define "body"}}a{{end}}"#, "\n{{define `body`}}b{{end}}");
         let message = "template \"body\" is defined in both a.tmpl:1 and b.tmpl:2. All receivers \
-                       get the one in b.tmpl:2, which is loaded last. Rename or remove one of them.";
+                       get the one in b.tmpl:2, which is loaded last. Rename or remove one of \
+                       them.";
         let kind = WarningKind::DuplicateDefinition;
         let expected = Warning { file: "b.tmpl".into(), line: 2, kind, message: message.into() };
         assert_eq!(set(&[("a.tmpl", a), ("b.tmpl", b)]).lint(), [expected]);

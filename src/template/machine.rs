@@ -1,5 +1,4 @@
-//! What a rendering runs on: the trees it may call, the time and zone of its surroundings, and a budget that bounds
-//! its work, so that no template can hang or exhaust the process.
+//! The state of one rendering: its environment, its work budget and its caches.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -12,46 +11,46 @@ use super::{
 };
 use crate::model::Regex;
 
-/// The bounds of one rendering. What reaches one is an execution error.
+/// The limits of one rendering. Exceeding one is an execution error.
 #[derive(Debug, Clone, Copy)]
 pub struct Limits {
-    /// How deeply control structures and template calls may be nested while running.
+    /// The maximum nesting of blocks, includes and parentheses.
     pub depth: usize,
-    /// Bytes of output, and of any one text made on the way.
+    /// The maximum size in bytes of the output, and of each intermediate string.
     pub output: usize,
-    /// Evaluated nodes; making text, lists and expressions costs steps by size.
+    /// The work budget. A node costs one step, and strings, lists and regexes cost by size.
     pub steps: u64,
 }
 
 impl Default for Limits {
-    /// 200 levels, 16 MiB, ten million steps (a second or so).
+    /// 200 levels, 16 MiB, and ten million steps, which take about a second.
     fn default() -> Self {
         Self { depth: 200, output: 16 << 20, steps: 10_000_000 }
     }
 }
 
-/// What a template can learn about its surroundings.
+/// The inputs of a rendering besides the notification data.
 #[derive(Debug, Clone)]
 pub struct Environment {
     /// What `now` returns.
     pub now: Time,
     /// The zone called `Local`.
     pub local: Zone,
-    /// The bounds of a rendering.
+    /// The limits of each rendering.
     pub limits: Limits,
 }
 
 impl Environment {
-    /// An environment at an instant, with the given local zone and the default limits.
+    /// An environment with the default limits.
     #[must_use]
     pub fn new(now: Time, local: Zone) -> Self {
         Self { now, local, limits: Limits::default() }
     }
 }
 
-/// How a route label's template is rendered while others refer to it.
+/// Compiles and renders route labels on demand.
 pub(super) trait RouteLabelSource {
-    /// Renders the label on the machine that asks.
+    /// Renders a label on the caller's machine, so that both share one budget.
     fn render(
         &self,
         machine: &mut Machine<'_>,
@@ -67,23 +66,23 @@ pub(super) struct Machine<'a> {
     steps: u64,
     regexes: Vec<(Text, Regex)>,
     data: Arc<Data>,
-    source: &'a dyn RouteLabelSource,
-    rendered: BTreeMap<Text, Text>,
-    rendering: Vec<Text>,
+    label_source: &'a dyn RouteLabelSource,
+    rendered_labels: BTreeMap<Text, Text>,
+    labels_in_progress: Vec<Text>,
     by_status: Option<ByStatus>,
 }
 
-/// Regular expressions compiled in one rendering that are kept for the rest of it.
+/// How many compiled regexes one rendering caches.
 const MAX_REGEXES: usize = 16;
 
-/// What compiling a regular expression costs, in steps.
+/// The steps that compiling a regex costs.
 const REGEX_COST: usize = 2_000;
 
 impl<'a> Machine<'a> {
     pub(super) fn new(
         environment: &'a Environment,
         data: Arc<Data>,
-        source: &'a dyn RouteLabelSource,
+        label_source: &'a dyn RouteLabelSource,
     ) -> Self {
         Self {
             environment,
@@ -91,9 +90,9 @@ impl<'a> Machine<'a> {
             steps: environment.limits.steps,
             regexes: Vec::new(),
             data,
-            source,
-            rendered: BTreeMap::new(),
-            rendering: Vec::new(),
+            label_source,
+            rendered_labels: BTreeMap::new(),
+            labels_in_progress: Vec::new(),
             by_status: None,
         }
     }
@@ -111,12 +110,12 @@ impl<'a> Machine<'a> {
         format!("template runs for more than {} steps", self.environment.limits.steps)
     }
 
-    /// Pays for a text that was made, and refuses one that is too long.
+    /// Charges for a new string, and rejects it if it is too long.
     pub(super) fn make_text(&mut self, text: impl Into<Text>) -> Result<Value, String> {
-        Ok(Value::string(self.pay(text)?))
+        Ok(Value::string(self.charge_text(text)?))
     }
 
-    pub(super) fn pay(&mut self, text: impl Into<Text>) -> Result<Text, String> {
+    pub(super) fn charge_text(&mut self, text: impl Into<Text>) -> Result<Text, String> {
         let text = text.into();
         self.check_size(text.len())?;
         self.spend(text.len() / 8)?;
@@ -128,9 +127,9 @@ impl<'a> Machine<'a> {
         if len > limit { Err(format!("text is longer than {limit} bytes")) } else { Ok(()) }
     }
 
-    /// A compiled regular expression in Go's syntax.
+    /// Compiles a regex in Go's syntax, or returns it from the cache.
     pub(super) fn regex(&mut self, pattern: &Text) -> Result<Regex, String> {
-        if let Some((_, regex)) = self.regexes.iter().find(|(known, _)| known == pattern) {
+        if let Some((_, regex)) = self.regexes.iter().find(|(cached, _)| cached == pattern) {
             return Ok(regex.clone());
         }
         self.spend(REGEX_COST + pattern.len() * 8)?;
@@ -142,31 +141,32 @@ impl<'a> Machine<'a> {
         Ok(regex)
     }
 
-    /// The alerts of a list by their status; sorted once for all the times that one list is asked about.
+    /// Splits alerts by status. The last result is cached, as templates ask repeatedly.
     pub(super) fn by_status(&mut self, alerts: &Items<Arc<Alert>>) -> &ByStatus {
-        let known = self.by_status.take().filter(|known| known.is_of(alerts));
-        self.by_status.insert(known.unwrap_or_else(|| ByStatus::new(alerts)))
+        let cached = self.by_status.take().filter(|cached| cached.is_for(alerts));
+        self.by_status.insert(cached.unwrap_or_else(|| ByStatus::new(alerts)))
     }
 
-    /// A route label of the data, rendered at most once; it may refer to others, but not to itself.
+    /// Renders a route label at most once, and detects labels that refer to themselves.
     pub(super) fn route_label(&mut self, name: &Text) -> Result<Text, String> {
         let Some(raw) = self.data.route_labels.get(name).cloned() else { return Ok(Text::new()) };
         if self.data.route_labels_rendered {
             return Ok(raw);
         }
-        if let Some(known) = self.rendered.get(name) {
-            return Ok(known.clone());
+        if let Some(cached) = self.rendered_labels.get(name) {
+            return Ok(cached.clone());
         }
-        if self.rendering.contains(name) {
-            let path: Vec<_> = self.rendering.iter().chain([name]).map(Text::to_string).collect();
+        if self.labels_in_progress.contains(name) {
+            let path: Vec<_> =
+                self.labels_in_progress.iter().chain([name]).map(Text::to_string).collect();
             return Err(Error::RouteLabelCycle(path.join(" -> ")).to_string());
         }
-        self.rendering.push(name.clone());
-        let (source, data) = (self.source, Arc::clone(&self.data));
-        let rendered = source.render(self, &raw, &data);
-        self.rendering.pop();
+        self.labels_in_progress.push(name.clone());
+        let (label_source, data) = (self.label_source, Arc::clone(&self.data));
+        let rendered = label_source.render(self, &raw, &data);
+        self.labels_in_progress.pop();
         let rendered = rendered.map_err(|error| error.to_string())?;
-        self.rendered.insert(name.clone(), rendered.clone());
+        self.rendered_labels.insert(name.clone(), rendered.clone());
         Ok(rendered)
     }
 }

@@ -1,4 +1,4 @@
-//! What `.Name` finds on a value: a method, a field, or the entry of a map.
+//! Resolves `.Name` on a value to a method, a field or a map entry.
 
 mod time;
 
@@ -15,36 +15,39 @@ use super::{
     view::View,
 };
 
-/// A method body: receiver and arguments in, a value or an error text out.
+/// A method's implementation. The caller has checked the arguments against the signature.
 pub(super) type MethodBody = fn(&mut Machine<'_>, View<'_>, &[Value]) -> Result<Value, String>;
 
-/// What happens when a method is called.
 #[derive(Clone, Copy)]
-pub(super) enum Receive {
+pub(super) enum Implementation {
     Body(MethodBody),
-    /// The method returns more than a template can take.
+    /// The method has too many results for a template. Calling it gives this error.
     Unusable(&'static str),
 }
 
 pub(super) struct Method {
     pub(super) name: &'static str,
     pub(super) signature: Signature,
-    pub(super) receive: Receive,
+    pub(super) implementation: Implementation,
 }
 
 const fn method(name: &'static str, fixed: &'static [Param], body: MethodBody) -> Method {
-    Method { name, signature: Signature { fixed, variadic: None }, receive: Receive::Body(body) }
+    Method {
+        name,
+        signature: Signature { fixed, variadic: None },
+        implementation: Implementation::Body(body),
+    }
 }
 
 const fn unusable(name: &'static str, reason: &'static str) -> Method {
     Method {
         name,
         signature: Signature { fixed: &[], variadic: None },
-        receive: Receive::Unusable(reason),
+        implementation: Implementation::Unusable(reason),
     }
 }
 
-/// What a name is on a value.
+/// What a name resolves to.
 pub(super) enum Member<'v> {
     Method(&'static Method),
     Field(View<'v>),
@@ -52,7 +55,7 @@ pub(super) enum Member<'v> {
     Unexported,
 }
 
-/// Looks a name up as Go does: methods first.
+/// Resolves a name. As in Go, a method takes precedence over a map entry.
 pub(super) fn member<'v>(value: View<'v>, name: &[u8]) -> Option<Member<'v>> {
     if let Some(method) = methods(value).iter().find(|method| method.name.as_bytes() == name) {
         return Some(Member::Method(method));
@@ -73,9 +76,9 @@ pub(super) fn member<'v>(value: View<'v>, name: &[u8]) -> Option<Member<'v>> {
     field(value, name).map(member)
 }
 
-/// The field or entry of a name, if no method hides it.
+/// A field or map entry, unless a method has the same name.
 #[inline(always)]
-pub(super) fn lying<'v>(value: View<'v>, name: &[u8]) -> Option<View<'v>> {
+pub(super) fn plain_field<'v>(value: View<'v>, name: &[u8]) -> Option<View<'v>> {
     let hidden = methods(value).iter().any(|method| method.name.as_bytes() == name);
     if hidden { None } else { field(value, name) }
 }
@@ -102,12 +105,16 @@ const LOCATION_FIELDS: [&[u8]; 7] =
 
 static KV: [Method; 5] = [
     method("SortedPairs", &[], |machine, value, _| {
-        let pairs = shown(value);
+        let pairs = ordered_pairs(value);
         machine.spend(pairs.len() * 4)?;
         Ok(Value::Pairs(pairs))
     }),
-    method("Names", &[], |machine, value, _| texts(machine, &shown(value), |pair| &pair.name)),
-    method("Values", &[], |machine, value, _| texts(machine, &shown(value), |pair| &pair.value)),
+    method("Names", &[], |machine, value, _| {
+        strings(machine, &ordered_pairs(value), |pair| &pair.name)
+    }),
+    method("Values", &[], |machine, value, _| {
+        strings(machine, &ordered_pairs(value), |pair| &pair.value)
+    }),
     method("Remove", &[Param::Strings], |machine, value, args| {
         let View::Kv(kv) = value else { return Ok(Value::Nil) };
         let names: &[Text] = match args.first() {
@@ -121,8 +128,8 @@ static KV: [Method; 5] = [
 ];
 
 static PAIRS: [Method; 3] = [
-    method("Names", &[], |machine, value, _| texts(machine, pairs(value), |pair| &pair.name)),
-    method("Values", &[], |machine, value, _| texts(machine, pairs(value), |pair| &pair.value)),
+    method("Names", &[], |machine, value, _| strings(machine, pairs(value), |pair| &pair.name)),
+    method("Values", &[], |machine, value, _| strings(machine, pairs(value), |pair| &pair.value)),
     method("String", &[], to_string),
 ];
 
@@ -130,7 +137,7 @@ static STRINGS: [Method; 1] = [method("Join", &[Param::String], |machine, value,
     let separator = args.first().and_then(Value::as_string).cloned().unwrap_or_default();
     match value {
         View::Value(Value::Strings { items, .. }) => {
-            let joined = super::alertmanager::join_texts(machine, &separator, items)?;
+            let joined = super::alertmanager::join_strings(machine, &separator, items)?;
             Ok(Value::string(joined))
         }
         _ => Ok(Value::Nil),
@@ -138,15 +145,15 @@ static STRINGS: [Method; 1] = [method("Join", &[Param::String], |machine, value,
 })];
 
 static ALERTS: [Method; 2] = [
-    method("Firing", &[], |machine, value, _| of_status(machine, value, |alerts| &alerts.firing)),
+    method("Firing", &[], |machine, value, _| with_status(machine, value, |alerts| &alerts.firing)),
     method("Resolved", &[], |machine, value, _| {
-        of_status(machine, value, |alerts| &alerts.resolved)
+        with_status(machine, value, |alerts| &alerts.resolved)
     }),
 ];
 
 static STRING_ONLY: [Method; 1] = [method("String", &[], to_string)];
 
-fn of_status(
+fn with_status(
     machine: &mut Machine<'_>,
     value: View<'_>,
     choose: fn(&ByStatus) -> &Items<Arc<Alert>>,
@@ -160,8 +167,8 @@ fn to_string(machine: &mut Machine<'_>, value: View<'_>, _args: &[Value]) -> Res
     machine.make_text(string_of(&value.to_value()).unwrap_or_default())
 }
 
-/// The pairs of a set in the order in which they are shown.
-fn shown(value: View<'_>) -> Items<Pair> {
+/// The pairs of a `Kv`, in display order.
+fn ordered_pairs(value: View<'_>) -> Items<Pair> {
     match value {
         View::Kv(kv) => kv.sorted_pairs(),
         _ => Vec::new().into(),
@@ -175,8 +182,8 @@ fn pairs(value: View<'_>) -> &[Pair] {
     }
 }
 
-/// One side of every pair.
-fn texts(
+/// The names or the values of the pairs.
+fn strings(
     machine: &mut Machine<'_>,
     pairs: &[Pair],
     side: fn(&Pair) -> &Text,

@@ -1,17 +1,15 @@
-//! The template language of notifications: Go's `text/template` and `html/template` with the functions that Alertmanager
-//! adds, over a value type of our own.
+//! Notification templates: Go's template language, as text or HTML, with Alertmanager's functions.
 //!
-//! A `TemplateSet` holds named templates: the default ones, and those of the configuration's files. A string of the
-//! configuration becomes a `Template` once, by `TemplateSet::text` or `TemplateSet::html`, and is then rendered on
-//! the `Data` of each notification; its owner keeps it. Output is what Go 1.27 gives for the same template, data and
-//! functions, byte for byte, and so is the text of most errors; `docs/templates.md` lists what differs.
+//! A `TemplateSet` holds the default templates and those from the config's template files. It
+//! compiles each config string into a `Template` once, at load time. The `Template` is then
+//! rendered with the `Data` of each notification. The output matches Go 1.27 byte for byte, and so
+//! do most errors.
 //!
-//! From source to output: `lexer` → `parser` → `ast` → (for HTML, `html` adds escapers to the tree) → `exec`, on
-//! a `machine` that holds the budget. What a template computes with is a `Value`, each of a Go type with
-//! its methods (`methods`) and its printed form (`fmt`).
+//! `syntax` parses a source, `program` links it with the templates that it includes, `html` adds an
+//! escaper to each action of an HTML template, and `eval` renders the result.
 //!
-//! Nothing here does I/O or reads a clock: the time is part of the `Environment`. A rendering is bounded by `Limits` in
-//! nesting, output and work, so that no template can hang or exhaust the process.
+//! This module reads no clock: the time is part of the `Environment`. `Limits` caps the nesting,
+//! output and work of each rendering, so a template cannot hang the process or exhaust its memory.
 
 mod alertmanager;
 mod builtin;

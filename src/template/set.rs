@@ -16,11 +16,11 @@ use super::{
 const DEFAULT: &str = include_str!("default.tmpl");
 const EMAIL: &str = include_str!("email.tmpl");
 
-/// The name of a configuration string's own template.
-const NAMELESS: &str = "";
+/// The name of a config string's top-level template.
+const ROOT_NAME: &str = "";
 
-/// The named templates that the strings of a configuration can call: our default ones, and the files of the configuration
-/// over them. Cheap to clone.
+/// The named templates that config strings can include: the defaults, and the config's template
+/// files, which override them. Cheap to clone.
 #[derive(Debug, Clone, Default)]
 pub struct TemplateSet {
     definitions: Arc<BTreeMap<Arc<str>, Arc<Definition>>>,
@@ -28,17 +28,16 @@ pub struct TemplateSet {
 }
 
 impl TemplateSet {
-    /// A set without any template.
     #[must_use]
     pub fn empty() -> Self {
         Self::default()
     }
 
-    /// The set with the default templates of every integration.
+    /// A set with the default templates of every integration.
     ///
     /// # Errors
     ///
-    /// None in practice: the default templates are part of the program.
+    /// Never in practice, because the default templates are compiled in.
     pub fn with_defaults() -> Result<Self, Error> {
         let mut set = Self::empty();
         set.insert(parse("default.tmpl", DEFAULT, true)?);
@@ -46,12 +45,12 @@ impl TemplateSet {
         Ok(set)
     }
 
-    /// Adds the templates of a file under the file's base name. A later definition replaces an earlier one of the same name,
-    /// unless it is blank.
+    /// Adds the templates that a file defines. `name` is the file's base name. A definition
+    /// replaces an earlier one of the same name, unless it is blank.
     ///
     /// # Errors
     ///
-    /// The file is not a template; the set is unchanged.
+    /// The file has a syntax error. The set is then unchanged.
     pub fn add(&mut self, name: &str, source: &str) -> Result<(), Error> {
         self.insert(parse(name, source, false)?);
         Ok(())
@@ -83,12 +82,12 @@ impl TemplateSet {
         self.definitions.contains_key(name)
     }
 
-    /// Parses a string of the configuration, to be rendered as text. It can call the set's templates, and define its own
-    /// over them.
+    /// Compiles a config string that is rendered as text. It can include and override the set's
+    /// templates.
     ///
     /// # Errors
     ///
-    /// The string is not a template.
+    /// The string has a syntax error.
     pub fn text(&self, source: &str) -> Result<Template, Error> {
         Ok(Template {
             program: Arc::new(self.link(source)?),
@@ -96,11 +95,11 @@ impl TemplateSet {
         })
     }
 
-    /// Parses a string of the configuration, to be rendered as HTML with contextual escaping.
+    /// Compiles a config string that is rendered as HTML, with contextual escaping.
     ///
     /// # Errors
     ///
-    /// The string is not a template, or the HTML in it or in what it calls leaves the context of an action open.
+    /// The string has a syntax error, or an action that it reaches cannot be escaped safely.
     pub fn html(&self, source: &str) -> Result<Template, Error> {
         self.html_at_depth(source, 0)
     }
@@ -110,19 +109,19 @@ impl TemplateSet {
         Ok(Template { program: Arc::new(program), mode: Mode::Html { set: self.clone() } })
     }
 
-    /// Parses a config string. Its own definitions override those of the set, unless they are blank.
+    /// Parses a config string. Its own definitions override the set's, unless they are blank.
     fn link(&self, source: &str) -> Result<Program, Error> {
-        let own = parse(NAMELESS, source, false)?;
+        let own = parse(ROOT_NAME, source, false)?;
         let lookup = |name: &str| match (own.get(name), self.definitions.get(name)) {
             (Some(own), Some(shared)) if own.is_blank() => Some(shared),
             (own, shared) => own.or(shared),
         };
-        let root = lookup(NAMELESS).ok_or_else(|| Error::NoSuchTemplate("\"\"".to_owned()))?;
+        let root = lookup(ROOT_NAME).ok_or_else(|| Error::NoSuchTemplate("\"\"".to_owned()))?;
         Ok(Program::link(root, lookup))
     }
 
-    /// Renders the route labels of the data, which are templates that may refer to each other by `routeLabels`. A label that
-    /// cannot be rendered has its error.
+    /// Renders each route label of the data. A label is a template that can refer to others with
+    /// `routeLabels`. Each label succeeds or fails on its own.
     #[must_use]
     pub fn route_labels(
         &self,
@@ -136,7 +135,7 @@ impl TemplateSet {
     }
 }
 
-/// How a template is rendered, and the set that the route labels it asks for are rendered with.
+/// How a template is rendered. Its route labels are compiled the same way, with the same set.
 #[derive(Debug, Clone)]
 enum Mode {
     Text { set: TemplateSet },
@@ -159,7 +158,7 @@ impl RouteLabelSource for Mode {
     }
 }
 
-/// A parsed template, which can be rendered any number of times. Cheap to clone.
+/// A compiled template, which can be rendered any number of times. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct Template {
     program: Arc<Program>,
@@ -167,12 +166,12 @@ pub struct Template {
 }
 
 impl Template {
-    /// Whether all templates are defined that this one calls, in whatever branch: a call that is seldom reached would
-    /// fail when it matters.
+    /// Checks that every included template is defined, in every branch. Otherwise a rarely taken
+    /// branch would fail only during an incident.
     ///
     /// # Errors
     ///
-    /// The first that is missing, as it would fail a rendering.
+    /// The error that rendering the first undefined include would give.
     pub fn check(&self) -> Result<(), Error> {
         self.program.check()
     }
@@ -184,11 +183,11 @@ impl Template {
         lint::check(&self.program)
     }
 
-    /// Renders the template on the data of a notification. Bytes that are not UTF-8 become U+FFFD.
+    /// Renders the template with the data of a notification. Invalid UTF-8 becomes U+FFFD.
     ///
     /// # Errors
     ///
-    /// The template fails on this data, or reaches one of the environment's limits. There is no partial output.
+    /// The template fails with this data or exceeds a limit. There is no partial output.
     pub fn render(&self, data: &Arc<Data>, environment: &Environment) -> Result<String, Error> {
         let mut machine = Machine::new(environment, Arc::clone(data), &self.mode);
         let out = eval::render(&mut machine, &self.program, data)?;

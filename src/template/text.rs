@@ -1,5 +1,5 @@
-//! Go strings: bytes that are usually, but not necessarily, UTF-8. Templates can cut a character in half
-//! (`slice "é" 0 1`), so nothing in this room may assume that text is valid.
+//! Template strings: bytes that are usually UTF-8. A template can cut a character in half, as in
+//! `slice "é" 0 1`, so no code in this module may assume that a string is valid.
 
 use std::{
     borrow::{Borrow, Cow},
@@ -19,13 +19,13 @@ impl Text {
         Self(Bytes::new())
     }
 
-    /// Text that lives as long as the program.
+    /// Wraps a static string without copying it.
     #[must_use]
     pub const fn from_static(text: &'static str) -> Self {
         Self(Bytes::from_static(text.as_bytes()))
     }
 
-    /// The bytes from `start` to before `end`, sharing storage; empty where the bounds do not fit.
+    /// The bytes in `start..end`, without copying. Empty if the range is invalid.
     #[must_use]
     pub fn slice(&self, start: usize, end: usize) -> Self {
         if start <= end && end <= self.0.len() {
@@ -35,7 +35,7 @@ impl Text {
         }
     }
 
-    /// The text with every byte that is not UTF-8 replaced by U+FFFD.
+    /// The string, with invalid UTF-8 replaced by U+FFFD.
     #[must_use]
     pub fn lossy(&self) -> Cow<'_, str> {
         match std::str::from_utf8(&self.0) {
@@ -44,13 +44,13 @@ impl Text {
         }
     }
 
-    /// Bytes that somebody else keeps, such as a label set; [`Self::part`] gives texts out of them without a copy.
+    /// Wraps a buffer such as a label set, so that [`Self::part`] can slice it without copying.
     #[must_use]
     pub fn from_owner(owner: impl AsRef<[u8]> + Send + 'static) -> Self {
         Self(Bytes::from_owner(owner))
     }
 
-    /// The text of `part`, sharing storage if it lies within this one.
+    /// Converts `part`, without copying if it is a slice of this string.
     #[must_use]
     pub fn part(&self, part: &str) -> Self {
         let (whole, within) = (self.0.as_ptr_range(), part.as_bytes().as_ptr_range());
@@ -118,8 +118,7 @@ impl fmt::Display for Text {
     }
 }
 
-/// The first character of `bytes` and its length, as Go decodes: an invalid byte is U+FFFD of length 1, the end is
-/// `None`.
+/// The first character and its length. As in Go, an invalid byte is U+FFFD with length 1.
 pub(super) fn decode_rune(bytes: &[u8]) -> Option<(char, usize)> {
     let first = *bytes.first()?;
     if first < 0x80 {
@@ -134,7 +133,7 @@ pub(super) fn decode_rune(bytes: &[u8]) -> Option<(char, usize)> {
     Some(valid.chars().next().map_or((char::REPLACEMENT_CHARACTER, 1), |c| (c, c.len_utf8())))
 }
 
-/// Iterates over `bytes` as `(offset, character, length)`; invalid bytes are U+FFFD of length 1.
+/// Iterates over `(offset, character, length)`, decoding as [`decode_rune`] does.
 pub(super) fn runes(bytes: &[u8]) -> impl Iterator<Item = (usize, char, usize)> + '_ {
     let mut at = 0;
     std::iter::from_fn(move || {
@@ -155,7 +154,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn parts_share_storage_where_they_can() {
+    fn part_copies_only_foreign_strings() {
         let whole = Text::from_owner(b"alertname");
         let inside = std::str::from_utf8(&whole).unwrap().get(5..).unwrap();
         assert_eq!(whole.part(inside), Text::from("name"));

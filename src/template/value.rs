@@ -1,5 +1,5 @@
-//! The values a template computes with. Each is of a Go type that Alertmanager's templates can meet, because the type
-//! decides what a value prints as, which methods it has and which parameters take it.
+//! The values that templates compute with. Each corresponds to a Go type in Alertmanager, because
+//! the type decides how a value prints, which methods it has and which functions accept it.
 
 use std::{collections::BTreeMap, ops::Deref, sync::Arc};
 
@@ -9,10 +9,10 @@ use super::{
     time::{Time, Zone},
 };
 
-/// Lists, dictionaries and what they hold may be nested this deeply.
+/// The maximum nesting of `list` and `dict` values.
 pub(super) const MAX_VALUE_DEPTH: usize = 50;
 
-/// A shared list, or a part of one.
+/// A shared list, or a slice of one.
 #[derive(Debug, Clone)]
 pub struct Items<T> {
     all: Arc<[T]>,
@@ -21,7 +21,7 @@ pub struct Items<T> {
 }
 
 impl<T> Items<T> {
-    /// The items from `start` to before `end`, sharing storage; empty where the bounds do not fit.
+    /// The items in `start..end`, without copying. Empty if the range is invalid.
     #[must_use]
     pub fn slice(&self, start: usize, end: usize) -> Self {
         let fits = start <= end && end <= self.len();
@@ -31,19 +31,19 @@ impl<T> Items<T> {
 }
 
 impl<T> Items<T> {
-    /// Whether both are the same part of the same list.
+    /// Whether both are the same slice of the same allocation.
     pub(super) fn is_same(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.all, &other.all) && (self.start, self.end) == (other.start, other.end)
     }
 
-    /// Turns a part of `whole` into the list of just the item at `index`, without a new share of the storage.
-    pub(super) fn turn_to(&mut self, whole: &Self, index: usize) {
+    /// Repoints a slice of `whole` to the item at `index`, without touching the reference count.
+    pub(super) fn point_at(&mut self, whole: &Self, index: usize) {
         self.start = whole.start + index;
         self.end = self.start + 1;
     }
 
-    /// The list of just the item at `index`.
-    pub(super) fn only(&self, index: usize) -> Option<Self> {
+    /// The slice that contains only the item at `index`.
+    pub(super) fn single(&self, index: usize) -> Option<Self> {
         (index < self.len()).then(|| self.slice(index, index + 1))
     }
 }
@@ -79,7 +79,7 @@ impl<T> FromIterator<T> for Items<T> {
     }
 }
 
-/// The types whose kind is a signed integer.
+/// The signed integer types.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum IntType {
     /// `int`.
@@ -88,43 +88,43 @@ pub(super) enum IntType {
     Int64,
     /// `time.Duration`, in nanoseconds.
     Duration,
-    /// `time.Month`, from 1.
+    /// `time.Month`. January is 1.
     Month,
-    /// `time.Weekday`, from 0, Sunday.
+    /// `time.Weekday`. Sunday is 0.
     Weekday,
 }
 
-/// The types whose kind is a string.
+/// The string types.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum StrType {
     /// `string`.
     String,
-    /// `template.HTML`: markup that HTML rendering takes as it is.
+    /// `template.HTML`, from `safeHtml`: trusted markup that is not escaped.
     Html,
-    /// `template.URL`: a URL that HTML rendering does not filter.
+    /// `template.URL`, from `safeUrl`: a trusted URL whose scheme is not checked.
     Url,
 }
 
-/// A list of `any`, or a string-keyed map of `any`, with the depth to which values are nested in it.
+/// The content of a `list` or `dict`, with its nesting depth.
 #[derive(Debug, Clone)]
 pub(super) struct Nested<T> {
     pub(super) items: T,
     pub(super) depth: usize,
 }
 
-/// A value. The tag is a whole word so that values are moved in whole words, which is measurably faster.
+/// A template value. A word-sized tag makes moving values measurably faster.
 #[derive(Debug, Clone)]
 #[repr(u64)]
 pub(super) enum Value {
-    /// No value at all: what `nil` and absent things are. Prints as `<no value>`.
+    /// `nil`, or a missing value. An action prints it as `<no value>`.
     Nil,
-    /// An `any` that holds nothing, as an element of a list or dictionary.
+    /// A nil element of a `list` or `dict`. Unlike `Nil`, reading a field of it is an error.
     NilElement,
     /// `bool`.
     Bool(bool),
     /// An integer of one of the types.
     Int(IntType, i64),
-    /// `uint8`, an element of text or bytes.
+    /// `uint8`, an element of a string or of bytes.
     Byte(u8),
     /// `float64`.
     Float(f64),
@@ -149,7 +149,7 @@ pub(super) enum Value {
     Kv(Kv),
     /// `template.Pairs`.
     Pairs(Items<Pair>),
-    /// `template.Pair`: a list of one, so that it shares the storage of the list it comes from.
+    /// `template.Pair`. It is a slice of one item, so that it shares its list's storage.
     Pair(Items<Pair>),
     /// `template.Alerts` (with methods), or `[]template.Alert`.
     Alerts {
@@ -211,7 +211,7 @@ impl Value {
         }
     }
 
-    /// The Go type's name; `None` where there is no value.
+    /// The name of the Go type. `None` for nil.
     pub(super) fn type_name(&self) -> Option<&'static str> {
         Some(match self {
             Self::Nil | Self::NilElement => return None,
@@ -244,7 +244,7 @@ impl Value {
     }
 
     /// Whether the value counts as true: not zero and not empty.
-    pub(super) fn truth(&self) -> bool {
+    pub(super) fn is_true(&self) -> bool {
         match self {
             Self::Nil | Self::NilElement => false,
             Self::Bool(value) => *value,
@@ -258,7 +258,7 @@ impl Value {
         }
     }
 
-    /// Bytes of text, items of a list or map; `None` for what has no length.
+    /// The number of bytes in a string or of items in a list or map. `None` for other types.
     pub(super) fn len(&self) -> Option<usize> {
         Some(match self {
             Self::Str(_, text) | Self::Bytes(text) => text.len(),
@@ -272,19 +272,19 @@ impl Value {
         })
     }
 
-    /// The element at `index` of text, bytes or a list.
+    /// The element at `index` of a string, bytes or a list.
     pub(super) fn element(&self, index: usize) -> Option<Self> {
         Some(match self {
             Self::Str(_, text) | Self::Bytes(text) => Self::Byte(*text.get(index)?),
             Self::Strings { items, .. } => Self::string(items.get(index)?.clone()),
             Self::List(list) => list.items.get(index)?.clone().into_element(),
-            Self::Pairs(pairs) => Self::Pair(pairs.only(index)?),
+            Self::Pairs(pairs) => Self::Pair(pairs.single(index)?),
             Self::Alerts { items, .. } => Self::Alert(Arc::clone(items.get(index)?)),
             _ => return None,
         })
     }
 
-    /// What the value is as an element of a list of `any`.
+    /// Converts the value for storage in a `list` or `dict`.
     pub(super) fn into_element(self) -> Self {
         if matches!(self, Self::Nil) { Self::NilElement } else { self }
     }

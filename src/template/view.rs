@@ -1,4 +1,4 @@
-//! Values that are looked at where they lie: what is only printed, compared or asked for a field needs no share of its own.
+//! Borrowed values. Printing a value or reading its fields needs no clone.
 
 use std::sync::Arc;
 
@@ -9,10 +9,10 @@ use super::{
     value::{Items, StrType, Value},
 };
 
-/// A value that lies in another one, in the notification's data or in the template.
+/// A value borrowed from the notification data, the template or another value.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum View<'v> {
-    /// Of none of the types below, which have one form here.
+    /// Any other type. [`View::of`] never uses this variant for the types below.
     Value(&'v Value),
     /// `string`.
     Text(&'v Text),
@@ -24,7 +24,6 @@ pub(super) enum View<'v> {
     Alerts(&'v Items<Arc<Alert>>),
 }
 
-/// No value.
 static NIL: Value = Value::Nil;
 
 impl<'v> View<'v> {
@@ -40,7 +39,7 @@ impl<'v> View<'v> {
         }
     }
 
-    /// The value with a share of its own.
+    /// Clones the value, which at most increments a reference count or boxes a time.
     pub(super) fn to_value(self) -> Value {
         match self {
             Self::Value(value) => value.clone(),
@@ -52,9 +51,9 @@ impl<'v> View<'v> {
     }
 
     /// Whether the value counts as true: not zero and not empty.
-    pub(super) fn truth(self) -> bool {
+    pub(super) fn is_true(self) -> bool {
         match self {
-            Self::Value(value) => value.truth(),
+            Self::Value(value) => value.is_true(),
             Self::Text(text) => !text.is_empty(),
             Self::Kv(kv) => !kv.is_empty(),
             Self::Time(_) => true,
@@ -62,7 +61,7 @@ impl<'v> View<'v> {
         }
     }
 
-    /// The Go type's name; `None` where there is no value.
+    /// The name of the Go type. `None` for nil.
     pub(super) fn type_name(self) -> Option<&'static str> {
         match self {
             Self::Value(value) => value.type_name(),
@@ -87,22 +86,20 @@ impl Value {
     }
 }
 
-/// What an expression came to.
+/// The result of an expression.
 #[derive(Debug)]
 pub(super) enum Operand<'v> {
-    /// Something that lies elsewhere.
-    Lent(View<'v>),
-    /// Something that was made.
-    Own(Value),
+    Borrowed(View<'v>),
+    Owned(Value),
 }
 
 impl Operand<'_> {
-    pub(super) const NIL: Operand<'static> = Operand::Lent(View::NIL);
+    pub(super) const NIL: Operand<'static> = Operand::Borrowed(View::NIL);
 
     pub(super) fn view(&self) -> View<'_> {
         match self {
-            Self::Lent(view) => *view,
-            Self::Own(value) => View::of(value),
+            Self::Borrowed(view) => *view,
+            Self::Owned(value) => View::of(value),
         }
     }
 
@@ -110,15 +107,17 @@ impl Operand<'_> {
     #[inline]
     pub(super) fn or_nil(self) -> Self {
         match self {
-            Self::Lent(View::Value(Value::NilElement)) | Self::Own(Value::NilElement) => Self::NIL,
+            Self::Borrowed(View::Value(Value::NilElement)) | Self::Owned(Value::NilElement) => {
+                Self::NIL
+            }
             other => other,
         }
     }
 
     pub(super) fn into_value(self) -> Value {
         match self {
-            Self::Lent(view) => view.to_value(),
-            Self::Own(value) => value,
+            Self::Borrowed(view) => view.to_value(),
+            Self::Owned(value) => value,
         }
     }
 }

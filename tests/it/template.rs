@@ -1,4 +1,4 @@
-//! The template language against golden files that Go wrote (see `tests/template_oracle`).
+//! Compares template output with golden files recorded from Go. See `tests/template_oracle`.
 
 #![expect(clippy::unwrap_used, reason = "a fixture that cannot be read fails the test")]
 
@@ -23,7 +23,7 @@ fn kv(value: &Value, name: &str) -> Kv {
 fn time(value: &Value, name: &str) -> Time {
     let text = text(value, name);
     let time = Time::parse_rfc3339(&text).unwrap();
-    // The oracle's local zone is Berlin, and Go takes an offset for it where it fits the instant.
+    // The oracle's local zone is Berlin. Go uses it for any offset that matches Berlin's.
     let berlin = time.with_zone(local());
     let fits = !text.ends_with('Z') && berlin.format(b"-07:00") == time.format(b"-07:00");
     if fits { berlin } else { time }
@@ -70,7 +70,7 @@ fn environment() -> Environment {
     Environment::new(now, local())
 }
 
-/// The default templates, and those of the case's files over them.
+/// `defaults`, overridden by the case's files.
 fn template_set(case: &Value, defaults: &TemplateSet) -> Result<TemplateSet, Error> {
     let mut set = defaults.clone();
     for (name, source) in case.get("files").and_then(Value::as_object).into_iter().flatten() {
@@ -94,8 +94,9 @@ fn render(
     template.render(&datasets[index], environment)
 }
 
-/// Runs the cases of a file: the same output, or both an error. Returns the number of errors.
-fn check(file: &str, least: usize) -> usize {
+/// Runs the cases of a file. Each must give Go's output, or fail if Go fails. Returns the number of
+/// errors.
+fn check(file: &str, min_cases: usize) -> usize {
     let datasets = datasets();
     let (environment, defaults) = (environment(), TemplateSet::with_defaults().unwrap());
     let (mut count, mut errors, mut report) = (0, 0, String::new());
@@ -104,7 +105,7 @@ fn check(file: &str, least: usize) -> usize {
         count += 1;
         let ours = render(&case, &defaults, &datasets, &environment);
         match (case.get("out").and_then(Value::as_str), ours) {
-            (Some(wanted), Ok(ours)) if wanted == ours => {}
+            (Some(expected), Ok(ours)) if expected == ours => {}
             (None, Err(error)) => {
                 errors += 1;
                 let same = text(&case, "error") == error.to_string();
@@ -116,8 +117,8 @@ fn check(file: &str, least: usize) -> usize {
                     );
                 }
             }
-            (wanted, ours) => {
-                let wanted = wanted.map_or_else(
+            (expected, ours) => {
+                let expected = expected.map_or_else(
                     || format!("error {}", text(&case, "error")),
                     |text| format!("{text:?}"),
                 );
@@ -125,7 +126,7 @@ fn check(file: &str, least: usize) -> usize {
                     ours.map_or_else(|error| format!("error {error}"), |text| format!("{text:?}"));
                 writeln!(
                     report,
-                    "{line_no}: {source}\n  Go:   {wanted}\n  ours: {ours}",
+                    "{line_no}: {source}\n  Go:   {expected}\n  ours: {ours}",
                     line_no = count,
                     source = text(&case, "text")
                 )
@@ -139,14 +140,14 @@ fn check(file: &str, least: usize) -> usize {
         "{failed} of {count} differ:\n{}",
         report.chars().take(12_000).collect::<String>()
     );
-    assert!(count >= least, "only {count} cases");
+    assert!(count >= min_cases, "only {count} cases");
     errors
 }
 
 #[test]
 fn generated_templates_render_as_in_go() {
     let errors = check(GENERATED, 1_000);
-    assert!(errors * 5 <= 1_600, "too many errors to mean much: {errors}");
+    assert!(errors * 5 <= 1_600, "too many cases only test for an error: {errors}");
 }
 
 fn fixture(name: &str) -> String {
@@ -215,7 +216,7 @@ fn html_escaping_matches_go() {
 }
 
 #[test]
-fn default_templates_print_what_alertmanagers_print() {
+fn default_templates_match_alertmanager() {
     let errors = check(DEFAULTS, 400);
     assert_eq!(errors, 0);
 }
@@ -231,7 +232,7 @@ fn hostile_templates_end_with_an_error() {
     let mut tight = environment();
     tight.limits.steps = 1_000_000;
     tight.limits.output = 2 << 20;
-    for (source, fault) in [
+    for (source, expected) in [
         (
             r#"{{define "r"}}{{template "r" .}}{{end}}{{template "r" .}}"#.to_owned(),
             "maximum template depth",
@@ -274,7 +275,11 @@ fn hostile_templates_end_with_an_error() {
             .and_then(|template| template.render(&datasets()[4], &tight))
             .expect_err(&source)
             .to_string();
-        assert!(error.contains(fault), "{}: {error}", source.chars().take(80).collect::<String>());
+        assert!(
+            error.contains(expected),
+            "{}: {error}",
+            source.chars().take(80).collect::<String>()
+        );
     }
 }
 
@@ -367,7 +372,7 @@ fn join_accepts_any_list() {
 }
 
 #[test]
-fn route_labels_refer_to_each_other_but_not_in_a_circle() {
+fn route_labels_can_refer_to_each_other_without_cycles() {
     let set = TemplateSet::with_defaults().unwrap();
     let labels: Kv = [
         ("owner", "team-{{ .CommonLabels.job | toUpper }}"),
@@ -419,7 +424,7 @@ fn resolved(job: &str) -> Alert {
     Alert { status: "resolved".into(), ends_at, ..firing(job) }
 }
 
-fn mail(alerts: Vec<Alert>) -> String {
+fn render_email(alerts: Vec<Alert>) -> String {
     let group: Kv = [("alertname", "HighCPU"), ("zone", "<eu>")].into_iter().collect();
     let data =
         Data::new("team-x", "first notification", "http://am:9093", group, Kv::default(), alerts);
@@ -432,7 +437,7 @@ fn mail(alerts: Vec<Alert>) -> String {
 fn the_default_email_shows_the_group_and_every_alert() {
     const RED: &str = "#b42318";
     const GREEN: &str = "#067647";
-    let both = mail(vec![firing("node"), resolved("db"), firing("web")]);
+    let both = render_email(vec![firing("node"), resolved("db"), firing("web")]);
     let mut rest = both.as_str();
     for part in [
         "<!DOCTYPE html>",
@@ -458,7 +463,7 @@ fn the_default_email_shows_the_group_and_every_alert() {
         let found = rest.split_once(part);
         rest = found.unwrap_or_else(|| panic!("{part} is missing or out of order in\n{both}")).1;
     }
-    let done = mail(vec![Alert { generator_url: "".into(), ..resolved("db") }]);
+    let done = render_email(vec![Alert { generator_url: "".into(), ..resolved("db") }]);
     assert!(done.contains(&format!("{GREEN}\">1 resolved</h1>")), "{done}");
     for absent in [RED, "Firing", "Source", "ZgotmplZ"] {
         assert!(!done.contains(absent), "{absent} is in\n{done}");
@@ -466,7 +471,7 @@ fn the_default_email_shows_the_group_and_every_alert() {
 }
 
 #[test]
-fn a_string_of_the_configuration_can_redefine_what_the_defaults_call() {
+fn a_config_string_can_override_a_default_template() {
     let set = TemplateSet::with_defaults().unwrap();
     let render =
         |source: &str| set.text(source).unwrap().render(&datasets()[1], &environment()).unwrap();
@@ -489,7 +494,7 @@ fn the_ack_url_identifies_the_group_in_text_and_html() {
 }
 
 #[test]
-fn a_bad_file_leaves_the_set_as_it_was() {
+fn an_invalid_file_leaves_the_set_unchanged() {
     let mut set = TemplateSet::empty();
     set.add("good.tmpl", r#"{{ define "a" }}1{{ end }}"#).unwrap();
     let error = set.add("bad.tmpl", "{{ define \"a\" }}2{{ end }}\n{{ nope }}").unwrap_err();

@@ -3,7 +3,7 @@
 use super::frame::{Evaluated, Frame};
 use crate::template::{
     function::{Action, Param, Signature},
-    methods::{self, Member, Receive},
+    methods::{self, Implementation, Member},
     syntax::{Binding, Call, Constant, Expr, ExprKind, Path, Site},
     value::{IntType, Value},
     view::{Operand, View},
@@ -31,7 +31,7 @@ impl Frame<'_, '_> {
             ExprKind::Constant(constant) => constant.value.as_ref().map(View::of),
             ExprKind::Path(path) if path.args.is_empty() => match path.receiver.kind {
                 ExprKind::Dot => (path.names.iter())
-                    .try_fold(dot, |value, name| methods::lying(value, name.as_bytes())),
+                    .try_fold(dot, |value, name| methods::plain_field(value, name.as_bytes())),
                 _ => None,
             },
             _ => None,
@@ -46,7 +46,7 @@ impl Frame<'_, '_> {
     #[inline]
     fn operand<'v>(&mut self, expr: &'v Expr, dot: View<'v>) -> Evaluated<Operand<'v>> {
         match self.borrow(expr, dot) {
-            Some(value) => Ok(Operand::Lent(value)),
+            Some(value) => Ok(Operand::Borrowed(value)),
             None => self.evaluate(expr, dot, None),
         }
     }
@@ -60,9 +60,11 @@ impl Frame<'_, '_> {
         self.spend(1, &expr.site)?;
         match &expr.kind {
             ExprKind::Nil => Ok(Operand::NIL),
-            ExprKind::Dot => Ok(Operand::Lent(dot)),
+            ExprKind::Dot => Ok(Operand::Borrowed(dot)),
             ExprKind::Constant(constant) => self.constant(constant, expr.site),
-            ExprKind::Variable(slot) => self.variable(*slot, expr.site).cloned().map(Operand::Own),
+            ExprKind::Variable(slot) => {
+                self.variable(*slot, expr.site).cloned().map(Operand::Owned)
+            }
             ExprKind::Path(path) => {
                 self.path(expr, path, Arguments { written: &path.args, piped, dot })
             }
@@ -81,7 +83,7 @@ impl Frame<'_, '_> {
     }
 
     fn constant<'v>(&self, constant: &'v Constant, site: Site) -> Evaluated<Operand<'v>> {
-        let value = constant.value.as_ref().map(|value| Operand::Lent(View::of(value)));
+        let value = constant.value.as_ref().map(|value| Operand::Borrowed(View::of(value)));
         value.ok_or_else(|| self.error(site, format!("{} overflows int", self.excerpt(site))))
     }
 
@@ -123,8 +125,8 @@ impl Frame<'_, '_> {
             let args = args.take_if(|_| index + 1 == path.names.len());
             let args = args.unwrap_or(Arguments { written: &[], piped: None, dot });
             value = match value {
-                Operand::Lent(receiver) => self.member(expr, path, receiver, name, args)?,
-                Operand::Own(receiver) => Operand::Own(
+                Operand::Borrowed(receiver) => self.member(expr, path, receiver, name, args)?,
+                Operand::Owned(receiver) => Operand::Owned(
                     self.member(expr, path, View::of(&receiver), name, args)?.into_value(),
                 ),
             };
@@ -145,7 +147,7 @@ impl Frame<'_, '_> {
         let site = || path.computed_receiver().map_or(expr.site, Expr::last_operand);
         let method = match methods::member(receiver, name.as_bytes()) {
             Some(Member::Field(value) | Member::Entry(value)) if args.len() == 0 => {
-                return Ok(Operand::Lent(value));
+                return Ok(Operand::Borrowed(value));
             }
             Some(Member::Method(method)) => method,
             None if matches!(receiver, View::Value(Value::Nil)) => return Ok(Operand::NIL),
@@ -153,14 +155,14 @@ impl Frame<'_, '_> {
         };
         check_count(name, method.signature, args.len())
             .map_err(|error| self.error(site(), error))?;
-        let body = match method.receive {
-            Receive::Body(body) => body,
-            Receive::Unusable(reason) => return Err(self.error(site(), reason.to_owned())),
+        let body = match method.implementation {
+            Implementation::Body(body) => body,
+            Implementation::Unusable(reason) => return Err(self.error(site(), reason.to_owned())),
         };
         let first = self.push_arguments(expr, method.signature, args)?;
         let result = body(self.machine, receiver, &self.arguments[first..]);
         self.arguments.truncate(first);
-        result.map(Operand::Own).map_err(|error| self.error(expr.site, call_error(name, &error)))
+        result.map(Operand::Owned).map_err(|error| self.error(expr.site, call_error(name, &error)))
     }
 
     fn call<'v>(
@@ -183,7 +185,7 @@ impl Frame<'_, '_> {
         };
         self.arguments.truncate(first);
         let site = Site { end: call.end, ..expr.site };
-        result.map(Operand::Own).map_err(|error| self.error(site, call_error(name, &error)))
+        result.map(Operand::Owned).map_err(|error| self.error(site, call_error(name, &error)))
     }
 
     /// The error of `call`. It always fails, because no value in a notification is a function.
@@ -199,11 +201,11 @@ impl Frame<'_, '_> {
         for arg in args.written {
             self.spend(1, &arg.site)?;
             last = self.value(arg, args.dot)?;
-            if last.view().truth() == decisive {
+            if last.view().is_true() == decisive {
                 return Ok(last);
             }
         }
-        Ok(args.piped.map_or(last, Operand::Own))
+        Ok(args.piped.map_or(last, Operand::Owned))
     }
 
     /// Evaluates arguments onto the argument stack, and returns the index of the first.

@@ -143,7 +143,7 @@ impl Output<'_> {
         let value = frame.value(&block.value, dot)?;
         match block.kind {
             BlockKind::Range => self.range(frame, block, &value.into_value(), dot),
-            _ if !value.view().truth() => self.nodes(frame, &block.otherwise, dot),
+            _ if !value.view().is_true() => self.nodes(frame, &block.otherwise, dot),
             BlockKind::If => self.nodes(frame, &block.body, dot),
             BlockKind::With => self.nodes(frame, &block.body, value.view()),
         }
@@ -214,7 +214,7 @@ fn for_each_entry(
     for index in 0..len {
         match (collection, &mut element) {
             // Reusing the previous pair saves two atomic operations per label.
-            (Value::Pairs(pairs), Value::Pair(pair)) => pair.turn_to(pairs, index),
+            (Value::Pairs(pairs), Value::Pair(pair)) => pair.point_at(pairs, index),
             (Value::Int(kind, _), _) => element = Value::Int(*kind, index as i64),
             (Value::Byte(_), _) => element = Value::Byte(index as u8),
             _ => element = collection.element(index).unwrap_or(Value::Nil),

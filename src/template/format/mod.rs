@@ -37,7 +37,7 @@ pub(super) fn print(operands: &[Value], limit: usize) -> Vec<u8> {
     concatenate(operands, limit, |writer, value| writer.operand(value, &Spec::new('v')))
 }
 
-/// The input of `html`, `js` and `urlquery`: like `print`, with each operand as an action prints it.
+/// Like `print`, but each operand is written as an action would print it.
 pub(super) fn print_as_actions(operands: &[Value], limit: usize) -> Vec<u8> {
     let name_missing =
         |value: &Value| if value.is_nil() { Value::string(NO_VALUE) } else { value.clone() };

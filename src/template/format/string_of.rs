@@ -1,4 +1,4 @@
-//! What the `String` methods of values give.
+//! The `String` methods of values.
 
 use crate::template::{
     text::Text,
@@ -6,7 +6,7 @@ use crate::template::{
     value::{IntType, Value},
 };
 
-/// What the `String` method of a value gives, where its type has one.
+/// The result of the value's `String` method. `None` if its type has none.
 pub(in crate::template) fn string_of(value: &Value) -> Option<Text> {
     Some(match value {
         Value::Int(IntType::Duration, nanos) => format_duration(*nanos).into(),

@@ -37,7 +37,7 @@ pub(super) fn push_text(mut text: &[u8], is_html: bool, out: &mut Vec<u8>) {
     while let Some(at) = text.iter().position(|byte| IS_SPECIAL[usize::from(*byte)]) {
         out.extend_from_slice(&text[..at]);
         let encoded = reference(text[at]).filter(|_| !(is_html && text[at] == b'&'));
-        out.extend_from_slice(encoded.map_or(&text[at..=at], str::as_bytes));
+        out.extend_from_slice(encoded.map_or_else(|| &text[at..=at], str::as_bytes));
         text = &text[at + 1..];
     }
     out.extend_from_slice(text);

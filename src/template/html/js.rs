@@ -109,7 +109,7 @@ impl Js {
             ('+', _) => {
                 // Pairs are increments, which follow their operand. A leftover `+` adds.
                 let run = text.len() - text.trim_start_matches('+').len();
-                self.slash = if run % 2 == 0 { Slash::Division } else { Slash::Regex };
+                self.slash = if run.is_multiple_of(2) { Slash::Division } else { Slash::Regex };
                 return Ok(run);
             }
             (')' | ']' | '#' | '@' | '\\', _) => self.slash = Slash::Division,

@@ -11,7 +11,7 @@ const D: Param = Param::Duration;
 const T: Param = Param::Time;
 
 pub(super) static TIME: [Method; 43] = [
-    method("Add", &[D], |_, value, args| shown(time(value).add(duration(args.first())))),
+    method("Add", &[D], |_, value, args| time_value(time(value).add(duration(args.first())))),
     method("AddDate", &[Param::Int, Param::Int, Param::Int], add_date),
     method("After", &[T], |_, value, args| compared(value, args, std::cmp::Ordering::is_gt)),
     method("Before", &[T], |_, value, args| compared(value, args, std::cmp::Ordering::is_lt)),
@@ -23,12 +23,12 @@ pub(super) static TIME: [Method; 43] = [
     method("AppendFormat", &[Param::Bytes, Param::String], |machine, value, args| {
         let mut out = bytes(args.first()).to_vec();
         time(value).append_format(&mut out, &text(args.get(1)));
-        Ok(Value::Bytes(machine.pay(out)?))
+        Ok(Value::Bytes(machine.charge_text(out)?))
     }),
     method("AppendText", &[Param::Bytes], |machine, value, args| {
         let text =
-            time(value).rfc3339_nano().map_err(|fault| format!("Time.AppendText: {fault}"))?;
-        Ok(Value::Bytes(machine.pay([&bytes(args.first()), text.as_slice()].concat())?))
+            time(value).rfc3339_nano().map_err(|error| format!("Time.AppendText: {error}"))?;
+        Ok(Value::Bytes(machine.charge_text([&bytes(args.first()), text.as_slice()].concat())?))
     }),
     unusable("Clock", "function Clock has 3 return values; should be 1 or 2"),
     unusable("Date", "function Date has 3 return values; should be 1 or 2"),
@@ -51,7 +51,7 @@ pub(super) static TIME: [Method; 43] = [
     method("GoString", &[], |machine, value, _| machine.make_text(time(value).go_string())),
     method("Hour", &[], |_, value, _| int(civil(value).hour)),
     method("In", &[Param::Location], |_, value, args| match args.first() {
-        Some(Value::Location(zone)) => shown(time(value).with_zone(zone.clone())),
+        Some(Value::Location(zone)) => time_value(time(value).with_zone(zone.clone())),
         _ => Err("time: missing Location in call to Time.In".to_owned()),
     }),
     method("IsDST", &[], |_, value, _| {
@@ -60,30 +60,32 @@ pub(super) static TIME: [Method; 43] = [
     }),
     method("IsZero", &[], |_, value, _| Ok(Value::Bool(time(value).is_zero()))),
     method("Local", &[], |machine, value, _| {
-        shown(time(value).with_zone(machine.environment.local.clone()))
+        time_value(time(value).with_zone(machine.environment.local.clone()))
     }),
     method("Location", &[], |_, value, _| Ok(Value::Location(time(value).zone().clone()))),
     method("MarshalJSON", &[], |_, value, _| {
         let text =
-            time(value).rfc3339_nano().map_err(|fault| format!("Time.MarshalJSON: {fault}"))?;
+            time(value).rfc3339_nano().map_err(|error| format!("Time.MarshalJSON: {error}"))?;
         Ok(Value::Bytes([b"\"", text.as_slice(), b"\""].concat().into()))
     }),
     method("MarshalText", &[], |_, value, _| {
         let text =
-            time(value).rfc3339_nano().map_err(|fault| format!("Time.MarshalText: {fault}"))?;
+            time(value).rfc3339_nano().map_err(|error| format!("Time.MarshalText: {error}"))?;
         Ok(Value::Bytes(text.into()))
     }),
     method("Minute", &[], |_, value, _| int(civil(value).minute)),
     method("Month", &[], |_, value, _| Ok(Value::Int(IntType::Month, civil(value).month))),
     method("Nanosecond", &[], |_, value, _| int(i64::from(time(value).nanosecond()))),
-    method("Round", &[D], |_, value, args| shown(time(value).round(duration(args.first())))),
+    method("Round", &[D], |_, value, args| time_value(time(value).round(duration(args.first())))),
     method("Second", &[], |_, value, _| int(civil(value).second)),
     method("String", &[], to_string),
     method("Sub", &[T], |_, value, args| {
         Ok(Value::Int(IntType::Duration, time(value).since(&argument(args))))
     }),
-    method("Truncate", &[D], |_, value, args| shown(time(value).truncate(duration(args.first())))),
-    method("UTC", &[], |_, value, _| shown(time(value).with_zone(Zone::Utc))),
+    method("Truncate", &[D], |_, value, args| {
+        time_value(time(value).truncate(duration(args.first())))
+    }),
+    method("UTC", &[], |_, value, _| time_value(time(value).with_zone(Zone::Utc))),
     method("Unix", &[], |_, value, _| int64(time(value).unix())),
     method("UnixMicro", &[], |_, value, _| {
         let time = time(value);
@@ -104,7 +106,7 @@ pub(super) static TIME: [Method; 43] = [
 ];
 
 pub(super) static DURATION: [Method; 10] = [
-    method("Abs", &[], |_, value, _| span(saturating_abs(nanos(value)))),
+    method("Abs", &[], |_, value, _| duration_value(saturating_abs(nanos(value)))),
     method("Hours", &[], |_, value, _| units(value, 3_600_000_000_000)),
     method("Minutes", &[], |_, value, _| units(value, 60_000_000_000)),
     method("Seconds", &[], |_, value, _| units(value, 1_000_000_000)),
@@ -112,10 +114,10 @@ pub(super) static DURATION: [Method; 10] = [
     method("Microseconds", &[], |_, value, _| int64(nanos(value) / 1_000)),
     method("Nanoseconds", &[], |_, value, _| int64(nanos(value))),
     method("Round", &[D], |_, value, args| {
-        span(round_duration(nanos(value), duration(args.first())))
+        duration_value(round_duration(nanos(value), duration(args.first())))
     }),
     method("Truncate", &[D], |_, value, args| {
-        span(truncate_duration(nanos(value), duration(args.first())))
+        duration_value(truncate_duration(nanos(value), duration(args.first())))
     }),
     method("String", &[], to_string),
 ];
@@ -132,10 +134,11 @@ fn add_date(_: &mut Machine<'_>, value: View<'_>, args: &[Value]) -> Result<Valu
         day: civil.day.saturating_add(part(2)),
         ..civil
     };
-    shown(Time::from_civil(civil, time.zone().clone()))
+    time_value(Time::from_civil(civil, time.zone().clone()))
 }
 
-/// Go's binary form: version, seconds since year 1, nanoseconds, zone offset in minutes (-1 for UTC).
+/// Go's binary encoding: a version, seconds since year 1, nanoseconds, and the zone offset in
+/// minutes, which is -1 for UTC.
 fn marshal_binary(value: View<'_>, before: &[u8]) -> Result<Value, String> {
     let time = time(value);
     let offset = time.offset();
@@ -195,7 +198,7 @@ fn bytes(value: Option<&Value>) -> Text {
     }
 }
 
-fn shown(time: Time) -> Result<Value, String> {
+fn time_value(time: Time) -> Result<Value, String> {
     Ok(Value::Time(Box::new(time)))
 }
 
@@ -207,11 +210,11 @@ fn int64(value: i64) -> Result<Value, String> {
     Ok(Value::Int(IntType::Int64, value))
 }
 
-fn span(nanos: i64) -> Result<Value, String> {
+fn duration_value(nanos: i64) -> Result<Value, String> {
     Ok(Value::Int(IntType::Duration, nanos))
 }
 
-/// The duration in a unit, as Go divides: whole units and the fraction apart.
+/// The duration in `unit`s. Whole units and the remainder are converted separately, for precision.
 fn units(value: View<'_>, unit: i64) -> Result<Value, String> {
     let nanos = nanos(value);
     Ok(Value::Float((nanos / unit) as f64 + (nanos % unit) as f64 / unit as f64))
@@ -220,7 +223,7 @@ fn units(value: View<'_>, unit: i64) -> Result<Value, String> {
 fn compared(
     value: View<'_>,
     args: &[Value],
-    wanted: fn(std::cmp::Ordering) -> bool,
+    holds: fn(std::cmp::Ordering) -> bool,
 ) -> Result<Value, String> {
-    Ok(Value::Bool(wanted(time(value).total_nanos().cmp(&argument(args).total_nanos()))))
+    Ok(Value::Bool(holds(time(value).total_nanos().cmp(&argument(args).total_nanos()))))
 }

@@ -85,7 +85,7 @@ impl<'s> Cursor<'s> {
         self.rest().strip_prefix("{{-").is_some_and(|rest| rest.starts_with(SPACE))
     }
 
-    /// Consumes the `{{` after [`literal_text`](Self::literal_text). False at the end of the source.
+    /// Consumes the `{{` after [`literal_text`](Self::literal_text). False at the end.
     pub(super) fn open_action(&mut self) -> bool {
         if self.rest().is_empty() {
             return false;
@@ -99,7 +99,7 @@ impl<'s> Cursor<'s> {
     pub(super) fn skip_comment(&mut self) -> Parsed<bool> {
         let Some(comment) = self.rest().strip_prefix("/*") else { return Ok(false) };
         let (_, after) = comment.split_once("*/").ok_or_else(|| self.error("unclosed comment"))?;
-        let trimming = || Some(after.strip_prefix(SPACE)?.strip_prefix("-}}")?);
+        let trimming = || after.strip_prefix(SPACE)?.strip_prefix("-}}");
         let text = after
             .strip_prefix("}}")
             .or_else(|| trimming().map(|text| text.trim_start_matches(SPACE)))

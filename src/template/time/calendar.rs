@@ -1,4 +1,4 @@
-//! Dates as Go's `time` has them, by jiff's calendar: the years from -9999 to 9999.
+//! Calendar dates, for the years -9999 to 9999.
 
 use jiff::SignedDuration;
 use jiff::civil::{Date, DateTime};
@@ -26,7 +26,7 @@ pub(in crate::template) const WEEKDAYS: [&str; 7] =
 const DAY: i64 = 86_400;
 const EPOCH: DateTime = DateTime::constant(1970, 1, 1, 0, 0, 0, 0);
 
-/// A date and a time of day. Fields may be out of range until [`normalise`](Self::normalise).
+/// A date and a time of day. Fields can be out of range before [`normalize`](Self::normalize).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::template) struct Civil {
     pub(in crate::template) year: i64,
@@ -42,19 +42,19 @@ pub(in crate::template) struct Civil {
 
 impl Civil {
     pub(super) fn from_unix(seconds: i64, nanos: u32) -> Self {
-        let shown = EPOCH.saturating_add(SignedDuration::from_secs(seconds));
+        let date_time = EPOCH.saturating_add(SignedDuration::from_secs(seconds));
         Self {
-            year: shown.year().into(),
-            month: shown.month().into(),
-            day: shown.day().into(),
-            hour: shown.hour().into(),
-            minute: shown.minute().into(),
-            second: shown.second().into(),
+            year: date_time.year().into(),
+            month: date_time.month().into(),
+            day: date_time.day().into(),
+            hour: date_time.hour().into(),
+            minute: date_time.minute().into(),
+            second: date_time.second().into(),
             nanos,
         }
     }
 
-    /// Seconds since 1970 as if the clock showed UTC.
+    /// Seconds since 1970, taking the date and time as UTC.
     pub(super) fn unix_seconds(&self) -> i64 {
         days_before(self.year, self.month) * DAY
             + (self.day - 1) * DAY
@@ -63,13 +63,13 @@ impl Civil {
             + self.second
     }
 
-    /// Brings the month into its range; days and smaller units carry over in the sum.
-    pub(super) fn normalise(&mut self) {
-        const FAR: i64 = 1_000_000_000;
-        let month = self.month.clamp(-FAR, FAR) - 1;
-        self.year = self.year.clamp(-FAR, FAR) + month.div_euclid(12);
+    /// Carries an out-of-range month into the year. `unix_seconds` carries the smaller units.
+    pub(super) fn normalize(&mut self) {
+        const LIMIT: i64 = 1_000_000_000;
+        let month = self.month.clamp(-LIMIT, LIMIT) - 1;
+        self.year = self.year.clamp(-LIMIT, LIMIT) + month.div_euclid(12);
         self.month = month.rem_euclid(12) + 1;
-        self.day = self.day.clamp(-FAR * 100, FAR * 100);
+        self.day = self.day.clamp(-LIMIT * 100, LIMIT * 100);
     }
 
     /// 0 is Sunday.
@@ -87,7 +87,7 @@ pub(super) fn days_in(month: i64, year: i64) -> i64 {
     first_of(year, month).days_in_month().into()
 }
 
-/// Days from 1970-01-01 to the first of a month (of 1 to 12).
+/// Days from 1970-01-01 to the first day of the month.
 fn days_before(year: i64, month: i64) -> i64 {
     first_of(year, month).duration_since(EPOCH.date()).as_secs() / DAY
 }

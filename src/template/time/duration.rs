@@ -1,8 +1,8 @@
-//! Go's `time.Duration`, a count of nanoseconds: its text form and its rounding.
+//! Formats and rounds durations, which are signed counts of nanoseconds.
 
 use std::fmt::Write as _;
 
-/// `1h2m3.5s`, `1.5µs`, `0s`.
+/// Formats a duration as in `1h2m3.5s`, `1.5µs` or `0s`.
 pub(in crate::template) fn format_duration(nanos: i64) -> String {
     let magnitude = nanos.unsigned_abs();
     let sign = if nanos < 0 { "-" } else { "" };

@@ -5,10 +5,10 @@ use super::{calendar::Civil, zone::Zone};
 /// Seconds from the first day of year 1 to 1970.
 const EPOCH_FROM_YEAR_ONE: i64 = 62_135_596_800;
 
-/// Instants are kept this many seconds around 1970, so that no sum overflows; Go wraps around far outside.
-const BOUND: i64 = 1 << 55;
+/// Instants are clamped to this many seconds from 1970, so that arithmetic cannot overflow.
+const MAX_SECONDS: i64 = 1 << 55;
 
-/// An instant and the zone it is shown in.
+/// An instant, and the time zone in which it is displayed.
 #[derive(Debug, Clone)]
 pub struct Time {
     seconds: i64,
@@ -24,7 +24,9 @@ impl Time {
     #[must_use]
     pub fn new(seconds: i64, nanos: u32, zone: Zone) -> Self {
         Self {
-            seconds: seconds.clamp(-BOUND, BOUND).saturating_add(i64::from(nanos / 1_000_000_000)),
+            seconds: seconds
+                .clamp(-MAX_SECONDS, MAX_SECONDS)
+                .saturating_add(i64::from(nanos / 1_000_000_000)),
             nanos: nanos % 1_000_000_000,
             zone,
         }
@@ -54,10 +56,10 @@ impl Time {
         Self { zone, ..self.clone() }
     }
 
-    /// The instant of a date and time of day on the clocks of `zone`; fields outside their range carry over.
+    /// The instant of a local date and time in `zone`. Out-of-range fields carry over.
     pub(in crate::template) fn from_civil(civil: Civil, zone: Zone) -> Self {
         let mut local = civil;
-        local.normalise();
+        local.normalize();
         let wall = local.unix_seconds();
         let offset = i64::from(zone.offset_at(wall));
         let guess = wall - offset;
@@ -65,7 +67,7 @@ impl Time {
         Self::new(wall - if actual == offset { offset } else { actual }, local.nanos, zone)
     }
 
-    /// What the clock and the calendar of the zone show.
+    /// The local date and time.
     pub(in crate::template) fn civil(&self) -> Civil {
         Civil::from_unix(self.seconds + i64::from(self.offset()), self.nanos)
     }
@@ -88,13 +90,13 @@ impl Time {
         self.seconds.wrapping_mul(1_000).wrapping_add(i64::from(self.nanos / 1_000_000))
     }
 
-    /// Nanoseconds since 1970 as Go gives them: wrapped around outside the years 1678 to 2262.
+    /// Nanoseconds since 1970. As in Go, this wraps outside the years 1678 to 2262.
     pub(in crate::template) fn unix_nanos(&self) -> i64 {
         self.seconds.wrapping_mul(1_000_000_000).wrapping_add(i64::from(self.nanos))
     }
 
     fn from_total_nanos(total: i128, zone: Zone) -> Self {
-        let seconds = i64::try_from(total.div_euclid(1_000_000_000)).unwrap_or(BOUND);
+        let seconds = i64::try_from(total.div_euclid(1_000_000_000)).unwrap_or(MAX_SECONDS);
         let nanos = u32::try_from(total.rem_euclid(1_000_000_000)).unwrap_or_default();
         Self::new(seconds, nanos, zone)
     }
@@ -134,7 +136,7 @@ impl Time {
     }
 }
 
-/// Go compares the representation: the instant and the very zone, not only what it shows.
+/// As in Go, equal times have the same instant and the same zone object.
 impl PartialEq for Time {
     fn eq(&self, other: &Self) -> bool {
         (self.seconds, self.nanos) == (other.seconds, other.nanos) && self.zone.is_same(&other.zone)

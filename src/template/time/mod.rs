@@ -1,5 +1,5 @@
-//! Go's `time.Time` and `time.Duration` as templates see them: an instant with a zone, its methods' arithmetic, and
-//! Go's layouts both ways. Zones come from the system's database or the bundled copy.
+//! Times and durations as templates see them, including formatting and parsing with Go's layouts.
+//! Time zones come from the system's database, or else from the bundled copy.
 
 mod calendar;
 mod duration;

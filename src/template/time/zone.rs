@@ -1,4 +1,4 @@
-//! Where a time is shown: UTC, a fixed offset, or a zone of the IANA database.
+//! Time zones: UTC, a fixed offset, or a zone from the IANA database.
 
 use std::sync::{Arc, LazyLock};
 
@@ -9,23 +9,23 @@ use jiff::{
 
 use crate::template::text::Text;
 
-/// A zone, as Go's `*time.Location`.
+/// A time zone (`*time.Location`).
 #[derive(Debug, Clone)]
 pub enum Zone {
     /// UTC.
     Utc,
-    /// So many seconds east of UTC; the name may be empty.
+    /// A fixed offset. The name can be empty.
     Fixed {
         /// The abbreviation shown by `MST` in a layout.
         name: Text,
         /// Seconds east of UTC.
         offset: i32,
     },
-    /// A zone with rules.
+    /// A zone with daylight saving and historical rules.
     Named(Arc<NamedZone>),
 }
 
-/// A zone of the database.
+/// A zone from the IANA database.
 #[derive(Debug)]
 pub struct NamedZone {
     name: String,
@@ -34,9 +34,9 @@ pub struct NamedZone {
 }
 
 impl Zone {
-    /// The zone that templates call `Local`, with the machine's rules. Go shows it as `Local` where it comes from
-    /// `/etc/localtime`, and under its own name where it comes from the variable `TZ`. Finding the rules reads the whole
-    /// list of the machine's zones, so that it waits for a template that shows a time.
+    /// The machine's zone. Go names it `Local` if it comes from `/etc/localtime`, and uses its own
+    /// name if it comes from `TZ`. Finding the rules lists all of the machine's zones, so `rules`
+    /// is called only when a template needs them.
     #[must_use]
     pub fn local(name: &str, rules: fn() -> TimeZone) -> Self {
         let rules = LazyLock::new(Box::new(rules) as _);
@@ -47,12 +47,12 @@ impl Zone {
         matches!(self, Self::Named(zone) if zone.is_local)
     }
 
-    /// Finds a zone by its IANA name; the empty name and `UTC` are UTC, `Local` is `local`.
+    /// Finds a zone by its IANA name. The empty name and `UTC` are UTC, and `Local` is `local`.
     pub(in crate::template) fn load(name: &str, local: &Self) -> Result<Self, String> {
         match name {
             "" | "UTC" => return Ok(Self::Utc),
             "Local" => return Ok(local.clone()),
-            // Go reads a zone's name as that of a file, and minds its case.
+            // Go treats the name as a file path, which also makes it case-sensitive.
             _ if name.contains("..") || name.starts_with(['/', '\\']) => {
                 return Err("time: invalid location name".to_owned());
             }
@@ -88,7 +88,7 @@ impl Zone {
         }
     }
 
-    /// What `MST` in a layout shows at an instant; may be empty.
+    /// The abbreviation at an instant, which `MST` in a layout prints. It can be empty.
     pub(super) fn abbreviation_at(&self, unix: i64) -> Text {
         match self {
             Self::Utc => Text::from_static("UTC"),
@@ -99,7 +99,7 @@ impl Zone {
         }
     }
 
-    /// The zone's name (`*time.Location`'s `String`).
+    /// The zone's name, which its `String` method returns.
     pub(in crate::template) fn name(&self) -> Text {
         match self {
             Self::Utc => Text::from_static("UTC"),
@@ -108,13 +108,13 @@ impl Zone {
         }
     }
 
-    /// Whether both are one location: Go compares pointers, so two look-ups of one zone differ.
+    /// Whether both are the same object. Go compares pointers, so two lookups of a zone differ.
     pub(in crate::template) fn is_same(&self, other: &Self) -> bool {
         match (self, other) {
             (Self::Utc, Self::Utc) => true,
             (Self::Named(one), Self::Named(two)) => Arc::ptr_eq(one, two),
             (Self::Fixed { name, offset }, Self::Fixed { name: name2, offset: offset2 }) => {
-                // Go keeps one location for each whole hour without a name.
+                // Go shares one object for each unnamed whole-hour offset.
                 name.is_empty() && name2.is_empty() && offset == offset2 && offset % 3600 == 0
             }
             _ => false,
@@ -123,6 +123,6 @@ impl Zone {
 }
 
 fn instant(unix: i64) -> Timestamp {
-    let bounded = unix.clamp(Timestamp::MIN.as_second(), Timestamp::MAX.as_second());
-    Timestamp::from_second(bounded).unwrap_or(Timestamp::UNIX_EPOCH)
+    let clamped = unix.clamp(Timestamp::MIN.as_second(), Timestamp::MAX.as_second());
+    Timestamp::from_second(clamped).unwrap_or(Timestamp::UNIX_EPOCH)
 }
