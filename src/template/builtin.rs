@@ -112,6 +112,7 @@ pub(super) fn println(machine: &mut Machine<'_>, args: &[Value]) -> Result<Value
 pub(super) fn printf(machine: &mut Machine<'_>, args: &[Value]) -> Result<Value, String> {
     let template = args[0].as_string().map_or(&[][..], |text| text);
     let (text, work) = format::printf(template, &args[1..], machine.environment.limits.output);
+    machine.check_size(work)?;
     machine.spend(work / 8)?;
     machine.make_text(text)
 }

@@ -255,6 +255,15 @@ fn hostile_templates_end_with_an_error() {
         ("{{$x := list}}{{range 1000000}}{{$x = append $x .}}{{end}}".to_owned(), "steps"),
         ("{{range 1000000}}{{printf `%1000000d` 1}}{{end}}".to_owned(), "longer than"),
         ("{{range 1000000}}{{$x := printf `%1000000d` 1}}{{end}}".to_owned(), "steps"),
+        (
+            "{{$x := printf `%900000d` 1}}{{range 9999}}{{$y := toDate `1` $x}}{{end}}".to_owned(),
+            "steps",
+        ),
+        (
+            "{{$x := list 1.5}}{{range 9}}{{$x = list $x $x}}{{end}}{{printf `%.999999g` $x}}"
+                .to_owned(),
+            "longer than",
+        ),
         ("{{match `((((a{1000}){1000}){1000}){1000})` `a`}}".to_owned(), "error parsing regexp"),
         ("{{range 1000000}}{{match (printf `a%d` .) `a`}}{{end}}".to_owned(), "steps"),
         (

@@ -179,6 +179,12 @@ impl Frame<'_, '_> {
             Action::Plain(body) => Some(body),
         };
         let first = self.push_arguments(expr, signature, args)?;
+        // A function can read a long string and return little, so its input is charged too. The
+        // language's own functions, such as `len`, charge for themselves.
+        if signature.param(0) != Param::Value {
+            let bytes: usize = self.arguments[first..].iter().map(string_len).sum();
+            self.spend(bytes / 64, &expr.site)?;
+        }
         let result = match body {
             Some(body) => body(self.machine, &self.arguments[first..]),
             None => Err(self.not_a_function(call, &self.arguments[first])),
@@ -275,6 +281,10 @@ fn check_type(value: Value, param: Param) -> Result<Value, String> {
     }
     let found = value.type_name().unwrap_or("interface {}");
     Err(format!("wrong type for value; expected {expected}; got {found}"))
+}
+
+fn string_len(value: &Value) -> usize {
+    if let Value::Str(_, text) = value { text.len() } else { 0 }
 }
 
 fn call_error(name: &str, error: &str) -> String {

@@ -210,7 +210,7 @@ fn for_each_entry(
         }
         return Ok(());
     }
-    let mut element = Value::Nil;
+    let (mut key, mut element) = (Value::int(0), Value::Nil);
     for index in 0..len {
         match (collection, &mut element) {
             // Reusing the previous pair saves two atomic operations per label.
@@ -219,7 +219,10 @@ fn for_each_entry(
             (Value::Byte(_), _) => element = Value::Byte(index as u8),
             _ => element = collection.element(index).unwrap_or(Value::Nil),
         }
-        if !visit(View::Value(&Value::int(index)), View::of(&element))? {
+        if let Value::Int(_, key) = &mut key {
+            *key = index as i64;
+        }
+        if !visit(View::Value(&key), View::of(&element))? {
             break;
         }
     }

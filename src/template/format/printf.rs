@@ -6,6 +6,9 @@ use crate::template::{text::decode_rune, value::Value};
 /// The largest width or precision.
 const MAX_COUNT: usize = 1_000_000;
 
+/// How far to look for the `]` of an index, so that many unclosed ones take linear time.
+const MAX_INDEX_BYTES: usize = 64;
+
 /// Returns the text, and the number of other bytes that producing it took.
 pub(in crate::template) fn printf(
     format: &[u8],
@@ -20,7 +23,7 @@ pub(in crate::template) fn printf(
         writer.push(&rest[..percent]);
         rest = &rest[percent + 1..];
         Directive::parse(&mut rest).apply(&mut operands, &mut writer);
-        if writer.is_full() || writer.work > limit {
+        if writer.is_full() {
             break;
         }
     }
@@ -135,7 +138,7 @@ impl Directive {
 
 fn take_index(rest: &mut &[u8]) -> Option<Index> {
     let inside = rest.strip_prefix(b"[")?;
-    let Some(close) = memchr::memchr(b']', inside) else {
+    let Some(close) = inside.iter().take(MAX_INDEX_BYTES).position(|byte| *byte == b']') else {
         *rest = inside;
         return Some(0);
     };

@@ -16,7 +16,7 @@ use crate::template::{
 pub(super) struct Writer<'o> {
     out: &'o mut Vec<u8>,
     limit: usize,
-    /// The bytes of strings that were built or visited. A precision can keep them out of `out`.
+    /// The bytes of intermediate text. A precision or rounding can keep them out of `out`.
     pub(super) work: usize,
 }
 
@@ -30,7 +30,7 @@ impl<'o> Writer<'o> {
     }
 
     pub(super) fn is_full(&self) -> bool {
-        self.out.len() > self.limit
+        self.out.len().max(self.work) > self.limit
     }
 
     pub(super) fn separated<T>(
@@ -107,7 +107,10 @@ impl<'o> Writer<'o> {
             ),
             Value::Byte(byte) => write_integer((*byte).into(), spec, self.out),
             Value::Int(_, integer) => write_integer(*integer, spec, self.out),
-            Value::Float(float) => write_float(*float, spec, self.out),
+            Value::Float(float) => {
+                self.work += spec.precision.unwrap_or(0);
+                write_float(*float, spec, self.out)
+            }
             Value::Str(..) | Value::Time(_) | Value::Location(_) if spec.verb == 'v' => {
                 self.element(value, &Spec { go_syntax: false, ..*spec });
                 true
